@@ -1,8 +1,8 @@
 """Admission rules of users also apply to requests that are not plain writes: streams, bindings, evictions, tokens,
 scales."""
 
-import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
 from unittest.mock import Mock
@@ -78,27 +78,25 @@ class Server:
         await self.plane.settle()
 
 
-def with_server(tmp_path: Path, scenario: Callable[[Server], Awaitable[None]]) -> None:
-    async def run() -> None:
-        async with ControlPlane() as plane:
-            keys = pki_files.ensure(tmp_path, ["127.0.0.1"], plane.clock.now())
-            config = wiring.SecurityConfig(keys, "10.89.0.1")
-            guard = wiring.build(config, plane.server.objects, plane.registry, plane.clock)
-            plane.server.install(guard.extension)
-            account = {
-                "apiVersion": "v1",
-                "kind": "ServiceAccount",
-                "metadata": {"name": "default", "namespace": "default"},
-            }
-            await plane.add(account)
-            await scenario(Server(plane))
-            await guard.stop()
-
-    asyncio.run(run())
+@asynccontextmanager
+async def guarded_server(tmp_path: Path) -> AsyncIterator[Server]:
+    async with ControlPlane() as plane:
+        keys = pki_files.ensure(tmp_path, ["127.0.0.1"], plane.clock.now())
+        config = wiring.SecurityConfig(keys, "10.89.0.1")
+        guard = wiring.build(config, plane.server.objects, plane.registry, plane.clock)
+        plane.server.install(guard.extension)
+        account = {
+            "apiVersion": "v1",
+            "kind": "ServiceAccount",
+            "metadata": {"name": "default", "namespace": "default"},
+        }
+        await plane.add(account)
+        yield Server(plane)
+        await guard.stop()
 
 
-def test_admission_sees_streaming_requests_with_their_options(tmp_path: Path) -> None:
-    async def scenario(server: Server) -> None:
+async def test_admission_sees_streaming_requests_with_their_options(tmp_path: Path) -> None:
+    async with guarded_server(tmp_path) as server:
         await server.ok("POST", "/api/v1/namespaces/default/pods", POD)
         exec_path = "/api/v1/namespaces/default/pods/web/exec"
         status, response = await server.ask("POST", f"{exec_path}?command=sh&container=c&stdout=1")
@@ -118,11 +116,9 @@ def test_admission_sees_streaming_requests_with_their_options(tmp_path: Path) ->
         await server.forbid("bare", "CONNECT", "pods/proxy", "has(object.path)")
         assert (await server.ask("GET", "/api/v1/namespaces/default/pods/web/proxy"))[0] == 422
 
-    with_server(tmp_path, scenario)
 
-
-def test_admission_sees_bindings_evictions_and_token_requests(tmp_path: Path) -> None:
-    async def scenario(server: Server) -> None:
+async def test_admission_sees_bindings_evictions_and_token_requests(tmp_path: Path) -> None:
+    async with guarded_server(tmp_path) as server:
         pods = "/api/v1/namespaces/default/pods"
         await server.ok("POST", pods, POD)
         await server.forbid(
@@ -144,11 +140,9 @@ def test_admission_sees_bindings_evictions_and_token_requests(tmp_path: Path) ->
         assert (await server.ask("POST", path, {"spec": {"expirationSeconds": 7200}}))[0] == 422
         await server.ok("POST", path, {"spec": {"expirationSeconds": 3600}})
 
-    with_server(tmp_path, scenario)
 
-
-def test_admission_sees_posted_objects_with_defaults_and_managed_fields(tmp_path: Path) -> None:
-    async def scenario(server: Server) -> None:
+async def test_admission_sees_posted_objects_with_defaults_and_managed_fields(tmp_path: Path) -> None:
+    async with guarded_server(tmp_path) as server:
         owner = "object.metadata.managedFields[0].manager != 'unknown'"
         await server.forbid(
             "token", "CREATE", "serviceaccounts/token", f"object.spec.expirationSeconds != 3600 && {owner}"
@@ -161,11 +155,9 @@ def test_admission_sees_posted_objects_with_defaults_and_managed_fields(tmp_path
         assert (await server.ask("POST", nobody, {"spec": {"expirationSeconds": 4000}}))[0] == 404
         await server.ok("POST", f"{token}?fieldManager=me", {"spec": {"expirationSeconds": 4000}})
 
-    with_server(tmp_path, scenario)
 
-
-def test_audit_log_records_the_issued_token(tmp_path: Path) -> None:
-    async def scenario(server: Server) -> None:
+async def test_audit_log_records_the_issued_token(tmp_path: Path) -> None:
+    async with guarded_server(tmp_path) as server:
         trail = Mock(annotations={}, ended=lambda response, _: response)
         path = "/api/v1/namespaces/default/serviceaccounts/default/token"
         headers = {"content-type": "application/json"}
@@ -174,11 +166,9 @@ def test_audit_log_records_the_issued_token(tmp_path: Path) -> None:
         claims = jwt.decode(reply["status"]["token"], options={"verify_signature": False})
         assert trail.annotations["authentication.kubernetes.io/issued-credential-id"] == f"JTI={claims['jti']}"
 
-    with_server(tmp_path, scenario)
 
-
-def test_a_mutation_cannot_move_a_new_object_but_may_rename_it(tmp_path: Path) -> None:
-    async def scenario(server: Server) -> None:
+async def test_a_mutation_cannot_move_a_new_object_but_may_rename_it(tmp_path: Path) -> None:
+    async with guarded_server(tmp_path) as server:
         maps = "/api/v1/namespaces/default/configmaps"
         await server.forbid("first", "CREATE", ":configmaps", "request.name == 'old'")
         change = "[JSONPatch{op: 'replace', path: '/metadata/name', value: 'new'}]"
@@ -190,11 +180,9 @@ def test_a_mutation_cannot_move_a_new_object_but_may_rename_it(tmp_path: Path) -
         why = "the namespace of the provided object does not match the namespace sent on the request"
         assert (status, response["message"]) == (400, why)
 
-    with_server(tmp_path, scenario)
 
-
-def test_delete_collection_has_no_name_in_admission(tmp_path: Path) -> None:
-    async def scenario(server: Server) -> None:
+async def test_delete_collection_has_no_name_in_admission(tmp_path: Path) -> None:
+    async with guarded_server(tmp_path) as server:
         maps = "/api/v1/namespaces/default/configmaps"
         await server.ok("POST", maps, {"metadata": {"name": "one"}})
         await server.forbid("named", "DELETE", ":configmaps", "request.?name.orValue('') != 'one'")
@@ -202,11 +190,9 @@ def test_delete_collection_has_no_name_in_admission(tmp_path: Path) -> None:
         await server.ok("DELETE", maps)
         assert (await server.ask("GET", f"{maps}/one"))[0] == 404
 
-    with_server(tmp_path, scenario)
 
-
-def test_delete_collection_stops_after_a_rejection(tmp_path: Path) -> None:
-    async def scenario(server: Server) -> None:
+async def test_delete_collection_stops_after_a_rejection(tmp_path: Path) -> None:
+    async with guarded_server(tmp_path) as server:
         maps = "/api/v1/namespaces/default/configmaps"
         for number in range(2 * PARALLEL_DELETES):
             await server.ok("POST", maps, {"metadata": {"name": f"c{number:02}"}})
@@ -216,11 +202,9 @@ def test_delete_collection_stops_after_a_rejection(tmp_path: Path) -> None:
         names = [item["metadata"]["name"] for item in (await server.ok("GET", maps))["items"]]
         assert {"c00", *(f"c{number:02}" for number in range(PARALLEL_DELETES, 2 * PARALLEL_DELETES))} <= set(names)
 
-    with_server(tmp_path, scenario)
 
-
-def test_namespace_delete_has_a_uid_precondition(tmp_path: Path) -> None:
-    async def scenario(server: Server) -> None:
+async def test_namespace_delete_has_a_uid_precondition(tmp_path: Path) -> None:
+    async with guarded_server(tmp_path) as server:
         await server.ok("POST", "/api/v1/namespaces", {"metadata": {"name": "team"}})
         await server.forbid(
             "spaces", "DELETE", ":namespaces", "request.options.preconditions.uid != oldObject.metadata.uid"
@@ -228,22 +212,18 @@ def test_namespace_delete_has_a_uid_precondition(tmp_path: Path) -> None:
         status, response = await server.ask("DELETE", "/api/v1/namespaces/team")
         assert (status, "failed expression" in response["message"]) == (422, True)
 
-    with_server(tmp_path, scenario)
 
-
-def test_an_eviction_of_the_old_version_is_still_read(tmp_path: Path) -> None:
-    async def scenario(server: Server) -> None:
+async def test_an_eviction_of_the_old_version_is_still_read(tmp_path: Path) -> None:
+    async with guarded_server(tmp_path) as server:
         await server.ok("POST", "/api/v1/namespaces/default/pods", POD)
         path = "/api/v1/namespaces/default/pods/web/eviction"
         eviction = {"apiVersion": "policy/v1beta1", "kind": "Eviction", "metadata": {"name": "web"}}
         await server.ok("POST", path, eviction)
         assert (await server.ask("POST", path, {**eviction, "apiVersion": "policy/v2"}))[0] == 400
 
-    with_server(tmp_path, scenario)
 
-
-def test_admission_sees_a_scale_object(tmp_path: Path) -> None:
-    async def scenario(server: Server) -> None:
+async def test_admission_sees_a_scale_object(tmp_path: Path) -> None:
+    async with guarded_server(tmp_path) as server:
         deployments = "/apis/apps/v1/namespaces/default/deployments"
         await server.ok("POST", deployments, DEPLOYMENT)
         check = "object.kind == 'Scale' && object.spec.replicas <= 5 && oldObject.spec.replicas == 1"
@@ -256,11 +236,9 @@ def test_admission_sees_a_scale_object(tmp_path: Path) -> None:
         assert scale["spec"]["replicas"] == 4
         assert (await server.ok("GET", f"{deployments}/web"))["spec"]["replicas"] == 4
 
-    with_server(tmp_path, scenario)
 
-
-def test_namespaces_and_generated_names(tmp_path: Path) -> None:
-    async def scenario(server: Server) -> None:
+async def test_namespaces_and_generated_names(tmp_path: Path) -> None:
+    async with guarded_server(tmp_path) as server:
         await server.forbid("spaces", "*", ":namespaces", "request.namespace == request.name && request.name != 'bad'")
         assert (await server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": "bad"}}))[0] == 422
         await server.ok("POST", "/api/v1/namespaces", {"metadata": {"name": "good"}})
@@ -274,11 +252,9 @@ def test_namespaces_and_generated_names(tmp_path: Path) -> None:
         assert made["metadata"]["annotations"] == {"in": "good"}
         await server.ok("DELETE", "/api/v1/namespaces/good")
 
-    with_server(tmp_path, scenario)
 
-
-def test_custom_resources_in_another_version_and_as_parameters(tmp_path: Path) -> None:
-    async def scenario(server: Server) -> None:
+async def test_custom_resources_in_another_version_and_as_parameters(tmp_path: Path) -> None:
+    async with guarded_server(tmp_path) as server:
         schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
         versions = [{"name": name, "served": True, "storage": name == "v1", "schema": schema} for name in ("v1", "v2")]
         names = {"plural": "limits", "kind": "Limit"}
@@ -294,5 +270,3 @@ def test_custom_resources_in_another_version_and_as_parameters(tmp_path: Path) -
         limit = {"apiVersion": "a.example/v2", "kind": "Limit", "metadata": {"name": "x"}}
         assert (await server.ask("POST", limits, {**limit, "max": 7}))[0] == 422
         await server.ok("POST", limits, {**limit, "max": 4})
-
-    with_server(tmp_path, scenario)

@@ -18,7 +18,7 @@ from kajitori.client.transport import TransportSettings
 from kajitori.client.verbs import WireClient
 from kajitori.client.wire import WireResponse
 from kajitori.kit.clock import VirtualClock
-from tests.support.apiserver.secured_server import Identity, World, within
+from tests.support.apiserver.secured_server import Identity, SecuredCluster, secured_cluster
 
 SETTINGS = TransportSettings(connections=64)
 
@@ -40,10 +40,10 @@ class Link:
         return await self.respond(target, body)
 
 
-def link_to(world: World, identity: str) -> Link:
+def link_to(cluster: SecuredCluster, identity: str) -> Link:
     async def respond(target: str, body: bytes) -> WireResponse:
-        request = world.request(identity, "POST", target, body)
-        response = await world.server._http.application(request)
+        request = cluster.request(identity, "POST", target, body)
+        response = await cluster.server._http.application(request)
         return WireResponse(response.status, {}, response.body)
 
     return Link(respond)
@@ -57,25 +57,23 @@ def bind_all(client: WireClient, *names: str):
     return asyncio.gather(*(bind(client, name) for name in names), return_exceptions=True)
 
 
-def test_every_identity_gets_the_responses_of_single_requests(tmp_path):
-    async def scenario(world: World) -> None:
+async def test_every_identity_gets_the_responses_of_single_requests(tmp_path):
+    async with secured_cluster(tmp_path) as cluster:
         seen = set()
-        for identity in world.identities:
-            link = link_to(world, identity)
-            batched = await bind_all(WireClient(BatchingWire(link, world.clock, SETTINGS)), "p", "none")
+        for identity in cluster.identities:
+            link = link_to(cluster, identity)
+            batched = await bind_all(WireClient(BatchingWire(link, cluster.clock, SETTINGS)), "p", "none")
             assert link.targets == [PATH]
             assert list(map(repr, batched)) == list(map(repr, await bind_all(WireClient(link), "p", "none")))
             seen |= {each.status_code for each in batched}
         assert seen == {401, 403, 404, 409}
 
-        client = WireClient(BatchingWire(link_to(world, "sched"), world.clock, SETTINGS))
+        client = WireClient(BatchingWire(link_to(cluster, "sched"), cluster.clock, SETTINGS))
         outcomes = await asyncio.gather(
             bind(client, "p"), bind(client, "p", "other"), bind(client, "none"), return_exceptions=True
         )
         assert [type(each) for each in outcomes] == [Conflict, dict, NotFound]
-        assert (await world.server.objects.get(core.POD, "p", "other"))["spec"]["nodeName"] == "node-2"
-
-    within(tmp_path, scenario)
+        assert (await cluster.server.objects.get(core.POD, "p", "other"))["spec"]["nodeName"] == "node-2"
 
 
 LINE = b"POST /api/v1/namespaces/team/pods/p/binding {}"
@@ -95,24 +93,22 @@ LINE = b"POST /api/v1/namespaces/team/pods/p/binding {}"
     ],
     ids=["empty", "eviction", "exec", "dots", "large", "many", "query", "method"],
 )
-def test_a_batch_with_anything_else_is_rejected_whole(query, body):
+async def test_a_batch_with_anything_else_is_rejected_whole(query, body):
     served = []
 
     async def application(request):
         served.append(request)
         return json_response({})
 
-    response = asyncio.run(
-        with_batches(application)(
-            Request("POST", PATH, Query(query), body=body, connection=SimpleNamespace(is_local=True))
-        )
+    response = await with_batches(application)(
+        Request("POST", PATH, Query(query), body=body, connection=SimpleNamespace(is_local=True))
     )
     assert (response.status, served) == (400, [])
 
 
-def test_only_components_may_batch_other_writes(tmp_path):
-    async def scenario(world: World) -> None:
-        world.identities["simulator"] = Identity(world.certificate("system:kajitori:simulator"))
+async def test_only_components_may_batch_other_writes(tmp_path):
+    async with secured_cluster(tmp_path) as cluster:
+        cluster.identities["simulator"] = Identity(cluster.certificate("system:kajitori:simulator"))
         line = b'PATCH /api/v1/namespaces/team/pods/p/status {"status":{"message":"batched"}}'
         outcomes = {}
         for name, identity, is_local in (
@@ -121,14 +117,12 @@ def test_only_components_may_batch_other_writes(tmp_path):
             ("token on the socket", "sa", True),
             ("simulator", "simulator", False),
         ):
-            request = world.request(identity, "POST", PATH, line, "application/merge-patch+json")
+            request = cluster.request(identity, "POST", PATH, line, "application/merge-patch+json")
             request.connection.is_local = is_local
-            response = await world.server._http.application(request)
+            response = await cluster.server._http.application(request)
             outcomes[name] = separated(response.body)[0][0] if response.status == 200 else response.status
         assert outcomes == {"administrator": 400, "token": 400, "token on the socket": 403, "simulator": 200}
-        assert (await world.server.objects.get(core.POD, "p", "team"))["status"]["message"] == "batched"
-
-    within(tmp_path, scenario)
+        assert (await cluster.server.objects.get(core.POD, "p", "team"))["status"]["message"] == "batched"
 
 
 def scripted(batch_response) -> Link:
@@ -142,28 +136,22 @@ def accepting(count: int) -> WireResponse:
     return WireResponse(200, {}, joined([(201, b"{}")] * count))
 
 
-def test_a_lone_binding_is_sent_as_usual_and_many_are_split():
-    async def main():
-        link = scripted(accepting)
-        client = WireClient(BatchingWire(link, VirtualClock(), SETTINGS))
-        await bind(client, "a")
-        assert await bind_all(client, *(f"p{n}" for n in range(WRITES_MAX + 2))) == [{}] * (WRITES_MAX + 2)
-        return link.targets
-
-    assert asyncio.run(main()) == ["/api/v1/namespaces/team/pods/a/binding", PATH, PATH]
+async def test_a_lone_binding_is_sent_as_usual_and_many_are_split():
+    link = scripted(accepting)
+    client = WireClient(BatchingWire(link, VirtualClock(), SETTINGS))
+    await bind(client, "a")
+    assert await bind_all(client, *(f"p{n}" for n in range(WRITES_MAX + 2))) == [{}] * (WRITES_MAX + 2)
+    assert link.targets == ["/api/v1/namespaces/team/pods/a/binding", PATH, PATH]
 
 
 @pytest.mark.parametrize("status", [403, 404])
-def test_a_server_without_batches_gets_single_requests(status):
-    async def main():
-        link, clock = scripted(lambda _: WireResponse(status, {}, b"no")), VirtualClock()
-        client = WireClient(BatchingWire(link, clock, SETTINGS))
-        for wait_s in (0, 0, RETRY_S):
-            await clock.advance(wait_s)
-            assert await bind_all(client, "a", "b") == [{}, {}]
-        return [target == PATH for target in link.targets]
-
-    assert asyncio.run(main()) == [True, False, False, False, False, True, False, False]
+async def test_a_server_without_batches_gets_single_requests(status):
+    link, clock = scripted(lambda _: WireResponse(status, {}, b"no")), VirtualClock()
+    client = WireClient(BatchingWire(link, clock, SETTINGS))
+    for wait_s in (0, 0, RETRY_S):
+        await clock.advance(wait_s)
+        assert await bind_all(client, "a", "b") == [{}, {}]
+    assert [target == PATH for target in link.targets] == [True, False, False, False, False, True, False, False]
 
 
 def lost(count: int) -> WireResponse:
@@ -179,66 +167,54 @@ def lost(count: int) -> WireResponse:
         (lambda count: accepting(count - 1), Disconnected),
     ],
 )
-def test_bindings_that_may_have_been_written_are_not_repeated(batch_response, error):
-    async def main():
-        link = scripted(batch_response)
-        return await bind_all(WireClient(BatchingWire(link, VirtualClock(), SETTINGS)), "a", "b"), link.targets
-
-    outcomes, targets = asyncio.run(main())
+async def test_bindings_that_may_have_been_written_are_not_repeated(batch_response, error):
+    link = scripted(batch_response)
+    outcomes, targets = await bind_all(WireClient(BatchingWire(link, VirtualClock(), SETTINGS)), "a", "b"), link.targets
     assert ([type(each) for each in outcomes], targets) == ([error, error], [PATH])
 
 
-def test_a_cancelled_binding_leaves_the_others_alone():
-    async def main():
-        client = WireClient(BatchingWire(scripted(accepting), VirtualClock(), SETTINGS))
-        tasks = [asyncio.create_task(bind(client, name)) for name in "abcd"]
-        for task in tasks[:2]:
-            await asyncio.sleep(0)
-            task.cancel()
-        return await asyncio.gather(*tasks, return_exceptions=True)
-
-    assert [type(each) for each in asyncio.run(main())] == [asyncio.CancelledError] * 2 + [dict] * 2
-
-
-def test_slow_namespace_does_not_delay_another_and_a_cancelled_batch_is_abandoned():
-    async def main():
-        abandoned = asyncio.Event()
-
-        async def respond(target: str, body: bytes) -> WireResponse:
-            if b"/slow/" in body:
-                try:
-                    await asyncio.Future()
-                finally:
-                    abandoned.set()
-            return accepting(body.count(b"\n") + 1)
-
-        link = Link(respond)
-        client = WireClient(BatchingWire(link, VirtualClock(), SETTINGS, all_writes=True))
-        slow, quick = (
-            asyncio.gather(*(client.create(core.POD, {}, place) for _ in "ab")) for place in ("slow", "quick")
-        )
-        assert (await quick, link.targets, abandoned.is_set()) == ([{}, {}], [PATH, PATH], False)
-        slow.cancel()
-        await asyncio.gather(slow, abandoned.wait(), return_exceptions=True)
-
-    asyncio.run(main())
+async def test_a_cancelled_binding_leaves_the_others_alone():
+    client = WireClient(BatchingWire(scripted(accepting), VirtualClock(), SETTINGS))
+    tasks = [asyncio.create_task(bind(client, name)) for name in "abcd"]
+    for task in tasks[:2]:
+        await asyncio.sleep(0)
+        task.cancel()
+    assert [type(each) for each in (await asyncio.gather(*tasks, return_exceptions=True))] == [
+        asyncio.CancelledError
+    ] * 2 + [dict] * 2
 
 
-def test_the_wait_for_a_slot_counts_against_the_timeout():
-    async def main():
-        clock, silent = VirtualClock(), Link(lambda target, body: asyncio.Future())
-        outcomes = bind_all(WireClient(BatchingWire(silent, clock, TransportSettings(1, timeout_s=5))), *"abcdef")
-        await clock.advance(5)
-        return [type(each) for each in outcomes.result()]
+async def test_slow_namespace_does_not_delay_another_and_a_cancelled_batch_is_abandoned():
+    abandoned = asyncio.Event()
 
-    assert asyncio.run(main()) == [Disconnected] * 6
+    async def respond(target: str, body: bytes) -> WireResponse:
+        if b"/slow/" in body:
+            try:
+                await asyncio.Future()
+            finally:
+                abandoned.set()
+        return accepting(body.count(b"\n") + 1)
+
+    link = Link(respond)
+    client = WireClient(BatchingWire(link, VirtualClock(), SETTINGS, all_writes=True))
+    slow, quick = (asyncio.gather(*(client.create(core.POD, {}, place) for _ in "ab")) for place in ("slow", "quick"))
+    assert (await quick, link.targets, abandoned.is_set()) == ([{}, {}], [PATH, PATH], False)
+    slow.cancel()
+    await asyncio.gather(slow, abandoned.wait(), return_exceptions=True)
 
 
-def test_a_minimal_response_has_only_the_bodies_of_failures():
+async def test_the_wait_for_a_slot_counts_against_the_timeout():
+    clock, silent = VirtualClock(), Link(lambda target, body: asyncio.Future())
+    outcomes = bind_all(WireClient(BatchingWire(silent, clock, TransportSettings(1, timeout_s=5))), *"abcdef")
+    await clock.advance(5)
+    assert [type(each) for each in outcomes.result()] == [Disconnected] * 6
+
+
+async def test_a_minimal_response_has_only_the_bodies_of_failures():
     async def application(request):
         return json_response({"a": 1}, 409 if "/b/" in request.path else 201)
 
     body = b"\n".join(b"POST /api/v1/namespaces/team/pods/%b/binding {}" % name for name in (b"a", b"b"))
     for headers, first in (({"prefer": "return=minimal"}, b""), ({}, b'{"a":1}')):
-        response = asyncio.run(with_batches(application)(Request("POST", PATH, Query(), headers, body)))
+        response = await with_batches(application)(Request("POST", PATH, Query(), headers, body))
         assert separated(response.body) == [(201, first), (409, b'{"a":1}')]

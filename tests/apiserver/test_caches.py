@@ -4,13 +4,11 @@ import re
 from dataclasses import replace
 
 import orjson
-import pytest
 
 from tests.support.apiserver.every_kind import POD, WIDGETS
-from tests.support.apiserver.secured_server import DAY_S, world
+from tests.support.apiserver.secured_server import DAY_S, secured_cluster
 from tests.support.caches import without_caches
 
-pytestmark = pytest.mark.anyio
 TEAM = "/api/v1/namespaces/team"
 RANDOM = re.compile(rb"[0-9a-f-]{36,}|(web|kube-api-access)-\w{5}|resourceVersion\W+\d+")
 AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
@@ -54,7 +52,7 @@ async def probe(cluster):
 
 
 async def record_responses(folder):
-    async with world(folder) as cluster:
+    async with secured_cluster(folder) as cluster:
         responses = await probe(cluster)
         for method, path, body in CHANGES:
             assert (await cluster.ask("root", method, path, body, patch=method == "PATCH")).status < 300

@@ -1,7 +1,7 @@
 """Changing authorizers, issuers and CAs while the server runs."""
 
-import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from pathlib import Path
 
 import pytest
@@ -28,7 +28,7 @@ current-context: x
 """
 
 
-class World:
+class ReloadingAuth:
     def __init__(self, folder: Path) -> None:
         self.clock = VirtualClock()
         now_s = self.clock.now()
@@ -53,76 +53,64 @@ class World:
         )
 
 
-def run(folder: Path, scenario: Callable[[World], Awaitable[None]]) -> None:
-    async def main() -> None:
-        world = World(folder)
-        await scenario(world)
-        await world.access.close()
-
-    asyncio.run(main())
+@asynccontextmanager
+async def live_auth(folder: Path) -> AsyncIterator[ReloadingAuth]:
+    auth = ReloadingAuth(folder)
+    yield auth
+    await auth.access.close()
 
 
-def test_changed_authorizers_apply_from_the_next_request(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
-        authorizer = w.access.authorizer
+async def test_changed_authorizers_apply_from_the_next_request(tmp_path: Path) -> None:
+    async with live_auth(tmp_path) as auth:
+        authorizer = auth.access.authorizer
         assert authorizer.authorize(ASKED)[0] is Verdict.NO_OPINION
-        w.access.authorize_by(AuthorizationSettings(("RBAC",)))
+        auth.access.authorize_by(AuthorizationSettings(("RBAC",)))
         assert authorizer.authorize(ASKED)[0] is Verdict.ALLOW
-        assert w.access.incomplete(ASKED.user) == []
-        webhook = Webhook(kubeconfig=w.kubeconfig)
-        w.access.authorize_by(AuthorizationSettings((webhook,)))
-        assert (authorizer.authorize(ASKED)[0], w.access.incomplete(ASKED.user)) == (Verdict.ASK, [NO_RULES])
+        assert auth.access.incomplete(ASKED.user) == []
+        webhook = Webhook(kubeconfig=auth.kubeconfig)
+        auth.access.authorize_by(AuthorizationSettings((webhook,)))
+        assert (authorizer.authorize(ASKED)[0], auth.access.incomplete(ASKED.user)) == (Verdict.ASK, [NO_RULES])
         with pytest.raises(BadConfiguration):
-            w.access.authorize_by(AuthorizationSettings((Webhook(kubeconfig=tmp_path / "none"),)))
+            auth.access.authorize_by(AuthorizationSettings((Webhook(kubeconfig=tmp_path / "none"),)))
         assert authorizer.authorize(ASKED)[0] is Verdict.ASK
 
-    run(tmp_path, scenario)
 
-
-def test_replaced_webhook_is_closed_after_its_last_call(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
-        w.access.authorize_by(AuthorizationSettings((Webhook(kubeconfig=w.kubeconfig),)))
-        (caller,) = w.access._callers
-        w.access.authorize_by(AuthorizationSettings(("RBAC",)))
-        await w.clock.advance(59)
+async def test_replaced_webhook_is_closed_after_its_last_call(tmp_path: Path) -> None:
+    async with live_auth(tmp_path) as auth:
+        auth.access.authorize_by(AuthorizationSettings((Webhook(kubeconfig=auth.kubeconfig),)))
+        (caller,) = auth.access._callers
+        auth.access.authorize_by(AuthorizationSettings(("RBAC",)))
+        await auth.clock.advance(59)
         assert not caller._transport._closed
-        await w.clock.advance(1)
+        await auth.clock.advance(1)
         assert caller._transport._closed
 
-    run(tmp_path, scenario)
 
-
-def test_closing_closes_the_callers_of_webhooks(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
-        w.access.authorize_by(AuthorizationSettings((Webhook(kubeconfig=w.kubeconfig),)))
-        (caller,) = w.access._callers
-        await w.access.close()
+async def test_closing_closes_the_callers_of_webhooks(tmp_path: Path) -> None:
+    async with live_auth(tmp_path) as auth:
+        auth.access.authorize_by(AuthorizationSettings((Webhook(kubeconfig=auth.kubeconfig),)))
+        (caller,) = auth.access._callers
+        await auth.access.close()
         assert caller._transport._closed
 
-    run(tmp_path, scenario)
 
-
-def test_issuers_change_but_not_the_anonymous_or_the_static_tokens(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
-        authenticator = w.access.authenticator
-        w.access.authenticate_by(AuthenticationSettings())
+async def test_issuers_change_but_not_the_anonymous_or_the_static_tokens(tmp_path: Path) -> None:
+    async with live_auth(tmp_path) as auth:
+        authenticator = auth.access.authenticator
+        auth.access.authenticate_by(AuthenticationSettings())
         assert (await authenticator.authenticate(Credentials(bearer_token="static"))).name == "static"
         with pytest.raises(BadConfiguration, match="anonymous: cannot change at run time"):
-            w.access.authenticate_by(AuthenticationSettings(anonymous=Anonymous(False)))
+            auth.access.authenticate_by(AuthenticationSettings(anonymous=Anonymous(False)))
         assert await authenticator.authenticate(Credentials()) == ANONYMOUS
 
-    run(tmp_path, scenario)
 
-
-def test_cas_are_reloaded_from_the_file(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
-        before = w.access.trust.clients.pem
-        w.bundle.write_text("nothing")
+async def test_cas_are_reloaded_from_the_file(tmp_path: Path) -> None:
+    async with live_auth(tmp_path) as auth:
+        before = auth.access.trust.clients.pem
+        auth.bundle.write_text("nothing")
         with pytest.raises(BadConfiguration):
-            w.access.reload_trust()
-        assert w.access.trust.clients.pem == before
-        w.bundle.write_bytes(w.other.certificate)
-        w.access.reload_trust()
-        assert Anchors(w.other.certificate).pem in w.access.trust.published["client-ca-file"].encode()
-
-    run(tmp_path, scenario)
+            auth.access.reload_trust()
+        assert auth.access.trust.clients.pem == before
+        auth.bundle.write_bytes(auth.other.certificate)
+        auth.access.reload_trust()
+        assert Anchors(auth.other.certificate).pem in auth.access.trust.published["client-ca-file"].encode()

@@ -1,8 +1,8 @@
 """Eviction, waiting and rejection when the memory budget is exhausted."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
-from contextlib import AsyncExitStack
+from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack, asynccontextmanager
 
 import pytest
 
@@ -71,7 +71,7 @@ class Client(asyncio.Transport):
     def resume_reading(self) -> None: ...
 
 
-class World:
+class BudgetedServer:
     def __init__(self) -> None:
         self.clock = VirtualClock()
         self.server = HttpServer(self._respond, self.clock, Limits(memory_bytes=LIMIT))
@@ -94,146 +94,123 @@ class World:
         return client
 
 
-def play(scenario: Callable[[World], Awaitable[None]]) -> None:
-    async def main() -> None:
-        world = World()
-        await scenario(world)
-        for connection in list(world.server._connections):
-            connection._transport.abort()
-        await world.clock.settle()
-        assert world.budget.used == 0
-
-    asyncio.run(main())
+@asynccontextmanager
+async def budgeted_server() -> AsyncIterator[BudgetedServer]:
+    budgeted = BudgetedServer()
+    yield budgeted
+    for connection in list(budgeted.server._connections):
+        connection._transport.abort()
+    await budgeted.clock.settle()
+    assert budgeted.budget.used == 0
 
 
-def test_the_reader_that_stalled_first_is_evicted_and_an_older_healthy_one_is_not() -> None:
-    async def scenario(world: World) -> None:
-        healthy, *stalled = [await world.get(3 * MIB) for _ in range(4)]
+async def test_the_reader_that_stalled_first_is_evicted_and_an_older_healthy_one_is_not() -> None:
+    async with budgeted_server() as budgeted:
+        healthy, *stalled = [await budgeted.get(3 * MIB) for _ in range(4)]
         await healthy.read(MIB)
-        await world.get(3 * MIB)
+        await budgeted.get(3 * MIB)
         assert [each.is_closed for each in (healthy, *stalled)] == [False, True, False, False]
         await healthy.read(3 * MIB)
         assert healthy.received.count(b"x") == 3 * MIB
 
-    play(scenario)
 
-
-def test_trickle_reading_does_not_count_as_progress() -> None:
-    async def scenario(world: World) -> None:
-        trickling, *others = [await world.get(3 * MIB) for _ in range(4)]
+async def test_trickle_reading_does_not_count_as_progress() -> None:
+    async with budgeted_server() as budgeted:
+        trickling, *others = [await budgeted.get(3 * MIB) for _ in range(4)]
         await trickling.read(1)
-        await world.get(3 * MIB)
+        await budgeted.get(3 * MIB)
         assert [each.is_closed for each in (trickling, *others)] == [True, False, False, False]
 
-    play(scenario)
+
+async def test_a_response_that_many_clients_get_counts_once() -> None:
+    async with budgeted_server() as budgeted:
+        assert not any(each.is_closed for each in [await budgeted.get("shared") for _ in range(20)])
 
 
-def test_a_response_that_many_clients_get_counts_once() -> None:
-    async def scenario(world: World) -> None:
-        assert not any(each.is_closed for each in [await world.get("shared") for _ in range(20)])
-
-    play(scenario)
-
-
-def test_a_response_larger_than_the_budget_is_served() -> None:
-    async def scenario(world: World) -> None:
-        client = await world.get(LIMIT + MIB)
-        await world.clock.advance(10 * STALLED_S)
+async def test_a_response_larger_than_the_budget_is_served() -> None:
+    async with budgeted_server() as budgeted:
+        client = await budgeted.get(LIMIT + MIB)
+        await budgeted.clock.advance(10 * STALLED_S)
         await client.read(2 * LIMIT)
         assert client.received.count(b"x") == LIMIT + MIB
 
-    play(scenario)
 
-
-def test_a_response_that_is_never_read_ends_with_the_idle_timeout() -> None:
-    async def scenario(world: World) -> None:
-        client = await world.get(MIB)
-        await world.clock.advance(2 * world.server.limits.idle_timeout_s)
+async def test_a_response_that_is_never_read_ends_with_the_idle_timeout() -> None:
+    async with budgeted_server() as budgeted:
+        client = await budgeted.get(MIB)
+        await budgeted.clock.advance(2 * budgeted.server.limits.idle_timeout_s)
         assert client.is_closed
 
-    play(scenario)
 
-
-def test_pipelined_requests_wait_until_their_client_reads() -> None:
-    async def scenario(world: World) -> None:
-        client = await world.get(50_000, times=10)
-        assert world.served == 1
+async def test_pipelined_requests_wait_until_their_client_reads() -> None:
+    async with budgeted_server() as budgeted:
+        client = await budgeted.get(50_000, times=10)
+        assert budgeted.served == 1
         await client.read(MIB)
         assert client.received.count(b"x") == 500_000
 
-    play(scenario)
 
-
-def test_a_connection_that_was_taken_over_knows_its_unsent_bytes_and_can_be_evicted() -> None:
-    async def scenario(world: World) -> None:
-        client = Client(world.server, b"")
+async def test_a_connection_that_was_taken_over_knows_its_unsent_bytes_and_can_be_evicted() -> None:
+    async with budgeted_server() as budgeted:
+        client = Client(budgeted.server, b"")
         _, writer = await client.connection.take()
         writer.write(b"x" * (3 * MIB))
         assert writer.transport.get_write_buffer_size() == 3 * MIB - len(client.received)
         draining = asyncio.create_task(writer.drain())
-        await world.clock.advance(0.01)
+        await budgeted.clock.advance(0.01)
         assert not draining.done()
         for _ in range(4):
-            await world.get(3 * MIB)
+            await budgeted.get(3 * MIB)
         assert client.is_closed
         draining.cancel()
 
-    play(scenario)
 
-
-def test_unfinished_uploads_get_429_oldest_first_and_displace_no_reader() -> None:
-    async def scenario(world: World) -> None:
-        reader, uploads = await world.get(3 * MIB), []
+async def test_unfinished_uploads_get_429_oldest_first_and_displace_no_reader() -> None:
+    async with budgeted_server() as budgeted:
+        reader, uploads = await budgeted.get(3 * MIB), []
         for _ in range(8):
-            uploads.append(Client(world.server, UPLOAD + b" " * (2 * MIB - 1)))
-            await world.clock.advance(0.01)
+            uploads.append(Client(budgeted.server, UPLOAD + b" " * (2 * MIB - 1)))
+            await budgeted.clock.advance(0.01)
         assert [b"429 Too Many" in each.received for each in uploads] == [True] * 5 + [False] * 3
         assert b"Retry-After: 1" in uploads[0].received
         assert not reader.is_closed
         uploads[-1].send(b" ")
-        await world.clock.settle()
+        await budgeted.clock.settle()
         assert uploads[-1].received.startswith(b"HTTP/1.1 200")
 
-    play(scenario)
 
-
-def test_replaced_objects_count_against_stalled_clients() -> None:
-    async def scenario(world: World) -> None:
-        clients = [await world.get("retaining") for _ in range(5)]
-        await world.clock.advance(2 * STALLED_S)
+async def test_replaced_objects_count_against_stalled_clients() -> None:
+    async with budgeted_server() as budgeted:
+        clients = [await budgeted.get("retaining") for _ in range(5)]
+        await budgeted.clock.advance(2 * STALLED_S)
         assert [each.is_closed for each in clients] == [True, True, False, False, False]
 
-    play(scenario)
 
-
-def test_new_work_is_rejected_while_readers_fill_the_budget_and_admitted_once_they_stall() -> None:
-    async def scenario(world: World) -> None:
-        clients = [await world.get(3 * MIB) for _ in range(4)]
+async def test_new_work_is_rejected_while_readers_fill_the_budget_and_admitted_once_they_stall() -> None:
+    async with budgeted_server() as budgeted:
+        clients = [await budgeted.get(3 * MIB) for _ in range(4)]
         with pytest.raises(TooManyRequests):
-            world.budget.admit()
-        await world.clock.advance(STALLED_S)
-        world.budget.admit()
+            budgeted.budget.admit()
+        await budgeted.clock.advance(STALLED_S)
+        budgeted.budget.admit()
         assert [each.is_closed for each in clients] == [True, False, False, False]
 
-    play(scenario)
 
+async def test_a_reservation_waits_for_a_limited_time_and_smaller_ones_pass_it() -> None:
+    async with budgeted_server() as budgeted:
 
-def test_a_reservation_waits_for_a_limited_time_and_smaller_ones_pass_it() -> None:
-    async def scenario(world: World) -> None:
         async def work(size: int, user: str = "ann", body: int = 0) -> None:
-            async with world.budget.reserve(size, user, body):
+            async with budgeted.budget.reserve(size, user, body):
                 pass
 
         async with AsyncExitStack() as stack:
-            await stack.enter_async_context(world.budget.reserve(10 * LIMIT, "ann"))
+            await stack.enter_async_context(budgeted.budget.reserve(10 * LIMIT, "ann"))
             late = asyncio.create_task(work(LIMIT, body=3 * MIB))
-            await world.clock.advance(1)
+            await budgeted.clock.advance(1)
             await work(MIB)
             with pytest.raises(TooManyRequests):
                 await work(LIMIT, body=3 * MIB)
             other = asyncio.create_task(work(LIMIT, "bob", 3 * MIB))
-            await world.clock.advance(WAIT_S - 0.5)
+            await budgeted.clock.advance(WAIT_S - 0.5)
             assert isinstance(late.exception(), TooManyRequests)
         await other
-
-    play(scenario)

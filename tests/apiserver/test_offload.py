@@ -15,59 +15,47 @@ def _where() -> tuple[int, bool]:
     return threading.get_ident(), is_inline_attempt()
 
 
-def test_small_work_runs_inline_and_large_work_in_a_thread() -> None:
-    async def scenario() -> None:
-        offloader, here = Offloader(), threading.get_ident()
-        assert await offloader.run(LARGE_BYTES, _where) == (here, False)
-        assert (await offloader.run(LARGE_BYTES + 1, _where))[0] != here
-        assert await offloader.attempt(LARGE_BYTES, _where) == (here, True)
-        thread, hurried = await offloader.attempt(LARGE_BYTES + 1, _where)
-        assert thread != here and not hurried and not is_inline_attempt()
-        offloader.close()
-
-    asyncio.run(scenario())
+async def test_small_work_runs_inline_and_large_work_in_a_thread() -> None:
+    offloader, here = Offloader(), threading.get_ident()
+    assert await offloader.run(LARGE_BYTES, _where) == (here, False)
+    assert (await offloader.run(LARGE_BYTES + 1, _where))[0] != here
+    assert await offloader.attempt(LARGE_BYTES, _where) == (here, True)
+    thread, hurried = await offloader.attempt(LARGE_BYTES + 1, _where)
+    assert thread != here and not hurried and not is_inline_attempt()
+    offloader.close()
 
 
-def test_event_loop_stays_responsive_during_offloaded_work() -> None:
-    async def scenario() -> None:
-        offloader, responded = Offloader(), threading.Event()
-        work = asyncio.ensure_future(offloader.run(LARGE_BYTES + 1, responded.wait, 60))
-        await asyncio.sleep(0)
-        assert offloader.busy == 1
-        responded.set()  # only a loop that is not blocked can do this
-        assert await work is True and offloader.busy == 0
-        offloader.close()
-
-    asyncio.run(scenario())
+async def test_event_loop_stays_responsive_during_offloaded_work() -> None:
+    offloader, responded = Offloader(), threading.Event()
+    work = asyncio.ensure_future(offloader.run(LARGE_BYTES + 1, responded.wait, 60))
+    await asyncio.sleep(0)
+    assert offloader.busy == 1
+    responded.set()  # only a loop that is not blocked can do this
+    assert await work is True and offloader.busy == 0
+    offloader.close()
 
 
-def test_inline_work_that_runs_too_long_is_retried_in_a_thread() -> None:
+async def test_inline_work_that_runs_too_long_is_retried_in_a_thread() -> None:
     def work() -> int:
         if is_inline_attempt():
             raise TooSlowForLoop
         return threading.get_ident()
 
-    async def scenario() -> None:
-        offloader = Offloader()
-        assert await offloader.attempt(1, work) != threading.get_ident()
-        offloader.close()
-
-    asyncio.run(scenario())
+    offloader = Offloader()
+    assert await offloader.attempt(1, work) != threading.get_ident()
+    offloader.close()
 
 
 @pytest.mark.parametrize("size", [1, LARGE_BYTES + 1])
-def test_errors_propagate_from_inline_and_offloaded_work(size: int) -> None:
+async def test_errors_propagate_from_inline_and_offloaded_work(size: int) -> None:
     def reject() -> None:
         raise BadRequest("no")
 
-    async def scenario() -> None:
-        offloader = Offloader()
-        for way in (offloader.run, offloader.attempt):
-            with pytest.raises(BadRequest):
-                await way(size, reject)
-        offloader.close()
-
-    asyncio.run(scenario())
+    offloader = Offloader()
+    for way in (offloader.run, offloader.attempt):
+        with pytest.raises(BadRequest):
+            await way(size, reject)
+    offloader.close()
 
 
 def _ruled(*rules: str) -> CustomValidation:
@@ -81,7 +69,7 @@ DEAR = "self.list.all(x, self.list.all(y, x >= 0 && y >= 0))"
 
 
 @pytest.mark.parametrize(("size", "moved"), [(5, False), (400, True)])
-def test_expensive_rules_are_offloaded_with_the_same_errors(size: int, moved: bool) -> None:
+async def test_expensive_rules_are_offloaded_with_the_same_errors(size: int, moved: bool) -> None:
     validation, places = _ruled(DEAR, "self.list[0] > 7"), []
     obj = {"spec": {"list": [1] * size}}
 
@@ -89,29 +77,23 @@ def test_expensive_rules_are_offloaded_with_the_same_errors(size: int, moved: bo
         places.append(threading.get_ident())
         return [str(error) for error in validation.validate(obj)]
 
-    async def scenario() -> list[str]:
-        offloader = Offloader()
-        found = await offloader.attempt(1, judge)
-        offloader.close()
-        return found
-
-    assert asyncio.run(scenario()) == [str(error) for error in validation.validate(obj)] != []
+    offloader = Offloader()
+    found = await offloader.attempt(1, judge)
+    offloader.close()
+    assert found == [str(error) for error in validation.validate(obj)] != []
     assert (len(set(places)) == 2) is moved
 
 
-def test_many_rules_are_compiled_in_a_thread() -> None:
+async def test_many_rules_are_compiled_in_a_thread() -> None:
     validation, places = _ruled(*(f"self.list[0] != {number}" for number in range(2, 1500))), []
-
-    async def scenario() -> None:
-        offloader = Offloader()
-        for _ in range(2):
-            places.append([])
-            assert await offloader.attempt(1, judge) == []
-        offloader.close()
 
     def judge() -> list[object]:
         places[-1].append(threading.get_ident())
         return list(validation.validate({"spec": {"list": [1]}}))
 
-    asyncio.run(scenario())
+    offloader = Offloader()
+    for _ in range(2):
+        places.append([])
+        assert await offloader.attempt(1, judge) == []
+    offloader.close()
     assert [len(each) for each in places] == [2, 1]

@@ -23,7 +23,7 @@ from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Request
 from tests.support.apiserver import new_objects
-from tests.support.apiserver.secured_server import DAY_S, World, binding, within, world
+from tests.support.apiserver.secured_server import DAY_S, SecuredCluster, binding, secured_cluster
 
 TABLE = Path(__file__).with_name("permissions.txt")
 
@@ -166,35 +166,31 @@ ROWS = [
 _CELLS = {401: "!", 403: "-"}
 
 
-async def _cell(world: World, identity: str, row: Row) -> str:
-    response = await world.ask(identity, row.method, row.path, row.body, patch=row.patch)
+async def _cell(cluster: SecuredCluster, identity: str, row: Row) -> str:
+    response = await cluster.ask(identity, row.method, row.path, row.body, patch=row.patch)
     assert response.status < 500 or row.text.startswith(("log", "proxy")), (identity, row, response.body)
     return _CELLS.get(response.status, "+")
 
 
-async def table_of(world: World) -> str:
-    names = list(world.identities)
+async def table_of(cluster: SecuredCluster) -> str:
+    names = list(cluster.identities)
     width = max(len(row.text) for row in ROWS) + 2
     height = max(map(len, names))
     # Names are written from top to bottom, so that a column is two characters wide.
     head = [" " * width + " ".join(name.rjust(height)[line] for name in names) for line in range(height)]
-    lines = [row.text.ljust(width) + " ".join([await _cell(world, name, row) for name in names]) for row in ROWS]
+    lines = [row.text.ljust(width) + " ".join([await _cell(cluster, name, row) for name in names]) for row in ROWS]
     return "\n".join(line.rstrip() for line in [*head, *lines]) + "\n"
 
 
-def test_every_identity_has_exactly_the_permissions_in_the_table(tmp_path: Path) -> None:
-    async def scenario(world: World) -> None:
-        assert (await table_of(world)).splitlines() == TABLE.read_text().split("\n\n")[0].splitlines()
-
-    within(tmp_path, scenario)
+async def test_every_identity_has_exactly_the_permissions_in_the_table(tmp_path: Path) -> None:
+    async with secured_cluster(tmp_path) as cluster:
+        assert (await table_of(cluster)).splitlines() == TABLE.read_text().split("\n\n")[0].splitlines()
 
 
-def test_no_verb_creates_an_object_without_create_permission(tmp_path: Path) -> None:
-    async def scenario(world: World) -> None:
-        table = await new_objects.table_of(world)
+async def test_no_verb_creates_an_object_without_create_permission(tmp_path: Path) -> None:
+    async with secured_cluster(tmp_path) as cluster:
+        table = await new_objects.table_of(cluster)
         assert table.splitlines() == TABLE.read_text().split("\n\n")[1].splitlines()
-
-    within(tmp_path, scenario)
 
 
 FORBIDDEN = [
@@ -210,28 +206,26 @@ FORBIDDEN = [
 
 
 @pytest.mark.parametrize(("identity", "method", "path"), FORBIDDEN)
-def test_forbidden_response_does_not_reveal_whether_the_object_exists(
+async def test_forbidden_response_does_not_reveal_whether_the_object_exists(
     tmp_path: Path, identity: str, method: str, path: str
 ) -> None:
-    async def scenario(world: World) -> None:
+    async with secured_cluster(tmp_path) as cluster:
         existing = {"secrets": "s", "configmaps": "c", "pods": "p", "serviceaccounts": "default", "nodes": "node-1"}
         plural = path.split("/{}")[0].rpartition("/")[2]
         body = {} if method in ("POST", "PATCH") else None
         responses = []
         for name in (existing[plural], "absent"):
-            response = await world.ask(identity, method, path.format(name), body, patch=method == "PATCH")
+            response = await cluster.ask(identity, method, path.format(name), body, patch=method == "PATCH")
             assert response.status == 403
             shown = (response.body.replace(f'"{name}"'.encode(), b'"*"'), response.headers, response.content_type)
             responses.append((shown[0].replace(f'\\"{name}\\"'.encode(), b'\\"*\\"'), *shown[1:]))
         assert responses[0] == responses[1]
 
-    within(tmp_path, scenario)
-
 
 @pytest.mark.parametrize("query", ["", "?watch=true", "?limit=1", "?resourceVersion=999999", "?labelSelector=("])
-def test_forbidden_list_leaks_no_count_revision_or_validation_result(tmp_path: Path, query: str) -> None:
-    async def scenario(world: World) -> None:
-        response = await world.ask("user", "GET", f"{TEAM}/secrets{query}")
+async def test_forbidden_list_leaks_no_count_revision_or_validation_result(tmp_path: Path, query: str) -> None:
+    async with secured_cluster(tmp_path) as cluster:
+        response = await cluster.ask("user", "GET", f"{TEAM}/secrets{query}")
         verb = "watch" if "watch" in query else "list"
         assert response.status == 403
         assert orjson.loads(response.body) == {
@@ -248,39 +242,30 @@ def test_forbidden_list_leaks_no_count_revision_or_validation_result(tmp_path: P
         assert response.stream is None
         assert response.source is None
 
-    within(tmp_path, scenario)
 
-
-def test_credential_expires_on_an_open_connection(tmp_path: Path) -> None:
+async def test_credential_expires_on_an_open_connection(tmp_path: Path) -> None:
     """The same certificate or token comes with every request of a kept-alive connection."""
-
-    async def scenario(world: World) -> None:
+    async with secured_cluster(tmp_path) as cluster:
         for identity, lasts_s in (("sa", 3600.0 + LEEWAY_S), ("viewer", 365 * DAY_S)):
-            assert (await world.ask(identity, "GET", "/version")).status == 200
-            await world.clock.advance(lasts_s + LEEWAY_S + 2)
-            assert (await world.ask(identity, "GET", "/version")).status == 401
-
-    within(tmp_path, scenario)
+            assert (await cluster.ask(identity, "GET", "/version")).status == 200
+            await cluster.clock.advance(lasts_s + LEEWAY_S + 2)
+            assert (await cluster.ask(identity, "GET", "/version")).status == 401
 
 
-def test_deleting_a_service_account_invalidates_its_token(tmp_path: Path) -> None:
-    async def scenario(world: World) -> None:
-        assert (await world.ask("sa", "GET", "/version")).status == 200
-        await world.server.objects.delete(core.SERVICE_ACCOUNT, "app", "team")
-        await world.clock.settle()
-        assert (await world.ask("sa", "GET", "/version")).status == 401
-
-    within(tmp_path, scenario)
+async def test_deleting_a_service_account_invalidates_its_token(tmp_path: Path) -> None:
+    async with secured_cluster(tmp_path) as cluster:
+        assert (await cluster.ask("sa", "GET", "/version")).status == 200
+        await cluster.server.objects.delete(core.SERVICE_ACCOUNT, "app", "team")
+        await cluster.clock.settle()
+        assert (await cluster.ask("sa", "GET", "/version")).status == 401
 
 
-def test_revoked_role_applies_immediately(tmp_path: Path) -> None:
-    async def scenario(world: World) -> None:
-        assert (await world.ask("viewer", "GET", f"{TEAM}/pods")).status == 200
-        await world.ask("root", "DELETE", f"{RBAC}/namespaces/team/rolebindings/view")
-        await world.clock.settle()
-        assert (await world.ask("viewer", "GET", f"{TEAM}/pods")).status == 403
-
-    within(tmp_path, scenario)
+async def test_revoked_role_applies_immediately(tmp_path: Path) -> None:
+    async with secured_cluster(tmp_path) as cluster:
+        assert (await cluster.ask("viewer", "GET", f"{TEAM}/pods")).status == 200
+        await cluster.ask("root", "DELETE", f"{RBAC}/namespaces/team/rolebindings/view")
+        await cluster.clock.settle()
+        assert (await cluster.ask("viewer", "GET", f"{TEAM}/pods")).status == 403
 
 
 MARK = "never-to-be-seen"
@@ -340,35 +325,32 @@ def _odd_path(rng: random.Random) -> str:
 
 
 @pytest.mark.parametrize("identity", ["nobody", "user", "viewer", "sa", "node-2", "actor", "acting", "sched", "forged"])
-def test_unusual_requests_cannot_read_a_secret(tmp_path: Path, identity: str) -> None:
+async def test_unusual_requests_cannot_read_a_secret(tmp_path: Path, identity: str) -> None:
     """The requests combine paths, methods, queries and forms of responses at random, with a fixed seed."""
-
-    async def scenario(world: World) -> None:
+    async with secured_cluster(tmp_path) as cluster:
         data = {"stringData": {"a": MARK}, "metadata": {"annotations": {"note": MARK}}}
-        await world.ask("root", "PATCH", f"{TEAM}/secrets/s", data, patch=True)
+        await cluster.ask("root", "PATCH", f"{TEAM}/secrets/s", data, patch=True)
         mark = (MARK.encode(), base64.b64encode(MARK.encode()))
-        seen = await _everything_sent(await world.ask("root", "GET", f"{TEAM}/secrets/s"))
+        seen = await _everything_sent(await cluster.ask("root", "GET", f"{TEAM}/secrets/s"))
         assert all(each in seen for each in mark)
         rng = random.Random(identity)
-        who = world.identities[identity]
+        who = cluster.identities[identity]
         for _ in range(500):
             path, query = _odd_path(rng), rng.choice(_QUERIES)
             headers = {**who.headers, "accept": rng.choice(_ACCEPTS)}
             request = Request(rng.choice(_METHODS), path, Query(query), headers, b"{}", certificate=who.certificate)
-            response = await world.server._pipeline(request)
+            response = await cluster.server._pipeline(request)
             shown = f"{request.method} {path}?{query}"
             assert response.status != 500, shown
             sent = await _everything_sent(response)
             assert not any(each in sent for each in mark), shown
-
-    within(tmp_path, scenario)
 
 
 if __name__ == "__main__":
 
     async def _show() -> None:
         with tempfile.TemporaryDirectory() as folder:
-            async with world(Path(folder)) as made:
+            async with secured_cluster(Path(folder)) as made:
                 sys.stdout.write(f"{await table_of(made)}\n{await new_objects.table_of(made)}")
 
     asyncio.run(_show())

@@ -15,6 +15,7 @@ from kajitori.apiserver.requests.interfaces import ANONYMOUS, Attributes, User, 
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Request
+from kajitori.testing.cluster import ControlPlane
 
 JANE = User("jane", ("system:authenticated",))
 
@@ -65,15 +66,12 @@ def secured(plane, *allowed, **extension):
         ("/api/v1/configmaps?timeoutSeconds=5", 200),
     ],
 )
-def test_invalid_timeout_is_rejected(in_cluster, path, status):
-    async def scenario(plane):
-        secured(plane)
-        code, body = await ask(plane, path, "root")
-        assert code == status
-        if status == 400:
-            assert body["message"].startswith("invalid timeout specified in the request URL - time: ")
-
-    in_cluster(scenario)
+async def test_invalid_timeout_is_rejected(plane, path, status):
+    secured(plane)
+    code, body = await ask(plane, path, "root")
+    assert code == status
+    if status == 400:
+        assert body["message"].startswith("invalid timeout specified in the request URL - time: ")
 
 
 async def ask(plane, path, token="", method="GET", **headers):
@@ -85,13 +83,10 @@ async def ask(plane, path, token="", method="GET", **headers):
     return response.status, orjson.loads(response.body) if response.body[:1] == b"{" else response.body
 
 
-def test_invalid_token_is_unauthorized(in_cluster):
-    async def scenario(plane):
-        secured(plane)
-        status, response = await ask(plane, "/api/v1/pods", "bad")
-        assert status == 401 and response["reason"] == "Unauthorized" and response["message"] == "Unauthorized"
-
-    in_cluster(scenario)
+async def test_invalid_token_is_unauthorized(plane):
+    secured(plane)
+    status, response = await ask(plane, "/api/v1/pods", "bad")
+    assert status == 401 and response["reason"] == "Unauthorized" and response["message"] == "Unauthorized"
 
 
 @pytest.mark.parametrize(
@@ -117,58 +112,44 @@ def test_invalid_token_is_unauthorized(in_cluster):
         ("GET", "/metrics", 'forbidden: User "jane" cannot get path "/metrics"'),
     ],
 )
-def test_forbidden_message_matches_upstream(in_cluster, method, path, message):
-    async def scenario(plane):
-        secured(plane)
-        status, response = await ask(plane, path, "jane", method)
-        assert (status, response["reason"], response["message"]) == (403, "Forbidden", message)
-
-    in_cluster(scenario)
+async def test_forbidden_message_matches_upstream(plane, method, path, message):
+    secured(plane)
+    status, response = await ask(plane, path, "jane", method)
+    assert (status, response["reason"], response["message"]) == (403, "Forbidden", message)
 
 
-def test_request_without_credentials_is_anonymous(in_cluster):
-    async def scenario(plane):
-        secured(plane, "get /version")
-        assert (await ask(plane, "/version"))[0] == 200
-        status, response = await ask(plane, "/api/v1/pods")
-        assert status == 403 and 'User "system:anonymous"' in response["message"]
-
-    in_cluster(scenario)
+async def test_request_without_credentials_is_anonymous(plane):
+    secured(plane, "get /version")
+    assert (await ask(plane, "/version"))[0] == 200
+    status, response = await ask(plane, "/api/v1/pods")
+    assert status == 403 and 'User "system:anonymous"' in response["message"]
 
 
-def test_every_request_has_an_audit_id_that_the_client_may_set(in_cluster):
-    async def scenario(plane):
-        secured(plane, "get /version")
-        pipeline = plane.server._pipeline
-        chosen = await pipeline.respond(Request("GET", "/version", headers={"audit-id": "mine"}), None)
-        assert b"Audit-Id: mine\r\n" in chosen.lines
-        given = [
-            (await pipeline.respond(Request("GET", path), None)).lines for path in ("/version", "/api", "/version")
-        ]
-        assert len({line for line in given if b"Audit-Id: " in line}) == 3
-
-    in_cluster(scenario)
+async def test_every_request_has_an_audit_id_that_the_client_may_set(plane):
+    secured(plane, "get /version")
+    pipeline = plane.server._pipeline
+    chosen = await pipeline.respond(Request("GET", "/version", headers={"audit-id": "mine"}), None)
+    assert b"Audit-Id: mine\r\n" in chosen.lines
+    given = [(await pipeline.respond(Request("GET", path), None)).lines for path in ("/version", "/api", "/version")]
+    assert len({line for line in given if b"Audit-Id: " in line}) == 3
 
 
-def test_impersonation(in_cluster):
-    async def scenario(plane):
-        rules = secured(plane, "list pods")
-        status, response = await ask(plane, "/api/v1/pods", "jane", impersonate_user="bob")
-        assert status == 403 and 'cannot impersonate-on:user-info:list resource "pods"' in response["message"]
-        status, _ = await ask(
-            plane, "/api/v1/pods", "root", impersonate_user="bob", impersonate_group="a\nb, c", impersonate_uid="7"
-        )
-        assert status == 200
-        acting = rules.asked[-1].user
-        assert acting == User("bob", ("a", "b, c", "system:authenticated"), "7")
-        status, _ = await ask(plane, "/api/v1/pods", "root", impersonate_user="system:serviceaccount:default:x")
-        assert status == 200
-        assert "system:serviceaccounts:default" in rules.asked[-1].user.groups
-        assert rules.asked[-2].resource == "serviceaccounts" and rules.asked[-2].name == "x"
-        status, _ = await ask(plane, "/api/v1/pods", "root", impersonate_group="a")
-        assert status == 400
-
-    in_cluster(scenario)
+async def test_impersonation(plane):
+    rules = secured(plane, "list pods")
+    status, response = await ask(plane, "/api/v1/pods", "jane", impersonate_user="bob")
+    assert status == 403 and 'cannot impersonate-on:user-info:list resource "pods"' in response["message"]
+    status, _ = await ask(
+        plane, "/api/v1/pods", "root", impersonate_user="bob", impersonate_group="a\nb, c", impersonate_uid="7"
+    )
+    assert status == 200
+    acting = rules.asked[-1].user
+    assert acting == User("bob", ("a", "b, c", "system:authenticated"), "7")
+    status, _ = await ask(plane, "/api/v1/pods", "root", impersonate_user="system:serviceaccount:default:x")
+    assert status == 200
+    assert "system:serviceaccounts:default" in rules.asked[-1].user.groups
+    assert rules.asked[-2].resource == "serviceaccounts" and rules.asked[-2].name == "x"
+    status, _ = await ask(plane, "/api/v1/pods", "root", impersonate_group="a")
+    assert status == 400
 
 
 def test_bearer_token_in_a_websocket_subprotocol():
@@ -213,60 +194,51 @@ def test_request_info_from_the_path(method, target, expected):
     assert found == expected
 
 
-def test_rejection_by_priority_and_fairness_has_retry_after(in_cluster):
-    async def scenario(plane):
-        secured(plane, "list pods")
-        request = Request("GET", "/api/v1/pods", headers={"authorization": "Bearer jane"})
-        flow = plane.server._flow.flow_of(Attributes(JANE, "list", "", "v1", "pods", path="/api/v1/pods"))
-        assert plane.server._flow.enter(flow, 600, False)
-        response = await plane.server._pipeline(request)
-        assert response.status == 429 and ("Retry-After", "1") in response.headers
-        assert orjson.loads(response.body)["message"] == "Too many requests, please try again later."
-        plane.server._flow.leave(flow, 600, False, None)
-        await plane.settle()
-        response = await plane.server._pipeline(request)
-        assert response.status == 200 and b"X-Kubernetes-PF-FlowSchema-UID: " in response.lines
-
-    in_cluster(scenario)
+async def test_rejection_by_priority_and_fairness_has_retry_after(plane):
+    secured(plane, "list pods")
+    request = Request("GET", "/api/v1/pods", headers={"authorization": "Bearer jane"})
+    flow = plane.server._flow.flow_of(Attributes(JANE, "list", "", "v1", "pods", path="/api/v1/pods"))
+    assert plane.server._flow.enter(flow, 600, False)
+    response = await plane.server._pipeline(request)
+    assert response.status == 429 and ("Retry-After", "1") in response.headers
+    assert orjson.loads(response.body)["message"] == "Too many requests, please try again later."
+    plane.server._flow.leave(flow, 600, False, None)
+    await plane.settle()
+    response = await plane.server._pipeline(request)
+    assert response.status == 200 and b"X-Kubernetes-PF-FlowSchema-UID: " in response.lines
 
 
-def test_special_handlers_serve_subresources_paths_and_groups(in_cluster):
-    async def scenario(plane):
-        seen = []
+async def test_special_handlers_serve_subresources_paths_and_groups(plane):
+    seen = []
 
-        def handler(text):
-            async def respond(context):
-                seen.append((text, context.namespace, context.name, context.user.name))
-                return Response(200, text.encode(), "text/plain")
+    def handler(text):
+        async def respond(context):
+            seen.append((text, context.namespace, context.name, context.user.name))
+            return Response(200, text.encode(), "text/plain")
 
-            return respond
+        return respond
 
-        secured(
-            plane,
-            handlers={("", "pods", "log"): handler("log")},
-            path_handlers={"/openid/v1/jwks": handler("keys"), "/openid": handler("other")},
-            group_handlers={("metrics.k8s.io", "v1beta1"): handler("group")},
-        )
-        assert (await ask(plane, "/api/v1/namespaces/a/pods/p/log", "root"))[1] == b"log"
-        assert (await ask(plane, "/openid/v1/jwks", "root"))[1] == b"keys"
-        assert (await ask(plane, "/openid/else", "root"))[1] == b"other"
-        assert (await ask(plane, "/apis/metrics.k8s.io/v1beta1/nodes", "root"))[1] == b"group"
-        assert (await ask(plane, "/apis/metrics.k8s.io/v1beta1", "root"))[1] == b"group"
-        assert seen[0] == ("log", "a", "p", "root")
-
-    in_cluster(scenario)
+    secured(
+        plane,
+        handlers={("", "pods", "log"): handler("log")},
+        path_handlers={"/openid/v1/jwks": handler("keys"), "/openid": handler("other")},
+        group_handlers={("metrics.k8s.io", "v1beta1"): handler("group")},
+    )
+    assert (await ask(plane, "/api/v1/namespaces/a/pods/p/log", "root"))[1] == b"log"
+    assert (await ask(plane, "/openid/v1/jwks", "root"))[1] == b"keys"
+    assert (await ask(plane, "/openid/else", "root"))[1] == b"other"
+    assert (await ask(plane, "/apis/metrics.k8s.io/v1beta1/nodes", "root"))[1] == b"group"
+    assert (await ask(plane, "/apis/metrics.k8s.io/v1beta1", "root"))[1] == b"group"
+    assert seen[0] == ("log", "a", "p", "root")
 
 
-def test_review_kinds_are_never_stored(in_cluster):
-    async def scenario(plane):
-        body = orjson.dumps({"metadata": {"name": "x"}, "spec": {"token": "t"}})
-        status, _, _ = await plane.client.raw("POST", "/apis/authentication.k8s.io/v1/tokenreviews", body)
-        assert status == 405
-
-    in_cluster(scenario)
+async def test_review_kinds_are_never_stored(plane):
+    body = orjson.dumps({"metadata": {"name": "x"}, "spec": {"token": "t"}})
+    status, _, _ = await plane.client.raw("POST", "/apis/authentication.k8s.io/v1/tokenreviews", body)
+    assert status == 405
 
 
-def test_admission_mutates_rejects_and_warns(in_cluster):
+async def test_admission_mutates_rejects_and_warns(plane):
     class Plugin:
         async def mutate(self, request):
             if request.operation in ("CREATE", "UPDATE"):
@@ -277,38 +249,33 @@ def test_admission_mutates_rejects_and_warns(in_cluster):
             if request.operation == "DELETE" and request.old["metadata"]["labels"].get("keep"):
                 raise Forbidden("kept")
 
-    async def scenario(plane):
-        secured(plane, admission=[Plugin()])
-        client = plane.client_of(User("root"))
-        created = await client.create(CONFIG_MAP, {"metadata": {"name": "a", "namespace": "default"}})
-        assert created["metadata"]["labels"] == {"seen": "create"}
-        changed = await client.patch(CONFIG_MAP, "a", {"metadata": {"labels": {"keep": "x"}}}, "default")
-        assert changed["metadata"]["labels"] == {"keep": "x", "seen": "update"}
-        with pytest.raises(Forbidden, match="kept"):
-            await client.delete(CONFIG_MAP, "a", "default")
-        _, headers, _ = await client.raw(
-            "PATCH",
-            "/api/v1/namespaces/default/configmaps/a",
-            b"{}",
-            {"content-type": "application/merge-patch+json"},
-        )
-        assert headers["warning"] == '299 - "mind the gap"'
-
-    in_cluster(scenario)
+    secured(plane, admission=[Plugin()])
+    client = plane.client_of(User("root"))
+    created = await client.create(CONFIG_MAP, {"metadata": {"name": "a", "namespace": "default"}})
+    assert created["metadata"]["labels"] == {"seen": "create"}
+    changed = await client.patch(CONFIG_MAP, "a", {"metadata": {"labels": {"keep": "x"}}}, "default")
+    assert changed["metadata"]["labels"] == {"keep": "x", "seen": "update"}
+    with pytest.raises(Forbidden, match="kept"):
+        await client.delete(CONFIG_MAP, "a", "default")
+    _, headers, _ = await client.raw(
+        "PATCH",
+        "/api/v1/namespaces/default/configmaps/a",
+        b"{}",
+        {"content-type": "application/merge-patch+json"},
+    )
+    assert headers["warning"] == '299 - "mind the gap"'
 
 
-def test_unknown_names_do_not_become_metric_labels(in_cluster):
-    async def scenario(plane):
-        for index in range(50):
-            await plane.client.raw("GET", f"/apis/group-{index}/v1/things/{index}/part")
-            await plane.client.raw("GET", f"/api/v1/namespaces/default/pods/p/part-{index}")
-        assert len(plane.server.metrics._series) + len(plane.server.metrics._by_labels) <= 20
-
-    in_cluster(scenario)
+async def test_unknown_names_do_not_become_metric_labels(plane):
+    for index in range(50):
+        await plane.client.raw("GET", f"/apis/group-{index}/v1/things/{index}/part")
+        await plane.client.raw("GET", f"/api/v1/namespaces/default/pods/p/part-{index}")
+    assert len(plane.server.metrics._series) + len(plane.server.metrics._by_labels) <= 20
 
 
-def test_handler_exception_is_an_internal_error(in_cluster, caplog):
-    async def scenario(plane):
+async def test_handler_exception_is_an_internal_error(caplog):
+    async with ControlPlane() as plane:
+
         async def broken(context):
             raise ZeroDivisionError
 
@@ -316,20 +283,15 @@ def test_handler_exception_is_an_internal_error(in_cluster, caplog):
         status, _, body = await plane.client.raw("GET", "/api/v1/namespaces/a/pods/p/log")
         assert status == 500 and orjson.loads(body)["reason"] == "InternalError"
 
-    in_cluster(scenario)
 
+async def test_many_clients_write_one_object_and_nothing_is_lost(plane):
+    spec = {"containers": [{"name": "c", "image": "i"}]}
+    await plane.client.create(POD, {"metadata": {"name": "p", "namespace": "default"}, "spec": spec})
 
-def test_many_clients_write_one_object_and_nothing_is_lost(in_cluster):
-    async def scenario(plane):
-        spec = {"containers": [{"name": "c", "image": "i"}]}
-        await plane.client.create(POD, {"metadata": {"name": "p", "namespace": "default"}, "spec": spec})
+    def count(obj):
+        annotations = obj["metadata"].setdefault("annotations", {})
+        annotations["n"] = str(int(annotations.get("n", "0")) + 1)
+        return obj
 
-        def count(obj):
-            annotations = obj["metadata"].setdefault("annotations", {})
-            annotations["n"] = str(int(annotations.get("n", "0")) + 1)
-            return obj
-
-        await asyncio.gather(*(plane.server.objects.update(POD, "p", "default", count) for _ in range(30)))
-        assert (await plane.client.get(POD, "p", "default"))["metadata"]["annotations"] == {"n": "30"}
-
-    in_cluster(scenario)
+    await asyncio.gather(*(plane.server.objects.update(POD, "p", "default", count) for _ in range(30)))
+    assert (await plane.client.get(POD, "p", "default"))["metadata"]["annotations"] == {"n": "30"}

@@ -17,13 +17,10 @@ async def status_of(plane, method, path):
 
 @pytest.mark.parametrize("method", ["DELETE", "POST", "PUT", "PATCH", "HEAD"])
 @pytest.mark.parametrize("path", ["/api/v1/configmaps", "/apis/apps/v1/deployments"])
-def test_a_collection_over_all_namespaces_can_only_be_read(in_cluster, method, path):
-    async def scenario(plane):
-        await plane.client.create(CONFIG_MAP, _MAP)
-        assert await status_of(plane, method, path) == 405
-        assert await plane.client.get(CONFIG_MAP, "a", "default")
-
-    in_cluster(scenario)
+async def test_a_collection_over_all_namespaces_can_only_be_read(plane, method, path):
+    await plane.client.create(CONFIG_MAP, _MAP)
+    assert await status_of(plane, method, path) == 405
+    assert await plane.client.get(CONFIG_MAP, "a", "default")
 
 
 @pytest.mark.parametrize(
@@ -43,11 +40,8 @@ def test_a_collection_over_all_namespaces_can_only_be_read(in_cluster, method, p
         ("GET", "//api", 404),
     ],
 )
-def test_methods_of_paths(in_cluster, method, path, status):
-    async def scenario(plane):
-        assert await status_of(plane, method, path) == status
-
-    in_cluster(scenario)
+async def test_methods_of_paths(plane, method, path, status):
+    assert await status_of(plane, method, path) == status
 
 
 @pytest.mark.parametrize(
@@ -66,50 +60,35 @@ def test_methods_of_paths(in_cluster, method, path, status):
         "/apis/apps/v9/deployments",
     ],
 )
-def test_unknown_resource_in_a_served_group_is_not_found(in_cluster, path):
-    async def scenario(plane):
-        status, headers, body = await plane.client.raw("GET", path)
-        response = orjson.loads(body)
-        assert (status, headers["content-type"], response["reason"]) == (404, "application/json", "NotFound")
-        assert response["message"] == "the server could not find the requested resource"
-
-    in_cluster(scenario)
+async def test_unknown_resource_in_a_served_group_is_not_found(plane, path):
+    status, headers, body = await plane.client.raw("GET", path)
+    response = orjson.loads(body)
+    assert (status, headers["content-type"], response["reason"]) == (404, "application/json", "NotFound")
+    assert response["message"] == "the server could not find the requested resource"
 
 
 @pytest.mark.parametrize("path", ["/nothing", "/apis/nothing.example", "/apis/nothing.example/v1/things"])
-def test_unknown_path_is_not_found(in_cluster, path):
-    async def scenario(plane):
-        status, headers, body = await plane.client.raw("GET", path)
-        assert (status, headers["x-content-type-options"], body) == (404, "nosniff", _GONE)
-
-    in_cluster(scenario)
+async def test_unknown_path_is_not_found(plane, path):
+    status, headers, body = await plane.client.raw("GET", path)
+    assert (status, headers["x-content-type-options"], body) == (404, "nosniff", _GONE)
 
 
-def test_empty_namespace_in_the_path_means_all_namespaces(in_cluster):
-    async def scenario(plane):
-        await plane.client.create(CONFIG_MAP, _MAP)
-        _, _, body = await plane.client.raw("GET", "/api/v1/namespaces//configmaps")
-        assert [item["metadata"]["name"] for item in orjson.loads(body)["items"]] == ["a"]
-
-    in_cluster(scenario)
+async def test_empty_namespace_in_the_path_means_all_namespaces(plane):
+    await plane.client.create(CONFIG_MAP, _MAP)
+    _, _, body = await plane.client.raw("GET", "/api/v1/namespaces//configmaps")
+    assert [item["metadata"]["name"] for item in orjson.loads(body)["items"]] == ["a"]
 
 
 @pytest.mark.parametrize("path", ["/api/v1", "/apis/apps", "/apis/apps/v1"])
-def test_only_root_discovery_is_aggregated(in_cluster, path):
-    async def scenario(plane):
-        status, _, _ = await plane.client.raw("GET", path, b"", {"accept": DISCOVERY})
-        assert status == 406
-        status, _, _ = await plane.client.raw("GET", path, b"", {"accept": "application/*"})
-        assert status == (200 if path == "/apis/apps" else 406)
-        status, _, _ = await plane.client.raw("GET", path, b"", {"accept": f"{DISCOVERY},application/json"})
-        assert status == 200
-
-    in_cluster(scenario)
+async def test_only_root_discovery_is_aggregated(plane, path):
+    status, _, _ = await plane.client.raw("GET", path, b"", {"accept": DISCOVERY})
+    assert status == 406
+    status, _, _ = await plane.client.raw("GET", path, b"", {"accept": "application/*"})
+    assert status == (200 if path == "/apis/apps" else 406)
+    status, _, _ = await plane.client.raw("GET", path, b"", {"accept": f"{DISCOVERY},application/json"})
+    assert status == 200
 
 
-def test_only_aggregated_discovery_is_marked_cacheable(in_cluster):
-    async def scenario(plane):
-        _, headers, _ = await plane.client.raw("GET", "/apis", b"", {"accept": DISCOVERY})
-        assert headers["cache-control"] == "public"
-
-    in_cluster(scenario)
+async def test_only_aggregated_discovery_is_marked_cacheable(plane):
+    _, headers, _ = await plane.client.raw("GET", "/apis", b"", {"accept": DISCOVERY})
+    assert headers["cache-control"] == "public"

@@ -1,7 +1,5 @@
 """Health checks by the names of upstream's post-start hooks."""
 
-import asyncio
-
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.types import Request
@@ -21,17 +19,14 @@ def test_a_check_fails_until_its_work_is_done_and_when_its_loop_has_ended():
     assert checks["autoregister-completion"]() == ""
 
 
-def test_every_post_start_hook_is_reported_by_the_health_endpoints(tmp_path):
-    async def scenario():
-        async with secured_server(tmp_path, SystemClock()) as secured:
-            for endpoint in ("/healthz", "/livez", "/readyz"):
-                response = await secured.server.respond(Request("GET", endpoint, Query("verbose")), ADMIN)
-                assert response.status == 200
-                lines = set(response.body.decode().splitlines())
-                assert {f"[+]{name} ok" for name in LOOP_OF} <= lines
-            await secured.guard.stop()
-            response = await secured.server.respond(Request("GET", "/livez", Query("verbose")), ADMIN)
-            assert response.status == 500
-            assert b"[-]poststarthook/crd-informer-synced failed: reason withheld" in response.body
-
-    asyncio.run(scenario())
+async def test_every_post_start_hook_is_reported_by_the_health_endpoints(tmp_path):
+    async with secured_server(tmp_path, SystemClock()) as secured:
+        for endpoint in ("/healthz", "/livez", "/readyz"):
+            response = await secured.server.respond(Request("GET", endpoint, Query("verbose")), ADMIN)
+            assert response.status == 200
+            lines = set(response.body.decode().splitlines())
+            assert {f"[+]{name} ok" for name in LOOP_OF} <= lines
+        await secured.guard.stop()
+        response = await secured.server.respond(Request("GET", "/livez", Query("verbose")), ADMIN)
+        assert response.status == 500
+        assert b"[-]poststarthook/crd-informer-synced failed: reason withheld" in response.body

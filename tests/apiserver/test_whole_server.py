@@ -1,7 +1,8 @@
 """A complete API server with all extensions, over a store in memory and without a network."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
 
@@ -58,12 +59,10 @@ class Server:
         return response
 
 
-def with_server(tmp_path: Path, scenario: Callable[[Server], Awaitable[None]], **settings: Any) -> None:
-    async def run() -> None:
-        async with secured_server(tmp_path, SystemClock(), **settings) as secured:
-            await scenario(Server(secured.server, secured.guard))
-
-    asyncio.run(run())
+@asynccontextmanager
+async def whole_server(tmp_path: Path, **settings: Any) -> AsyncIterator[Server]:
+    async with secured_server(tmp_path, SystemClock(), **settings) as secured:
+        yield Server(secured.server, secured.guard)
 
 
 POD = {
@@ -75,8 +74,8 @@ POD = {
 PODS = "/api/v1/namespaces/default/pods"
 
 
-def test_a_pod_from_creation_to_its_own_token(tmp_path: Path) -> None:
-    async def scenario(api: Server) -> None:
+async def test_a_pod_from_creation_to_its_own_token(tmp_path: Path) -> None:
+    async with whole_server(tmp_path) as api:
         await api.ok("POST", "/api/v1/namespaces/default/serviceaccounts", {"metadata": {"name": "default"}})
         pod = await api.ok("POST", PODS, POD)
         assert pod["spec"]["serviceAccountName"] == "default"
@@ -104,21 +103,17 @@ def test_a_pod_from_creation_to_its_own_token(tmp_path: Path) -> None:
         assert (await api.ask("GET", PODS, user=None, token="nonsense"))[0] == 401
         assert (await api.ask("GET", "/version", user=None))[0] == 200
 
-    with_server(tmp_path, scenario)
 
-
-def test_discovery_reports_the_server_address(tmp_path: Path) -> None:
-    async def scenario(api: Server) -> None:
+async def test_discovery_reports_the_server_address(tmp_path: Path) -> None:
+    async with whole_server(tmp_path) as api:
         subset = (await api.ok("GET", "/api/v1/namespaces/default/endpoints/kubernetes"))["subsets"][0]
         (reported,) = (await api.ok("GET", "/api"))["serverAddressByClientCIDRs"]
         address = f"{subset['addresses'][0]['ip']}:{subset['ports'][0]['port']}"
         assert reported == {"clientCIDR": "0.0.0.0/0", "serverAddress": address}
 
-    with_server(tmp_path, scenario)
 
-
-def test_services_get_addresses_and_return_them(tmp_path: Path) -> None:
-    async def scenario(api: Server) -> None:
+async def test_services_get_addresses_and_return_them(tmp_path: Path) -> None:
+    async with whole_server(tmp_path) as api:
         services = "/api/v1/namespaces/default/services"
         ports = [{"port": 80}]
         kubernetes = await api.ok("GET", f"{services}/kubernetes")
@@ -136,11 +131,9 @@ def test_services_get_addresses_and_return_them(tmp_path: Path) -> None:
         await api.ok("DELETE", f"{services}/web")
         await api.ok("POST", services, taken)
 
-    with_server(tmp_path, scenario)
 
-
-def test_aggregated_roles_and_escalation(tmp_path: Path) -> None:
-    async def scenario(api: Server) -> None:
+async def test_aggregated_roles_and_escalation(tmp_path: Path) -> None:
+    async with whole_server(tmp_path) as api:
         roles = "/apis/rbac.authorization.k8s.io/v1/clusterroles"
         part = {
             "metadata": {"name": "crontabs", "labels": {"rbac.authorization.k8s.io/aggregate-to-view": "true"}},
@@ -156,11 +149,9 @@ def test_aggregated_roles_and_escalation(tmp_path: Path) -> None:
         status, _ = await api.ask("POST", roles, part, user=jane)
         assert status == 403
 
-    with_server(tmp_path, scenario)
 
-
-def test_issuer_discovery_publishes_the_key_that_signs(tmp_path: Path) -> None:
-    async def scenario(api: Server) -> None:
+async def test_issuer_discovery_publishes_the_key_that_signs(tmp_path: Path) -> None:
+    async with whole_server(tmp_path) as api:
         await api.ok("POST", "/api/v1/namespaces/default/serviceaccounts", {"metadata": {"name": "app"}})
         request = await api.ok("POST", "/api/v1/namespaces/default/serviceaccounts/app/token", {})
         configuration = await api.ok("GET", "/.well-known/openid-configuration")
@@ -169,11 +160,9 @@ def test_issuer_discovery_publishes_the_key_that_signs(tmp_path: Path) -> None:
         claims = jwt.decode(request["status"]["token"], key, algorithms=["ES256"], audience=wiring.CLUSTER_ISSUER)
         assert claims["iss"] == configuration["issuer"]
 
-    with_server(tmp_path, scenario)
 
-
-def test_a_custom_kind_is_served_as_soon_as_it_is_defined(tmp_path: Path) -> None:
-    async def scenario(api: Server) -> None:
+async def test_a_custom_kind_is_served_as_soon_as_it_is_defined(tmp_path: Path) -> None:
+    async with whole_server(tmp_path) as api:
         schema = {
             "type": "object",
             "properties": {"spec": {"type": "object", "properties": {"size": {"type": "integer", "default": 3}}}},
@@ -200,11 +189,9 @@ def test_a_custom_kind_is_served_as_soon_as_it_is_defined(tmp_path: Path) -> Non
             while (await api.ask("GET", f"{crds}/widgets.example.com"))[0] != 404:
                 await asyncio.sleep(0)
 
-    with_server(tmp_path, scenario)
 
-
-def test_reviews_have_no_table(tmp_path: Path) -> None:
-    async def scenario(api: Server) -> None:
+async def test_reviews_have_no_table(tmp_path: Path) -> None:
+    async with whole_server(tmp_path) as api:
         path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
         review = {"spec": {"nonResourceAttributes": {"path": "/", "verb": "get"}}}
         table = "application/json;as=Table;v=v1;g=meta.k8s.io"
@@ -212,11 +199,9 @@ def test_reviews_have_no_table(tmp_path: Path) -> None:
         assert (status, response["reason"]) == (406, "NotAcceptable")
         assert (await api.ok("POST", path, review, accept=f"{table},application/json"))["status"]["allowed"]
 
-    with_server(tmp_path, scenario)
 
-
-def test_custom_objects_get_defaults_added_after_their_creation(tmp_path: Path) -> None:
-    async def scenario(api: Server) -> None:
+async def test_custom_objects_get_defaults_added_after_their_creation(tmp_path: Path) -> None:
+    async with whole_server(tmp_path) as api:
         crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
         spec: dict[str, Any] = {"type": "object", "properties": {"a": {"type": "string"}}}
         schema = {"type": "object", "properties": {"spec": spec}}
@@ -251,13 +236,10 @@ def test_custom_objects_get_defaults_added_after_their_creation(tmp_path: Path) 
             assert (shown["apiVersion"], shown["spec"]) == (f"example.com/{version}", {"a": "v1"})
             assert (await api.ok("GET", path))["items"] == [shown]
 
-    with_server(tmp_path, scenario)
 
-
-def test_write_response_equals_a_following_read(tmp_path: Path) -> None:
+async def test_write_response_equals_a_following_read(tmp_path: Path) -> None:
     """The status gets its defaults, although clients cannot write it at creation."""
-
-    async def scenario(api: Server) -> None:
+    async with whole_server(tmp_path) as api:
         status = {"type": "object", "default": {"seen": -1}, "properties": {"seen": {"type": "integer"}}}
         schema = {"type": "object", "properties": {"spec": {"type": "object"}, "status": status}}
         version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": schema}}
@@ -273,11 +255,9 @@ def test_write_response_equals_a_following_read(tmp_path: Path) -> None:
         assert made["status"] == {"seen": -1}
         assert made == await api.ok("GET", "/apis/example.com/v1/gadgets/g")
 
-    with_server(tmp_path, scenario)
 
-
-def test_repeated_keys_of_an_applied_document(tmp_path: Path) -> None:
-    async def scenario(api: Server) -> None:
+async def test_repeated_keys_of_an_applied_document(tmp_path: Path) -> None:
+    async with whole_server(tmp_path) as api:
         path = "/api/v1/namespaces/default/configmaps/c?fieldManager=m&fieldValidation="
         body = b"apiVersion: v1\nkind: ConfigMap\nmetadata: {name: c}\ndata:\n  a: x\n  b: w\n  a: z\n"
         status, response = await api.ask("PATCH", f"{path}Strict", body, patch="application/apply-patch+yaml")
@@ -289,13 +269,11 @@ def test_repeated_keys_of_an_applied_document(tmp_path: Path) -> None:
         made = await api.ok("PATCH", f"{path}Warn", body, patch="application/apply-patch+yaml")
         assert made["data"] == {"a": "z", "b": "w"}
 
-    with_server(tmp_path, scenario)
 
-
-def test_a_requested_token_lives_no_longer_than_the_servers_limit(tmp_path: Path) -> None:
+async def test_a_requested_token_lives_no_longer_than_the_servers_limit(tmp_path: Path) -> None:
     limits = {"token_lifetime_max_s": 3600}
 
-    async def scenario(api: Server) -> None:
+    async with whole_server(tmp_path, **limits) as api:
         await api.ok("POST", "/api/v1/namespaces/default/serviceaccounts", {"metadata": {"name": "default"}})
         path = "/api/v1/namespaces/default/serviceaccounts/default/token"
         request = await api.ok("POST", path, {"spec": {"expirationSeconds": 86400}})
@@ -303,10 +281,8 @@ def test_a_requested_token_lives_no_longer_than_the_servers_limit(tmp_path: Path
         assert claims["exp"] - claims["iat"] == 3600
         assert request["spec"]["expirationSeconds"] == 3600
 
-    with_server(tmp_path, scenario, **limits)
 
-
-def test_rules_review_is_incomplete_with_a_webhook(tmp_path: Path) -> None:
+async def test_rules_review_is_incomplete_with_a_webhook(tmp_path: Path) -> None:
     kubeconfig = tmp_path / "webhook.kubeconfig"
     kubeconfig.write_text(
         "clusters: [{name: c, cluster: {server: 'http://127.0.0.1:1'}}]\nusers: [{name: u, user: {}}]\n"
@@ -314,17 +290,15 @@ def test_rules_review_is_incomplete_with_a_webhook(tmp_path: Path) -> None:
     )
     authorization = AuthorizationSettings(("Node", "RBAC", Webhook(kubeconfig=kubeconfig)))
 
-    async def scenario(api: Server) -> None:
+    async with whole_server(tmp_path, authorization=authorization) as api:
         path = "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews"
         review = await api.ok("POST", path, {"spec": {"namespace": "default"}})
         assert review["status"]["incomplete"] is True
         assert review["status"]["evaluationError"] == "webhook authorizer does not support user rule resolution"
 
-    with_server(tmp_path, scenario, authorization=authorization)
 
-
-def test_custom_object_without_replicas_has_no_scale(tmp_path: Path) -> None:
-    async def scenario(api: Server) -> None:
+async def test_custom_object_without_replicas_has_no_scale(tmp_path: Path) -> None:
+    async with whole_server(tmp_path) as api:
         replicas = {"specReplicasPath": ".spec.replicas", "statusReplicasPath": ".status.replicas"}
         schema = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
         version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": schema}}
@@ -356,11 +330,9 @@ def test_custom_object_without_replicas_has_no_scale(tmp_path: Path) -> None:
         (entry,) = (await api.ok("GET", f"{widgets}/b"))["metadata"]["managedFields"]
         assert entry["fieldsV1"]["f:spec"] == {".": {}, "f:x": {}}
 
-    with_server(tmp_path, scenario)
 
-
-def test_custom_object_update_generation_pruning_and_errors(tmp_path: Path) -> None:
-    async def scenario(api: Server) -> None:
+async def test_custom_object_update_generation_pruning_and_errors(tmp_path: Path) -> None:
+    async with whole_server(tmp_path) as api:
         free = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
         schema = {"type": "object", "properties": {"spec": free, "status": free}}
         version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": schema}}
@@ -391,11 +363,9 @@ def test_custom_object_update_generation_pruning_and_errors(tmp_path: Path) -> N
         reported = ", ".join(f'unknown field "{path}"' for path in ("metadata.y", "metadata.z", "a", "b"))
         assert status == 422 and response["message"].endswith(f"strict decoding error: {reported}")
 
-    with_server(tmp_path, scenario)
 
-
-def test_custom_object_scale_is_validated_with_the_object(tmp_path: Path) -> None:
-    async def scenario(api: Server) -> None:
+async def test_custom_object_scale_is_validated_with_the_object(tmp_path: Path) -> None:
+    async with whole_server(tmp_path) as api:
         replicas = {"type": "object", "properties": {"replicas": {"type": "integer"}}}
         schema = {"type": "object", "properties": {"spec": replicas, "status": replicas}}
         scale = {"specReplicasPath": ".spec.replicas", "statusReplicasPath": ".status.replicas"}
@@ -420,5 +390,3 @@ def test_custom_object_scale_is_validated_with_the_object(tmp_path: Path) -> Non
         status, response = await api.ask("DELETE", path)
         assert (status, response["details"]) == (405, {"group": "example.com", "kind": "widgets"})
         assert response["message"] == 'delete is not supported on resources of kind "widgets.example.com"'
-
-    with_server(tmp_path, scenario)

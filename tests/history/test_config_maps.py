@@ -4,7 +4,7 @@ import pytest
 
 from kajitori.history.config_maps import config_map_users
 from kajitori.testing.simulated import simulated_cluster
-from tests.support.apiserver.journal import asynchronous, config_map, set_data
+from tests.support.apiserver.journal import config_map, set_data
 from tests.support.why import pod
 
 
@@ -39,7 +39,6 @@ async def states(cluster, name):
 
 
 @pytest.mark.parametrize("pause_s", [5, 0.1])
-@asynchronous
 async def test_environment_and_sub_paths_keep_the_values_of_their_start(pause_s):
     async with simulated_cluster(1, journal=True) as cluster:
         await cluster.advance(1.05 - cluster.clock.now() % 1)
@@ -55,7 +54,6 @@ async def test_environment_and_sub_paths_keep_the_values_of_their_start(pause_s)
         assert await states(cluster, "old") == current
 
 
-@asynchronous
 async def test_without_a_journal_the_values_are_unknown():
     async with simulated_cluster(1) as cluster:
         await cluster.apply([config_map("c", a="1", b="1"), user("old")])

@@ -7,7 +7,7 @@ from kajitori.api.meta import name_of
 from kajitori.history.journey import journey
 from kajitori.history.reading import changes
 from kajitori.testing.simulated import simulated_cluster
-from tests.support.apiserver.journal import asynchronous, revision_of
+from tests.support.apiserver.journal import revision_of
 from tests.support.why import workload
 
 SERVICE = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web"}}
@@ -42,7 +42,6 @@ def is_in_order(wanted, found):
     return all(each in rest for each in wanted)
 
 
-@asynchronous
 async def test_a_deployment_leads_through_controllers_scheduler_and_kubelet_to_the_endpoints():
     async with simulated_cluster(1, journal=True) as cluster:
         client = cluster.client

@@ -6,7 +6,7 @@ from kajitori.api.kinds import apps, core
 from kajitori.history.objects import Selection, object_history, recent_changes
 from kajitori.history.text import render
 from kajitori.testing.simulated import simulated_cluster
-from tests.support.apiserver.journal import asynchronous, config_map, journaled, set_data
+from tests.support.apiserver.journal import config_map, journaled, set_data
 from tests.support.why import grant, workload
 
 
@@ -14,7 +14,6 @@ async def printed(client, kind, name, **options):
     return render(await object_history(client, kind, name, "default", Selection(**options)))
 
 
-@asynchronous
 async def test_it_shows_who_changed_what_and_when():
     async with journaled() as (server, alice):
         await alice.create(apps.DEPLOYMENT, workload("Deployment", "web", 1), "default")
@@ -43,7 +42,6 @@ async def test_it_shows_who_changed_what_and_when():
             await printed(alice, "gadget", "web")
 
 
-@asynchronous
 async def test_values_cannot_control_the_terminal():
     async with journaled() as (_, alice):
         await alice.create(core.CONFIG_MAP, config_map("c", file="a\nb\nc\n", line="x"))
@@ -53,7 +51,6 @@ async def test_values_cannot_control_the_terminal():
     assert all(line.isprintable() and len(line) < 300 for line in text.split("\n"))
 
 
-@asynchronous
 async def test_it_shows_what_a_deleted_object_contained():
     async with journaled() as (_, alice):
         await alice.create(core.CONFIG_MAP, config_map("c", color="red"))
@@ -71,7 +68,6 @@ async def test_it_shows_what_a_deleted_object_contained():
     assert "key" in str(secret) and "hidden" not in str(secret) and "aGlkZGVu" not in str(secret)
 
 
-@asynchronous
 async def test_the_changes_of_a_namespace_are_selected_by_time_and_kind():
     async def names(*kinds, namespace="default", **options):
         found = await recent_changes(alice, kinds, namespace, Selection(**options))
@@ -98,7 +94,6 @@ async def test_the_changes_of_a_namespace_are_selected_by_time_and_kind():
     ]
 
 
-@asynchronous
 async def test_objects_of_a_deleted_crd_keep_their_history():
     version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
     names = {"kind": "Widget", "plural": "widgets", "shortNames": ["wg"]}

@@ -22,7 +22,7 @@ from kajitori.network.proxy.endpoints import NodeView
 from kajitori.network.proxy.proxy import Proxy, ProxyConfig
 from kajitori.network.proxy.rules import RuleConfig
 from kajitori.testing.cluster import ControlPlane
-from tests.support.apiserver.included_crds import world
+from tests.support.apiserver.included_crds import plane_with_crds
 from tests.support.changing_inputs import assert_follows_changes, running
 from tests.support.network.fake_envoy import install_fake_envoy
 from tests.support.network.gateways import POOL
@@ -30,7 +30,6 @@ from tests.support.network.ingresses import key_pair, tls_secret
 from tests.support.network.nftables import Table
 from tools.harness.ports import free_port
 
-pytestmark = pytest.mark.anyio
 QUERIES = (
     *((f"{name}.default.svc.cluster.local", "A") for name in ("web", "database", "alias", "10-244-0-2.web")),
     *((f"{name}.default.svc.cluster.local", "SRV") for name in ("_http._tcp.web", "_sql._tcp.database")),
@@ -119,5 +118,5 @@ async def test_envoys_configuration_follows_every_change(monkeypatch, tmp_path, 
     pairs = (key_pair(ec.generate_private_key(ec.SECP256R1()), "web.test") for _ in range(2))
     secret, renewed = (tls_secret("tls", *pair, "default") for pair in pairs)
     secret |= {"apiVersion": "v1", "kind": "Secret", "changes": ["deleted", {"data": renewed["data"]}]}
-    async with world() as (plane, _):
+    async with plane_with_crds() as (plane, _):
         await assert_follows_changes(plane, f"{read_files(api, 'backend', 'endpoints')}---\n{yaml.dump(secret)}", start)

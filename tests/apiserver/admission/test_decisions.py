@@ -3,7 +3,6 @@
 `decisions/` has the outcome of each case, followed by the variations that have another one.
 """
 
-import asyncio
 import copy
 import dataclasses
 import random
@@ -189,16 +188,13 @@ def list_variations(case):
 
 
 @pytest.mark.parametrize("plugin", TABLE["plugins"])
-def test_plugin_decides_as_recorded(plugin):
-    async def describe():
-        for title, case in TABLE["plugins"][plugin].items():
-            usual = await decide(plugin, case)
-            others = defaultdict(list)
-            for change, varied in list_variations(case):
-                others[await decide(plugin, varied)].append(change)
-            lines.append(f"# {title}\n    {usual}")
-            lines.extend(f"{'; '.join(changes)}\n    {each}" for each, changes in others.items() if each != usual)
-
+async def test_plugin_decides_as_recorded(plugin):
     lines = []
-    asyncio.run(describe())
+    for title, case in TABLE["plugins"][plugin].items():
+        usual = await decide(plugin, case)
+        others = defaultdict(list)
+        for change, varied in list_variations(case):
+            others[await decide(plugin, varied)].append(change)
+        lines.append(f"# {title}\n    {usual}")
+        lines.extend(f"{'; '.join(changes)}\n    {each}" for each, changes in others.items() if each != usual)
     check_transcript(Path(__file__).with_name("decisions") / f"{plugin}.txt", lines)

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from kajitori.apiserver.admission import machine_addresses
-from tests.support.apiserver.secured_server import World, binding, within
+from tests.support.apiserver.secured_server import binding, secured_cluster
 
 ADDRESS = "kajitori.io/machine-ip"
 SLICES = "/apis/discovery.k8s.io/v1/namespaces/kube-system/endpointslices"
@@ -31,11 +31,9 @@ def dns_slice(name: str, node: str, service: str = "kube-dns", hint: str = "") -
         (dns_slice("kube-dns-node-1", "node-1", service="metrics"), 403),
     ],
 )
-def test_node_may_announce_only_its_own_dns_server(tmp_path: Path, document: dict[str, Any], status: int) -> None:
-    async def scenario(world: World) -> None:
-        assert (await world.ask("node-1", "POST", SLICES, document)).status == status
-
-    within(tmp_path, scenario)
+async def test_node_may_announce_only_its_own_dns_server(tmp_path: Path, document: dict[str, Any], status: int) -> None:
+    async with secured_cluster(tmp_path) as cluster:
+        assert (await cluster.ask("node-1", "POST", SLICES, document)).status == status
 
 
 @pytest.mark.parametrize(
@@ -48,18 +46,16 @@ def test_node_may_announce_only_its_own_dns_server(tmp_path: Path, document: dic
         ({"metadata": {"labels": {"node-restriction.kubernetes.io/zone": "open"}}}, 403),
     ],
 )
-def test_node_may_delete_itself_unless_it_would_lose_a_restriction(
+async def test_node_may_delete_itself_unless_it_would_lose_a_restriction(
     tmp_path: Path, change: dict[str, Any], status: int
 ) -> None:
-    async def scenario(world: World) -> None:
-        assert (await world.ask("root", "PATCH", "/api/v1/nodes/node-1", change, patch=True)).status == 200
-        assert (await world.ask("node-1", "DELETE", "/api/v1/nodes/node-2")).status == 403
+    async with secured_cluster(tmp_path) as cluster:
+        assert (await cluster.ask("root", "PATCH", "/api/v1/nodes/node-1", change, patch=True)).status == 200
+        assert (await cluster.ask("node-1", "DELETE", "/api/v1/nodes/node-2")).status == 403
         if status == 200:
-            assert (await world.ask("node-1", "DELETE", "/api/v1/nodes/node-1")).status == 403
-        await world.ask("node-1", "PATCH", "/api/v1/nodes/node-1", {"spec": {"unschedulable": True}}, patch=True)
-        assert (await world.ask("node-1", "DELETE", "/api/v1/nodes/node-1")).status == status
-
-    within(tmp_path, scenario)
+            assert (await cluster.ask("node-1", "DELETE", "/api/v1/nodes/node-1")).status == 403
+        await cluster.ask("node-1", "PATCH", "/api/v1/nodes/node-1", {"spec": {"unschedulable": True}}, patch=True)
+        assert (await cluster.ask("node-1", "DELETE", "/api/v1/nodes/node-1")).status == status
 
 
 @pytest.mark.parametrize(
@@ -79,53 +75,44 @@ def test_node_may_delete_itself_unless_it_would_lose_a_restriction(
         ("root", "203.0.113.9", 200),
     ],
 )
-def test_node_may_claim_only_the_address_that_it_connects_from(
+async def test_node_may_claim_only_the_address_that_it_connects_from(
     tmp_path: Path, who: str, address: str, status: int
 ) -> None:
-    async def scenario(world: World) -> None:
+    async with secured_cluster(tmp_path) as cluster:
         change = {"metadata": {"annotations": {ADDRESS: address}}}
-        assert (await world.ask(who, "PATCH", "/api/v1/nodes/node-1", change, patch=True)).status == status
-        assert (await world.ask(who, "PATCH", "/api/v1/nodes/node-1/status", change, patch=True)).status == status
-
-    within(tmp_path, scenario)
+        assert (await cluster.ask(who, "PATCH", "/api/v1/nodes/node-1", change, patch=True)).status == status
+        assert (await cluster.ask(who, "PATCH", "/api/v1/nodes/node-1/status", change, patch=True)).status == status
 
 
-def test_ipv4_mapped_source_address_grants_no_extra_permissions(tmp_path: Path) -> None:
+async def test_ipv4_mapped_source_address_grants_no_extra_permissions(tmp_path: Path) -> None:
     """A socket for both families shows a client of IPv4 as ::ffff:192.0.2.7."""
-
-    async def scenario(world: World) -> None:
-        world.peer = "::ffff:192.0.2.7"
+    async with secured_cluster(tmp_path) as cluster:
+        cluster.peer = "::ffff:192.0.2.7"
         for address, status in (("192.0.2.7,203.0.113.9", 403), ("192.0.2.7,2001:db8::9", 200)):
             change = {"metadata": {"annotations": {ADDRESS: address}}}
-            assert (await world.ask("node-1", "PATCH", "/api/v1/nodes/node-1", change, patch=True)).status == status
-
-    within(tmp_path, scenario)
+            assert (await cluster.ask("node-1", "PATCH", "/api/v1/nodes/node-1", change, patch=True)).status == status
 
 
-def test_address_set_by_an_administrator_is_kept(tmp_path: Path) -> None:
-    async def scenario(world: World) -> None:
+async def test_address_set_by_an_administrator_is_kept(tmp_path: Path) -> None:
+    async with secured_cluster(tmp_path) as cluster:
         change = {"metadata": {"annotations": {ADDRESS: "203.0.113.9"}}}
-        assert (await world.ask("root", "PATCH", "/api/v1/nodes/node-1", change, patch=True)).status == 200
+        assert (await cluster.ask("root", "PATCH", "/api/v1/nodes/node-1", change, patch=True)).status == 200
         change["metadata"]["annotations"]["other"] = "changed"
-        assert (await world.ask("node-1", "PATCH", "/api/v1/nodes/node-1", change, patch=True)).status == 200
-
-    within(tmp_path, scenario)
+        assert (await cluster.ask("node-1", "PATCH", "/api/v1/nodes/node-1", change, patch=True)).status == 200
 
 
 @pytest.mark.parametrize(("who", "status"), [("node-1", 403), ("user", 403), ("root", 200)])
-def test_only_administrators_mark_a_node_for_removal(tmp_path: Path, who: str, status: int) -> None:
-    async def scenario(world: World) -> None:
+async def test_only_administrators_mark_a_node_for_removal(tmp_path: Path, who: str, status: int) -> None:
+    async with secured_cluster(tmp_path) as cluster:
         rbac = "/apis/rbac.authorization.k8s.io/v1"
         rule = {"verbs": ["patch", "delete"], "apiGroups": [""], "resources": ["nodes", "nodes/status"]}
-        await world.make(f"{rbac}/clusterroles", {"metadata": {"name": "agent"}, "rules": [rule]})
-        await world.make(f"{rbac}/clusterrolebindings", binding("agent", "user", "agent"))
-        await world.clock.settle()
+        await cluster.make(f"{rbac}/clusterroles", {"metadata": {"name": "agent"}, "rules": [rule]})
+        await cluster.make(f"{rbac}/clusterrolebindings", binding("agent", "user", "agent"))
+        await cluster.clock.settle()
         for path in ("/api/v1/nodes/node-1", "/api/v1/nodes/node-1/status"):
             for value, wanted in (("asked", status), ("agreed", 200)):
                 change = {"metadata": {"annotations": {"kajitori.io/removed": value}}}
-                assert (await world.ask(who, "PATCH", path, change, patch=True)).status == wanted
-
-    within(tmp_path, scenario)
+                assert (await cluster.ask(who, "PATCH", path, change, patch=True)).status == wanted
 
 
 @pytest.mark.parametrize(("peer", "allowed"), [("192.0.2.7", False), ("127.0.0.1", True), ("10.89.0.2", True)])

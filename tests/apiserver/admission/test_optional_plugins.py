@@ -55,7 +55,7 @@ class Permissions:
         return (Verdict.ALLOW if allowed else Verdict.NO_OPINION), ""
 
 
-class World:
+class OptionalAdmission:
     """A chain with some plugins switched on, and a namespace `default`."""
 
     def __init__(
@@ -97,42 +97,42 @@ def pod(**spec: Any) -> dict[str, Any]:
 
 
 def test_disabled_plugins_do_nothing_and_unknown_names_are_reported() -> None:
-    assert World().admit(core.POD, POD)["spec"]["containers"][0]["imagePullPolicy"] == "Never"
+    assert OptionalAdmission().admit(core.POD, POD)["spec"]["containers"][0]["imagePullPolicy"] == "Never"
     with pytest.raises(BadConfiguration, match="AlwaysPullImages"):
-        World("AlwaysPullImage")
+        OptionalAdmission("AlwaysPullImage")
 
 
 def test_always_pull_images() -> None:
     volumes = [{"name": "v", "image": {"reference": "r", "pullPolicy": "IfNotPresent"}}]
-    spec = World("AlwaysPullImages").admit(core.POD, pod(volumes=volumes))["spec"]
+    spec = OptionalAdmission("AlwaysPullImages").admit(core.POD, pod(volumes=volumes))["spec"]
     assert [c["imagePullPolicy"] for c in spec["containers"]] == [ALWAYS]
     assert spec["volumes"][0]["image"]["pullPolicy"] == ALWAYS
 
 
 def test_deny_service_external_ips_keeps_existing_and_rejects_new_ones() -> None:
-    world = World("DenyServiceExternalIPs")
+    admission = OptionalAdmission("DenyServiceExternalIPs")
     old = {"metadata": {"name": "s"}, "spec": {"externalIPs": ["192.0.2.1"]}}
     with pytest.raises(Forbidden, match="Use of external IPs is denied by admission control"):
-        world.admit(core.SERVICE, old)
-    world.admit(core.SERVICE, old, old)
+        admission.admit(core.SERVICE, old)
+    admission.admit(core.SERVICE, old, old)
     with pytest.raises(Forbidden):
-        world.admit(core.SERVICE, {**old, "spec": {"externalIPs": ["192.0.2.1", "192.0.2.2"]}}, old)
+        admission.admit(core.SERVICE, {**old, "spec": {"externalIPs": ["192.0.2.1", "192.0.2.2"]}}, old)
 
 
 def test_pod_node_selector_applies_the_namespaces_selector() -> None:
     annotation = {"scheduler.alpha.kubernetes.io/node-selector": "team=a"}
-    world = World("PodNodeSelector", annotations=annotation)
-    assert world.admit(core.POD, pod(nodeSelector={"disk": "ssd"}))["spec"]["nodeSelector"] == {
+    admission = OptionalAdmission("PodNodeSelector", annotations=annotation)
+    assert admission.admit(core.POD, pod(nodeSelector={"disk": "ssd"}))["spec"]["nodeSelector"] == {
         "team": "a",
         "disk": "ssd",
     }
     with pytest.raises(Forbidden, match="conflicts with its namespace node label selector"):
-        world.admit(core.POD, pod(nodeSelector={"team": "b"}))
+        admission.admit(core.POD, pod(nodeSelector={"team": "b"}))
     settings = PluginSettings(node_selectors={"clusterDefaultNodeSelector": "pool=x", "default": "pool=x"})
-    world = World("PodNodeSelector", settings=settings)
-    assert world.admit(core.POD, POD)["spec"]["nodeSelector"] == {"pool": "x"}
+    admission = OptionalAdmission("PodNodeSelector", settings=settings)
+    assert admission.admit(core.POD, POD)["spec"]["nodeSelector"] == {"pool": "x"}
     with pytest.raises(Forbidden, match=r": pod node label selector labels conflict with its namespace whitelist$"):
-        world.admit(core.POD, pod(nodeSelector={"disk": "ssd"}))
+        admission.admit(core.POD, pod(nodeSelector={"disk": "ssd"}))
 
 
 def test_pod_toleration_restriction_applies_the_namespaces_tolerations() -> None:
@@ -141,18 +141,18 @@ def test_pod_toleration_restriction_applies_the_namespaces_tolerations() -> None
         "scheduler.alpha.kubernetes.io/defaultTolerations": '[{"key": "gpu", "operator": "Exists"}]',
         "scheduler.alpha.kubernetes.io/tolerationsWhitelist": allowed,
     }
-    world = World("PodTolerationRestriction", annotations=annotations)
+    admission = OptionalAdmission("PodTolerationRestriction", annotations=annotations)
     covered = {"key": "gpu", "operator": "Equal", "value": "a", "effect": "NoSchedule"}
-    tolerations = world.admit(core.POD, pod(tolerations=[covered]))["spec"]["tolerations"]
+    tolerations = admission.admit(core.POD, pod(tolerations=[covered]))["spec"]["tolerations"]
     assert {"key": "gpu", "operator": "Exists"} in tolerations
     assert covered not in tolerations
     with pytest.raises(StatusError, match="conflict with its namespace whitelist"):
-        world.admit(core.POD, pod(tolerations=[{"key": "spot", "operator": "Exists", "effect": "NoSchedule"}]))
+        admission.admit(core.POD, pod(tolerations=[{"key": "spot", "operator": "Exists", "effect": "NoSchedule"}]))
 
 
 def test_extended_resource_request_adds_its_toleration() -> None:
     containers = [{"name": "c", "image": "i", "resources": {"requests": {"example.com/gpu": "1", "cpu": "1"}}}]
-    spec = World("ExtendedResourceToleration").admit(core.POD, pod(containers=containers))["spec"]
+    spec = OptionalAdmission("ExtendedResourceToleration").admit(core.POD, pod(containers=containers))["spec"]
     assert {"key": "example.com/gpu", "operator": "Exists", "effect": "NoSchedule"} in spec["tolerations"]
     assert not any(toleration["key"] == "cpu" for toleration in spec["tolerations"])
 
@@ -162,10 +162,10 @@ def test_hard_anti_affinity_is_limited_to_the_hostname_topology() -> None:
         terms = [{"topologyKey": key}]
         return pod(affinity={"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": terms}})
 
-    world = World("LimitPodHardAntiAffinityTopology")
-    world.admit(core.POD, apart("kubernetes.io/hostname"))
+    admission = OptionalAdmission("LimitPodHardAntiAffinityTopology")
+    admission.admit(core.POD, apart("kubernetes.io/hostname"))
     with pytest.raises(Forbidden, match=r"has TopologyKey topology\.kubernetes\.io/zone but only key"):
-        world.admit(core.POD, apart("topology.kubernetes.io/zone"))
+        admission.admit(core.POD, apart("topology.kubernetes.io/zone"))
 
 
 def owned(**more: Any) -> dict[str, Any]:
@@ -175,32 +175,32 @@ def owned(**more: Any) -> dict[str, Any]:
 
 def test_block_owner_deletion_requires_permission_on_finalizers() -> None:
     plugin = "OwnerReferencesPermissionEnforcement"
-    World(plugin).admit(core.CONFIG_MAP, owned())
+    OptionalAdmission(plugin).admit(core.CONFIG_MAP, owned())
     with pytest.raises(Forbidden, match="refers to a resource you can't set finalizers on"):
-        World(plugin).admit(core.CONFIG_MAP, owned(blockOwnerDeletion=True))
-    World(plugin, permissions=Permissions("update replicasets/finalizers")).admit(
+        OptionalAdmission(plugin).admit(core.CONFIG_MAP, owned(blockOwnerDeletion=True))
+    OptionalAdmission(plugin, permissions=Permissions("update replicasets/finalizers")).admit(
         core.CONFIG_MAP, owned(blockOwnerDeletion=True)
     )
     with pytest.raises(Forbidden, match="cannot find RESTMapping for APIVersion apps/v1 Kind Thing"):
-        World(plugin).admit(core.CONFIG_MAP, owned(blockOwnerDeletion=True, kind="Thing"))
+        OptionalAdmission(plugin).admit(core.CONFIG_MAP, owned(blockOwnerDeletion=True, kind="Thing"))
 
 
 def test_changing_owner_references_requires_delete_permission() -> None:
     plugin, old = "OwnerReferencesPermissionEnforcement", {"metadata": {"name": "c"}}
     with pytest.raises(Forbidden, match="cannot set an ownerRef on a resource you can't delete"):
-        World(plugin).admit(core.CONFIG_MAP, owned(), old)
-    World(plugin, permissions=Permissions("delete configmaps")).admit(core.CONFIG_MAP, owned(), old)
+        OptionalAdmission(plugin).admit(core.CONFIG_MAP, owned(), old)
+    OptionalAdmission(plugin, permissions=Permissions("delete configmaps")).admit(core.CONFIG_MAP, owned(), old)
 
 
 def test_namespace_is_auto_provisioned_or_must_exist() -> None:
     config_map = {"metadata": {"name": "c"}}
     with pytest.raises(NotFound):
-        World().admit(core.CONFIG_MAP, config_map, namespace="new")
-    world = World("NamespaceAutoProvision")
-    world.admit(core.CONFIG_MAP, config_map, namespace="new")
-    assert world.objects.cached(core.NAMESPACE, "new") is not None
+        OptionalAdmission().admit(core.CONFIG_MAP, config_map, namespace="new")
+    admission = OptionalAdmission("NamespaceAutoProvision")
+    admission.admit(core.CONFIG_MAP, config_map, namespace="new")
+    assert admission.objects.cached(core.NAMESPACE, "new") is not None
     with pytest.raises(NotFound):
-        World("NamespaceExists").admit(core.CONFIG_MAP, config_map, config_map, namespace="new")
+        OptionalAdmission("NamespaceExists").admit(core.CONFIG_MAP, config_map, config_map, namespace="new")
 
 
 CONFIGURATION = """
@@ -235,25 +235,25 @@ def settings_of(folder: Path, text: str = CONFIGURATION, events: str = EVENTS) -
 
 
 def test_event_rate_limit_uses_token_buckets(tmp_path: Path) -> None:
-    world = World("EventRateLimit", settings=settings_of(tmp_path))
+    admission = OptionalAdmission("EventRateLimit", settings=settings_of(tmp_path))
     event = {"metadata": {"name": "e"}}
-    world.admit(core.EVENT, event)
-    world.admit(newer.EVENT, event)
+    admission.admit(core.EVENT, event)
+    admission.admit(newer.EVENT, event)
     with pytest.raises(TooManyRequests) as rejected:
-        world.admit(core.EVENT, event)
+        admission.admit(core.EVENT, event)
     assert rejected.value.message == "limit reached on type Namespace for key default"
-    asyncio.run(world.clock.advance(1))
-    world.admit(core.EVENT, event)
+    asyncio.run(admission.clock.advance(1))
+    admission.admit(core.EVENT, event)
 
 
 def test_pod_security_defaults_apply_to_unlabelled_namespaces(tmp_path: Path) -> None:
     privileged = pod(hostNetwork=True)
     with pytest.raises(Forbidden, match='violates PodSecurity "baseline:latest"'):
-        World(settings=settings_of(tmp_path)).admit(core.POD, privileged)
+        OptionalAdmission(settings=settings_of(tmp_path)).admit(core.POD, privileged)
     exempt = PodSecuritySettings(
         defaults={"pod-security.kubernetes.io/enforce": "baseline"}, usernames=frozenset(("jane",))
     )
-    World(settings=PluginSettings(pod_security=exempt)).admit(core.POD, privileged)
+    OptionalAdmission(settings=PluginSettings(pod_security=exempt)).admit(core.POD, privileged)
 
 
 @pytest.mark.parametrize(
@@ -286,7 +286,7 @@ def test_upstreams_alternative_configuration_formats_are_accepted(tmp_path: Path
 
 
 def test_default_toleration_seconds_are_configurable() -> None:
-    admitted = World(settings=PluginSettings(not_ready_s=20, unreachable_s=30)).admit(core.POD, POD)
+    admitted = OptionalAdmission(settings=PluginSettings(not_ready_s=20, unreachable_s=30)).admit(core.POD, POD)
     assert [each["tolerationSeconds"] for each in admitted["spec"]["tolerations"]] == [20, 30]
 
 
@@ -313,7 +313,7 @@ def test_plugin_that_requires_configuration_fails_without_it() -> None:
 
 def test_always_deny_rejects_everything() -> None:
     with pytest.raises(Forbidden, match="admission control is denying all modifications"):
-        World("AlwaysDeny").admit(apps.DEPLOYMENT, {"metadata": {"name": "d"}, "spec": {}})
+        OptionalAdmission("AlwaysDeny").admit(apps.DEPLOYMENT, {"metadata": {"name": "d"}, "spec": {}})
 
 
 class Judge:
@@ -333,35 +333,32 @@ class Judge:
     async def close(self) -> None: ...
 
 
-def judged(judge: Judge, *images: str, default_allow: bool = False) -> dict[str, str]:
+async def judged(judge: Judge, *images: str, default_allow: bool = False) -> dict[str, str]:
     """The audit annotations of the last image's pod, if all are admitted."""
     policy = ImagePolicy(kubeconfig=Path("unused"), allowed_s=60, denied_s=60, default_allow=default_allow)
     plugin = ImagePolicyWebhook(policy, judge, VirtualClock())
 
-    async def run() -> dict[str, str]:
-        asked = None
-        for image in images:
-            obj = pod(containers=[{"name": "c", "image": image}])
-            asked = AdmissionRequest(JANE, Operation.CREATE, core.POD, "default", "p", obj)
-            await plugin.validate(asked)
-        assert asked is not None
-        return asked.annotations
-
-    return asyncio.run(run())
+    asked = None
+    for image in images:
+        obj = pod(containers=[{"name": "c", "image": image}])
+        asked = AdmissionRequest(JANE, Operation.CREATE, core.POD, "default", "p", obj)
+        await plugin.validate(asked)
+    assert asked is not None
+    return asked.annotations
 
 
-def test_image_policy_webhook_decides_and_is_cached() -> None:
+async def test_image_policy_webhook_decides_and_is_cached() -> None:
     judge = Judge()
-    judged(judge, "own/a", "own/a")
+    await judged(judge, "own/a", "own/a")
     assert judge.asked == [{"containers": [{"image": "own/a"}], "annotations": {}, "namespace": "default"}]
     with pytest.raises(Forbidden, match=r"denied one or more images: .*come from elsewhere"):
-        judged(judge, "other/a")
+        await judged(judge, "other/a")
 
 
-def test_image_policy_webhook_failure_denies_by_default() -> None:
+async def test_image_policy_webhook_failure_denies_by_default() -> None:
     with pytest.raises(Forbidden, match=r"images\.example refused"):
-        judged(Judge(responses=False), "own/a")
-    noted = judged(Judge(responses=False), "own/a", default_allow=True)
+        await judged(Judge(responses=False), "own/a")
+    noted = await judged(Judge(responses=False), "own/a", default_allow=True)
     assert noted == {"imagepolicywebhook.image-policy.k8s.io/failed-open": "true"}
 
 

@@ -10,13 +10,13 @@ from kajitori.api.kinds import certificates, core, dynamic_resources, networking
 from kajitori.api.objects import local_path
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation, User
 from kajitori.testing.requests import ADMIN
-from tests.support.apiserver.admission_world import World, pod
+from tests.support.apiserver.default_admission import DefaultAdmission, pod
 
 NODE = User("system:node:n1", ("system:nodes", "system:authenticated"))
 
 
 def test_a_pod_gets_account_token_priority_and_tolerations() -> None:
-    spec = World().pod()
+    spec = DefaultAdmission().pod()
     assert spec["serviceAccountName"] == spec["serviceAccount"] == "default"
     volume = spec["volumes"][0]
     assert volume["name"].startswith("kube-api-access-")
@@ -33,128 +33,125 @@ def test_a_pod_gets_account_token_priority_and_tolerations() -> None:
 
 def test_an_update_that_replaces_the_tolerations_keeps_the_default_ones() -> None:
     own = {"key": "dedicated", "operator": "Equal", "value": "x", "effect": "NoSchedule"}
-    world = World()
-    old = world.admit(core.POD, pod())
+    admission = DefaultAdmission()
+    old = admission.admit(core.POD, pod())
     new = copy.deepcopy(old)
     new["spec"]["tolerations"] = [own]
-    admitted = world.admit(core.POD, new, old)["spec"]["tolerations"]
+    admitted = admission.admit(core.POD, new, old)["spec"]["tolerations"]
     assert admitted == [own, *old["spec"]["tolerations"]]
-    status = world.admit(core.POD, new, old, subresource="status")
+    status = admission.admit(core.POD, new, old, subresource="status")
     assert status["spec"]["tolerations"] == [own]
 
 
 def test_token_automount_can_be_disabled() -> None:
-    world = World()
-    assert "volumes" not in world.pod(automountServiceAccountToken=False)
+    admission = DefaultAdmission()
+    assert "volumes" not in admission.pod(automountServiceAccountToken=False)
     account = {"metadata": {"name": "quiet", "namespace": "default"}, "automountServiceAccountToken": False}
-    world.objects.put(core.SERVICE_ACCOUNT, {**account, "imagePullSecrets": [{"name": "registry"}]})
-    spec = world.pod(serviceAccountName="quiet")
+    admission.objects.put(core.SERVICE_ACCOUNT, {**account, "imagePullSecrets": [{"name": "registry"}]})
+    spec = admission.pod(serviceAccountName="quiet")
     assert "volumes" not in spec
     assert spec["imagePullSecrets"] == [{"name": "registry"}]
-    assert "volumes" in world.pod(serviceAccountName="quiet", automountServiceAccountToken=True)
+    assert "volumes" in admission.pod(serviceAccountName="quiet", automountServiceAccountToken=True)
 
 
 def test_unknown_service_account_is_rejected() -> None:
     with pytest.raises(Forbidden) as rejected:
-        World().pod(serviceAccountName="nobody")
+        DefaultAdmission().pod(serviceAccountName="nobody")
     assert rejected.value.message == (
         'pods "p" is forbidden: error looking up service account default/nobody: serviceaccount "nobody" not found'
     )
 
 
-def test_a_pod_waits_for_the_default_account_of_a_new_namespace() -> None:
-    world = World()
-    world.objects.put(core.NAMESPACE, {"metadata": {"name": "new"}})
+async def test_a_pod_waits_for_the_default_account_of_a_new_namespace() -> None:
+    admission = DefaultAdmission()
+    admission.objects.put(core.NAMESPACE, {"metadata": {"name": "new"}})
     asked = AdmissionRequest(ADMIN, Operation.CREATE, core.POD, "new", "p", pod())
 
-    async def scenario() -> None:
-        task = asyncio.ensure_future(world.chain.mutate(asked))
-        await world.clock.advance(0.3)
-        assert not task.done()
-        world.objects.put(core.SERVICE_ACCOUNT, {"metadata": {"name": "default", "namespace": "new"}})
-        await world.clock.advance(0.2)
-        await task
-
-    asyncio.run(scenario())
+    task = asyncio.ensure_future(admission.chain.mutate(asked))
+    await admission.clock.advance(0.3)
+    assert not task.done()
+    admission.objects.put(core.SERVICE_ACCOUNT, {"metadata": {"name": "default", "namespace": "new"}})
+    await admission.clock.advance(0.2)
+    await task
 
 
 def test_create_in_a_missing_or_terminating_namespace_is_rejected() -> None:
-    world = World()
+    admission = DefaultAdmission()
     with pytest.raises(NotFound, match='namespaces "absent" not found'):
-        world.admit(core.CONFIG_MAP, {"metadata": {"name": "c"}}, namespace="absent")
-    world.objects.put(core.NAMESPACE, {"metadata": {"name": "old", "deletionTimestamp": "2026-01-01T00:00:00Z"}})
+        admission.admit(core.CONFIG_MAP, {"metadata": {"name": "c"}}, namespace="absent")
+    admission.objects.put(core.NAMESPACE, {"metadata": {"name": "old", "deletionTimestamp": "2026-01-01T00:00:00Z"}})
     with pytest.raises(Forbidden) as rejected:
-        world.admit(core.CONFIG_MAP, {"metadata": {"name": "c"}}, namespace="old")
+        admission.admit(core.CONFIG_MAP, {"metadata": {"name": "c"}}, namespace="old")
     assert rejected.value.message == (
         'configmaps "c" is forbidden: unable to create new content in namespace old because it is being terminated'
     )
     assert rejected.value.details is not None
     assert rejected.value.details["causes"][0]["reason"] == "NamespaceTerminating"
     with pytest.raises(Forbidden, match="this namespace may not be deleted"):
-        world.admit(core.NAMESPACE, None, {"metadata": {"name": "default"}})
+        admission.admit(core.NAMESPACE, None, {"metadata": {"name": "default"}})
 
 
 def test_priority_comes_from_the_class_alone() -> None:
-    world = World()
-    world.objects.put(scheduling.PRIORITY_CLASS, {"metadata": {"name": "high"}, "value": 1000})
-    assert world.pod(priorityClassName="high")["priority"] == 1000
+    admission = DefaultAdmission()
+    admission.objects.put(scheduling.PRIORITY_CLASS, {"metadata": {"name": "high"}, "value": 1000})
+    assert admission.pod(priorityClassName="high")["priority"] == 1000
     with pytest.raises(Forbidden, match="no PriorityClass with name low was found"):
-        world.pod(priorityClassName="low")
+        admission.pod(priorityClassName="low")
     with pytest.raises(Forbidden, match=r"the integer value of priority \(7\) must not be provided in pod spec"):
-        world.pod(priorityClassName="high", priority=7)
-    world.objects.put(scheduling.PRIORITY_CLASS, {"metadata": {"name": "usual"}, "value": 5, "globalDefault": True})
-    assert world.pod()["priorityClassName"] == "usual"
+        admission.pod(priorityClassName="high", priority=7)
+    admission.objects.put(scheduling.PRIORITY_CLASS, {"metadata": {"name": "usual"}, "value": 5, "globalDefault": True})
+    assert admission.pod()["priorityClassName"] == "usual"
     with pytest.raises(Forbidden, match="Only one default can exist"):
         another = {"metadata": {"name": "second"}, "value": 6, "globalDefault": True}
-        world.admit(scheduling.PRIORITY_CLASS, another)
+        admission.admit(scheduling.PRIORITY_CLASS, another)
     usual = {"metadata": {"name": "usual"}, "value": 5, "globalDefault": True}
     with pytest.raises(Forbidden, match="Only one default can exist"):
-        world.admit(scheduling.PRIORITY_CLASS, usual)
-    assert world.admit(scheduling.PRIORITY_CLASS, {**usual, "description": "d"}, usual)
+        admission.admit(scheduling.PRIORITY_CLASS, usual)
+    assert admission.admit(scheduling.PRIORITY_CLASS, {**usual, "description": "d"}, usual)
 
 
 def test_default_classes() -> None:
-    world = World()
+    admission = DefaultAdmission()
     default = {"storageclass.kubernetes.io/is-default-class": "true"}
-    world.objects.put(storage.STORAGE_CLASS, {"metadata": {"name": "local-path", "annotations": default}})
+    admission.objects.put(storage.STORAGE_CLASS, {"metadata": {"name": "local-path", "annotations": default}})
     claim = {"metadata": {"name": "data"}, "spec": {"resources": {"requests": {"storage": "1Gi"}}}}
-    admitted = world.admit(core.PERSISTENT_VOLUME_CLAIM, claim)
+    admitted = admission.admit(core.PERSISTENT_VOLUME_CLAIM, claim)
     assert admitted["spec"]["storageClassName"] == "local-path"
     assert admitted["metadata"]["finalizers"] == ["kubernetes.io/pvc-protection"]
     none = {**claim, "spec": {**claim["spec"], "storageClassName": ""}}
-    assert world.admit(core.PERSISTENT_VOLUME_CLAIM, none)["spec"]["storageClassName"] == ""
+    assert admission.admit(core.PERSISTENT_VOLUME_CLAIM, none)["spec"]["storageClassName"] == ""
 
     default = {"ingressclass.kubernetes.io/is-default-class": "true"}
-    world.objects.put(networking.INGRESS_CLASS, {"metadata": {"name": "kajitori", "annotations": default}})
-    ingress = world.admit(networking.INGRESS, {"metadata": {"name": "i"}, "spec": {}})
+    admission.objects.put(networking.INGRESS_CLASS, {"metadata": {"name": "kajitori", "annotations": default}})
+    ingress = admission.admit(networking.INGRESS, {"metadata": {"name": "i"}, "spec": {}})
     assert ingress["spec"]["ingressClassName"] == "kajitori"
     newer = {"name": "nginx", "annotations": default, "creationTimestamp": "2100-01-01T00:00:00Z"}
-    world.objects.put(networking.INGRESS_CLASS, {"metadata": newer})
-    ingress = world.admit(networking.INGRESS, {"metadata": {"name": "i"}, "spec": {}})
+    admission.objects.put(networking.INGRESS_CLASS, {"metadata": newer})
+    ingress = admission.admit(networking.INGRESS, {"metadata": {"name": "i"}, "spec": {}})
     assert ingress["spec"]["ingressClassName"] == "nginx"
 
 
 def test_a_claim_grows_only_when_bound_and_allowed() -> None:
-    world = World()
+    admission = DefaultAdmission()
 
     def claim(size: str, phase: str = "Bound") -> dict[str, Any]:
         spec = {"storageClassName": "s", "resources": {"requests": {"storage": size}}}
         return {"metadata": {"name": "data"}, "spec": spec, "status": {"phase": phase}}
 
     with pytest.raises(Forbidden, match="Only bound"):
-        world.admit(core.PERSISTENT_VOLUME_CLAIM, claim("2Gi"), claim("1Gi", "Pending"))
+        admission.admit(core.PERSISTENT_VOLUME_CLAIM, claim("2Gi"), claim("1Gi", "Pending"))
     with pytest.raises(Forbidden, match="must support resize"):
-        world.admit(core.PERSISTENT_VOLUME_CLAIM, claim("2Gi"), claim("1Gi"))
-    world.objects.put(storage.STORAGE_CLASS, {"metadata": {"name": "s"}, "allowVolumeExpansion": True})
-    world.admit(core.PERSISTENT_VOLUME_CLAIM, claim("2Gi"), claim("1Gi"))
+        admission.admit(core.PERSISTENT_VOLUME_CLAIM, claim("2Gi"), claim("1Gi"))
+    admission.objects.put(storage.STORAGE_CLASS, {"metadata": {"name": "s"}, "allowVolumeExpansion": True})
+    admission.admit(core.PERSISTENT_VOLUME_CLAIM, claim("2Gi"), claim("1Gi"))
     before = claim("1Gi")
     del before["spec"]["storageClassName"]
     with pytest.raises(Forbidden, match="must support resize"):
-        world.admit(core.PERSISTENT_VOLUME_CLAIM, claim("2Gi"), before)
+        admission.admit(core.PERSISTENT_VOLUME_CLAIM, claim("2Gi"), before)
 
 
 def test_limit_range_applies_defaults_and_rejects_violations() -> None:
-    world = World()
+    admission = DefaultAdmission()
     item = {
         "type": "Container",
         "default": {"cpu": "500m"},
@@ -163,8 +160,8 @@ def test_limit_range_applies_defaults_and_rejects_violations() -> None:
         "min": {"memory": "32Mi"},
     }
     limit_range = {"metadata": {"name": "l", "namespace": "default"}, "spec": {"limits": [item]}}
-    world.objects.put(core.LIMIT_RANGE, limit_range)
-    admitted = world.admit(core.POD, pod())
+    admission.objects.put(core.LIMIT_RANGE, limit_range)
+    admitted = admission.admit(core.POD, pod())
     assert admitted["spec"]["containers"][0]["resources"] == {
         "limits": {"cpu": "500m"},
         "requests": {"cpu": "100m", "memory": "64Mi"},
@@ -173,69 +170,79 @@ def test_limit_range_applies_defaults_and_rejects_violations() -> None:
         "LimitRanger plugin set: cpu, memory request for container c; cpu limit for container c"
     )
     with pytest.raises(Forbidden, match="maximum cpu usage per Container is 1, but limit is 2"):
-        world.pod(containers=[{"name": "c", "resources": {"limits": {"cpu": "2"}, "requests": {"cpu": "1"}}}])
+        admission.pod(containers=[{"name": "c", "resources": {"limits": {"cpu": "2"}, "requests": {"cpu": "1"}}}])
     with pytest.raises(Forbidden, match="minimum memory usage per Container is 32Mi, but request is 1Mi"):
-        world.pod(containers=[{"name": "c", "resources": {"requests": {"memory": "1Mi"}}}])
+        admission.pod(containers=[{"name": "c", "resources": {"requests": {"memory": "1Mi"}}}])
 
 
 def test_pod_limits_count_sidecars_and_pod_level_resources() -> None:
-    world = World()
+    admission = DefaultAdmission()
     item = {"type": "Pod", "max": {"cpu": "2"}, "min": {"cpu": "1"}}
-    world.objects.put(core.LIMIT_RANGE, {"metadata": {"name": "l", "namespace": "default"}, "spec": {"limits": [item]}})
+    admission.objects.put(
+        core.LIMIT_RANGE, {"metadata": {"name": "l", "namespace": "default"}, "spec": {"limits": [item]}}
+    )
 
     def needs(cpu: str, **fields: Any) -> dict[str, Any]:
         return {"name": "c", "resources": {"requests": {"cpu": cpu}, "limits": {"cpu": cpu}}, **fields}
 
     sidecar = needs("1500m", restartPolicy="Always")
     with pytest.raises(Forbidden, match="maximum cpu usage per Pod is 2, but limit is 2500m"):
-        world.pod(containers=[needs("1")], initContainers=[sidecar])
+        admission.pod(containers=[needs("1")], initContainers=[sidecar])
     with pytest.raises(Forbidden, match="maximum cpu usage per Pod is 2, but limit is 2700m"):
-        world.pod(containers=[needs("100m")], initContainers=[sidecar, needs("1200m")])
-    world.pod(resources=needs("2")["resources"])
+        admission.pod(containers=[needs("100m")], initContainers=[sidecar, needs("1200m")])
+    admission.pod(resources=needs("2")["resources"])
     with pytest.raises(Forbidden, match="minimum cpu usage per Pod is 1, but request is 500m"):
-        world.pod(resources=needs("500m")["resources"])
+        admission.pod(resources=needs("500m")["resources"])
 
 
 def test_limit_ranges_apply_to_resizes_and_are_reported_separately() -> None:
-    world = World()
+    admission = DefaultAdmission()
     items = [{"type": "Pod", "max": {"cpu": "2"}}, {"type": "Container", "max": {"cpu": "1"}}]
-    world.objects.put(core.LIMIT_RANGE, {"metadata": {"name": "l", "namespace": "default"}, "spec": {"limits": items}})
+    admission.objects.put(
+        core.LIMIT_RANGE, {"metadata": {"name": "l", "namespace": "default"}, "spec": {"limits": items}}
+    )
     low = {"type": "Container", "max": {"cpu": "500m"}}
-    world.objects.put(core.LIMIT_RANGE, {"metadata": {"name": "m", "namespace": "default"}, "spec": {"limits": [low]}})
+    admission.objects.put(
+        core.LIMIT_RANGE, {"metadata": {"name": "m", "namespace": "default"}, "spec": {"limits": [low]}}
+    )
     large = pod(containers=[{"name": "c", "resources": {"limits": {"cpu": "3"}, "requests": {"cpu": "1"}}}])
-    world.admit(core.POD, large, large)
+    admission.admit(core.POD, large, large)
     with pytest.raises(Forbidden) as rejected:
-        world.admit(core.POD, large, large, subresource="resize")
+        admission.admit(core.POD, large, large, subresource="resize")
     limits = "maximum cpu usage per Pod is 2, but limit is 3, maximum cpu usage per Container is 1, but limit is 3"
     assert rejected.value.message.endswith(f"is forbidden: [{limits}]")
 
 
 def test_claims_have_no_ratio_of_limits_to_requests() -> None:
-    world = World()
+    admission = DefaultAdmission()
     item = {"type": "PersistentVolumeClaim", "max": {"storage": "2Gi"}, "maxLimitRequestRatio": {"storage": "1"}}
-    world.objects.put(core.LIMIT_RANGE, {"metadata": {"name": "l", "namespace": "default"}, "spec": {"limits": [item]}})
+    admission.objects.put(
+        core.LIMIT_RANGE, {"metadata": {"name": "l", "namespace": "default"}, "spec": {"limits": [item]}}
+    )
     spec = {"resources": {"requests": {"storage": "1Gi"}}}
-    world.admit(core.PERSISTENT_VOLUME_CLAIM, {"metadata": {"name": "c"}, "spec": spec})
+    admission.admit(core.PERSISTENT_VOLUME_CLAIM, {"metadata": {"name": "c"}, "spec": spec})
 
 
 def test_limit_violation_is_reported_once() -> None:
-    world = World()
+    admission = DefaultAdmission()
     item = {"type": "Container", "maxLimitRequestRatio": {"cpu": "2"}}
-    world.objects.put(core.LIMIT_RANGE, {"metadata": {"name": "l", "namespace": "default"}, "spec": {"limits": [item]}})
+    admission.objects.put(
+        core.LIMIT_RANGE, {"metadata": {"name": "l", "namespace": "default"}, "spec": {"limits": [item]}}
+    )
     with pytest.raises(Forbidden) as rejected:
-        world.pod(containers=[{"name": "c"}, {"name": "d"}])
+        admission.pod(containers=[{"name": "c"}, {"name": "d"}])
     assert rejected.value.message.count("no request is specified") == 1
 
 
 def test_service_account_can_enforce_mountable_secrets() -> None:
-    world = World()
+    admission = DefaultAdmission()
     metadata = {"name": "strict", "namespace": "default"}
     metadata["annotations"] = {"kubernetes.io/enforce-mountable-secrets": "true"}  # type: ignore[assignment]
     own = {"secrets": [{"name": "own"}], "imagePullSecrets": [{"name": "pull"}]}
-    world.objects.put(core.SERVICE_ACCOUNT, {"metadata": metadata, **own})
+    admission.objects.put(core.SERVICE_ACCOUNT, {"metadata": metadata, **own})
 
     def strict(**spec: Any) -> dict[str, Any]:
-        return world.pod(serviceAccountName="strict", **spec)
+        return admission.pod(serviceAccountName="strict", **spec)
 
     def volume(name: str) -> list[dict[str, Any]]:
         return [{"name": "v", "secret": {"secretName": name}}]
@@ -256,36 +263,36 @@ def test_service_account_can_enforce_mountable_secrets() -> None:
         strict(containers=[{"name": "c", "envFrom": [{"secretRef": {}}]}])
     with pytest.raises(Forbidden, match=r'imagePullSecrets\[0\].name="other" .* that imagePullSecret'):
         strict(imagePullSecrets=[{"name": "other"}])
-    assert world.pod(serviceAccount="strict")["serviceAccountName"] == "strict"
+    assert admission.pod(serviceAccount="strict")["serviceAccountName"] == "strict"
     old = pod(serviceAccountName="strict")
     new = pod(serviceAccountName="strict", ephemeralContainers=[{"name": "e", "env": [variable]}])
     with pytest.raises(Forbidden, match="ephemeral container e with envVar A"):
-        world.admit(core.POD, new, old, subresource="ephemeralcontainers")
+        admission.admit(core.POD, new, old, subresource="ephemeralcontainers")
 
 
 def test_a_node_writes_its_own_resource_slices() -> None:
-    world = World()
+    admission = DefaultAdmission()
     here, elsewhere = ({"metadata": {"name": "s"}, "spec": {"nodeName": name}} for name in ("n1", "n2"))
-    world.admit(dynamic_resources.RESOURCE_SLICE, here, user=NODE)
-    world.admit(dynamic_resources.RESOURCE_SLICE, None, here, user=NODE)
+    admission.admit(dynamic_resources.RESOURCE_SLICE, here, user=NODE)
+    admission.admit(dynamic_resources.RESOURCE_SLICE, None, here, user=NODE)
     with pytest.raises(Forbidden, match="can only create ResourceSlice with the same NodeName"):
-        world.admit(dynamic_resources.RESOURCE_SLICE, elsewhere, user=NODE)
+        admission.admit(dynamic_resources.RESOURCE_SLICE, elsewhere, user=NODE)
     with pytest.raises(Forbidden, match="can only delete ResourceSlice with the same NodeName"):
-        world.admit(dynamic_resources.RESOURCE_SLICE, None, elsewhere, user=NODE)
+        admission.admit(dynamic_resources.RESOURCE_SLICE, None, elsewhere, user=NODE)
 
 
 def test_a_new_node_is_tainted_and_a_node_writes_only_itself() -> None:
-    world = World()
+    admission = DefaultAdmission()
     node = {"metadata": {"name": "n1", "labels": {"kubernetes.io/hostname": "n1"}}}
-    admitted = world.admit(core.NODE, node, user=NODE)
+    admitted = admission.admit(core.NODE, node, user=NODE)
     assert admitted["spec"]["taints"] == [{"key": "node.kubernetes.io/not-ready", "effect": "NoSchedule"}]
     with pytest.raises(Forbidden, match='node "n1" is not allowed to modify node "n2"'):
-        world.admit(core.NODE, {"metadata": {"name": "n2"}}, user=NODE)
+        admission.admit(core.NODE, {"metadata": {"name": "n2"}}, user=NODE)
     labelled = {"metadata": {"name": "n1", "labels": {"node-restriction.kubernetes.io/secure": "yes"}}}
     with pytest.raises(Forbidden, match="not allowed to set the following labels"):
-        world.admit(core.NODE, labelled, user=NODE)
+        admission.admit(core.NODE, labelled, user=NODE)
     with pytest.raises(Forbidden, match="not allowed to modify taints"):
-        world.admit(core.NODE, {**node, "spec": {}}, {**node, "spec": {"taints": [{"key": "a"}]}}, user=NODE)
+        admission.admit(core.NODE, {**node, "spec": {}}, {**node, "spec": {"taints": [{"key": "a"}]}}, user=NODE)
 
 
 def test_a_node_asks_for_certificates_in_its_own_name() -> None:
@@ -301,28 +308,28 @@ def test_a_node_asks_for_certificates_in_its_own_name() -> None:
         encoded = base64.b64encode(pem.public_bytes(serialization.Encoding.PEM)).decode()
         return {"metadata": {"name": "r"}, "spec": {"request": encoded, "signerName": signer}}
 
-    world, kind = World(), certificates.CERTIFICATE_SIGNING_REQUEST
-    world.admit(kind, asked("system:node:n1"), user=NODE)
+    admission, kind = DefaultAdmission(), certificates.CERTIFICATE_SIGNING_REQUEST
+    admission.admit(kind, asked("system:node:n1"), user=NODE)
     with pytest.raises(Forbidden, match="can only create a node CSR with CN=system:node:n1"):
-        world.admit(kind, asked("system:node:n2"), user=NODE)
-    world.admit(kind, asked("anyone", "example.com/signer"), user=NODE)
+        admission.admit(kind, asked("system:node:n2"), user=NODE)
+    admission.admit(kind, asked("anyone", "example.com/signer"), user=NODE)
 
 
 def test_a_node_touches_only_pods_that_are_bound_to_it() -> None:
-    world = World()
+    admission = DefaultAdmission()
     here, elsewhere = pod(nodeName="n1"), pod(nodeName="n2")
-    world.admit(core.POD, None, here, user=NODE)
-    world.admit(core.POD, here, here, user=NODE, subresource="status")
+    admission.admit(core.POD, None, here, user=NODE)
+    admission.admit(core.POD, here, here, user=NODE, subresource="status")
     with pytest.raises(Forbidden, match=r"can only delete pods with spec\.nodeName set to itself"):
-        world.admit(core.POD, None, elsewhere, user=NODE)
+        admission.admit(core.POD, None, elsewhere, user=NODE)
     with pytest.raises(Forbidden, match="can only update pod status"):
-        world.admit(core.POD, elsewhere, elsewhere, user=NODE, subresource="status")
+        admission.admit(core.POD, elsewhere, elsewhere, user=NODE, subresource="status")
     with pytest.raises(Forbidden, match="can only create mirror pods"):
-        world.admit(core.POD, here, user=NODE)
+        admission.admit(core.POD, here, user=NODE)
 
 
 def test_node_may_only_release_volumes_that_it_has_cleaned_up() -> None:
-    world = World()
+    admission = DefaultAdmission()
     meta = {
         "name": "pv",
         "deletionTimestamp": "2027-01-15T08:00:00Z",
@@ -334,12 +341,12 @@ def test_node_may_only_release_volumes_that_it_has_cleaned_up() -> None:
     }
     old = {"metadata": meta, "spec": {"hostPath": {"path": "/a"}}}
     cleaned = {**old, "metadata": {**meta, "finalizers": []}}
-    world.admit(core.PERSISTENT_VOLUME, cleaned, old, user=NODE)
+    admission.admit(core.PERSISTENT_VOLUME, cleaned, old, user=NODE)
     with pytest.raises(Forbidden, match="can only remove the finalizer"):
-        world.admit(core.PERSISTENT_VOLUME, {**cleaned, "spec": {"hostPath": {"path": "/"}}}, old, user=NODE)
+        admission.admit(core.PERSISTENT_VOLUME, {**cleaned, "spec": {"hostPath": {"path": "/"}}}, old, user=NODE)
     elsewhere = {**old, "metadata": {**meta, "annotations": {}}}
     with pytest.raises(Forbidden, match="are waiting for it to clean them up"):
-        world.admit(core.PERSISTENT_VOLUME, cleaned, elsewhere, user=NODE)
+        admission.admit(core.PERSISTENT_VOLUME, cleaned, elsewhere, user=NODE)
 
 
 def test_a_node_only_reports_that_it_has_created_a_directory() -> None:
@@ -347,26 +354,26 @@ def test_a_node_only_reports_that_it_has_created_a_directory() -> None:
         annotations = {local_path.PROVISIONED_BY_ANNOTATION: local_path.PROVISIONER, local_path.NODE_ANNOTATION: node}
         return {"metadata": {"name": "pv", "annotations": annotations | more}, "spec": {"hostPath": {"path": path}}}
 
-    world, new = World(), {local_path.NEW_ANNOTATION: "true"}
-    world.admit(core.PERSISTENT_VOLUME, volume("n1"), volume("n1", **new), user=NODE)
+    admission, new = DefaultAdmission(), {local_path.NEW_ANNOTATION: "true"}
+    admission.admit(core.PERSISTENT_VOLUME, volume("n1"), volume("n1", **new), user=NODE)
     for after, before in (
         (volume("n1", "/"), volume("n1", **new)),
         (volume("n2"), volume("n2", **new)),
         (volume("n1", **new), volume("n1")),
     ):
         with pytest.raises(Forbidden):
-            world.admit(core.PERSISTENT_VOLUME, after, before, user=NODE)
+            admission.admit(core.PERSISTENT_VOLUME, after, before, user=NODE)
 
 
 def test_mirror_pod_must_be_on_its_node_and_reference_no_api_objects() -> None:
-    world = World()
-    uid = world.objects.put(core.NODE, {"metadata": {"name": "n1", "uid": "u"}})["metadata"]["uid"]
+    admission = DefaultAdmission()
+    uid = admission.objects.put(core.NODE, {"metadata": {"name": "n1", "uid": "u"}})["metadata"]["uid"]
     own = {"apiVersion": "v1", "kind": "Node", "name": "n1", "uid": uid, "controller": True}
 
     def mirror(*owners: dict[str, Any], **spec: Any) -> None:
         made = pod(nodeName="n1", **spec)
         made["metadata"] |= {"annotations": {"kubernetes.io/config.mirror": "h"}, "ownerReferences": list(owners)}
-        world.admit(core.POD, made, user=NODE)
+        admission.admit(core.POD, made, user=NODE)
 
     mirror(own)
     for owners, why in (
@@ -393,12 +400,12 @@ def test_mirror_pod_must_be_on_its_node_and_reference_no_api_objects() -> None:
 
 
 def test_node_may_update_the_capacity_status_of_a_claim() -> None:
-    world = World()
+    admission = DefaultAdmission()
     claim = {"metadata": {"name": "c"}, "spec": {}, "status": {"phase": "Bound"}}
     grown = {**claim, "status": {"phase": "Bound", "capacity": {"storage": "2Gi"}}}
-    world.admit(core.PERSISTENT_VOLUME_CLAIM, grown, claim, user=NODE, subresource="status")
+    admission.admit(core.PERSISTENT_VOLUME_CLAIM, grown, claim, user=NODE, subresource="status")
     lost = {**claim, "status": {"phase": "Lost"}}
     with pytest.raises(Forbidden, match=r"fields other than status\.quantity and status\.conditions"):
-        world.admit(core.PERSISTENT_VOLUME_CLAIM, lost, claim, user=NODE, subresource="status")
+        admission.admit(core.PERSISTENT_VOLUME_CLAIM, lost, claim, user=NODE, subresource="status")
     with pytest.raises(Forbidden, match="may only update PVC status"):
-        world.admit(core.PERSISTENT_VOLUME_CLAIM, grown, claim, user=NODE)
+        admission.admit(core.PERSISTENT_VOLUME_CLAIM, grown, claim, user=NODE)

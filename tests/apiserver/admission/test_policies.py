@@ -39,7 +39,7 @@ class Rules:
         return (Verdict.ALLOW if attributes.verb in self.verbs else Verdict.DENY), "because"
 
 
-class World:
+class PolicyAdmission:
     def __init__(self, *verbs: str) -> None:
         self.objects = FakeObjects()
         self.objects.put(core.NAMESPACE, {"metadata": {"name": "default", "labels": {"team": "a"}}})
@@ -90,19 +90,19 @@ def enough(**fields: Any) -> dict[str, Any]:
 
 
 def test_policy_without_a_binding_is_not_evaluated() -> None:
-    world = World()
-    assert world.validating.idle
-    assert world.mutating.idle
-    world.policy(**enough())
-    assert not world.validating.idle
+    admission = PolicyAdmission()
+    assert admission.validating.idle
+    assert admission.mutating.idle
+    admission.policy(**enough())
+    assert not admission.validating.idle
 
 
 def test_failed_validation_denies_the_request() -> None:
-    world = World()
-    world.policy(**enough())
-    world.admit(replicas=2)
+    admission = PolicyAdmission()
+    admission.policy(**enough())
+    admission.admit(replicas=2)
     with pytest.raises(StatusError) as rejected:
-        world.admit()
+        admission.admit()
     who = "ValidatingAdmissionPolicy 'p' with binding 'p-binding'"
     said = f"{who} denied request: failed expression: object.spec.replicas > 1"
     status = rejected.value.status()
@@ -115,10 +115,10 @@ def test_failed_validation_denies_the_request() -> None:
     ("reason", "code"), [("Forbidden", 403), ("Unauthorized", 401), ("RequestEntityTooLarge", 413), ("Invalid", 422)]
 )
 def test_reason_selects_the_status_code(reason: str, code: int) -> None:
-    world = World()
-    world.policy(**enough(reason=reason, message="too few"))
+    admission = PolicyAdmission()
+    admission.policy(**enough(reason=reason, message="too few"))
     with pytest.raises(StatusError, match="denied request: too few") as rejected:
-        world.admit()
+        admission.admit()
     assert (rejected.value.status_reason, rejected.value.status_code) == (reason, code)
 
 
@@ -133,16 +133,16 @@ def test_reason_selects_the_status_code(reason: str, code: int) -> None:
     ],
 )
 def test_message_is_static_or_from_an_expression(expression: str, said: str) -> None:
-    world = World()
-    world.policy(**enough(messageExpression=expression, message="fallback"))
+    admission = PolicyAdmission()
+    admission.policy(**enough(messageExpression=expression, message="fallback"))
     with pytest.raises(StatusError, match=f"denied request: {said}"):
-        world.admit()
+        admission.admit()
 
 
 def test_warn_and_audit_actions_do_not_deny() -> None:
-    world = World()
-    world.policy(**enough(message="few"), binding={"validationActions": ["Warn", "Audit"]})
-    request = world.admit()
+    admission = PolicyAdmission()
+    admission.policy(**enough(message="few"), binding={"validationActions": ["Warn", "Audit"]})
+    request = admission.admit()
     assert request.warnings == ["Validation failed for ValidatingAdmissionPolicy 'p' with binding 'p-binding': few"]
     (noted,) = request.annotations.values()
     assert noted == (
@@ -156,55 +156,55 @@ def test_variables_are_lazy_and_can_reference_each_other() -> None:
         {"name": "odd", "expression": "variables.replicas % 2 == 1"},
         {"name": "broken", "expression": "object.spec.nothing"},
     ]
-    world = World()
-    world.policy(variables=variables, validations=[{"expression": "variables.odd || variables.broken == 3"}])
-    world.admit(replicas=3)
+    admission = PolicyAdmission()
+    admission.policy(variables=variables, validations=[{"expression": "variables.odd || variables.broken == 3"}])
+    admission.admit(replicas=3)
     with pytest.raises(StatusError, match='composited variable "broken" fails to evaluate: no such key: nothing'):
-        world.admit(replicas=2)
+        admission.admit(replicas=2)
 
 
 @pytest.mark.parametrize("held", [True, False])
 def test_expensive_evaluation_moves_to_a_thread_with_the_same_result(held: bool) -> None:
-    world = World()
+    admission = PolicyAdmission()
     numbers = f"[{','.join(map(str, range(25)))}]"
     variables = [
         {"name": "short", "expression": numbers},
         {"name": "long", "expression": "variables.short.map(x, variables.short.map(y, x * 25 + y)).flatten()"},
     ]
     dear = "variables.long.all(x, variables.short.all(y, [1, 2, 3, 4, 5].all(z, x + y + z >= 0)))"
-    world.policy(variables=variables, validations=[{"expression": dear}, {"expression": str(held).lower()}])
+    admission.policy(variables=variables, validations=[{"expression": dear}, {"expression": str(held).lower()}])
     if held:
-        world.admit()
+        admission.admit()
     else:
         with pytest.raises(StatusError, match="failed expression: false"):
-            world.admit()
+            admission.admit()
 
 
 def test_errors_count_unless_failures_are_ignored() -> None:
     wrong = [{"expression": "object.spec.nothing == 1"}]
-    world = World()
-    world.policy(validations=wrong)
+    admission = PolicyAdmission()
+    admission.policy(validations=wrong)
     with pytest.raises(
         StatusError, match=r"expression 'object.spec.nothing == 1' resulted in error: no such key: nothing"
     ):
-        world.admit()
-    world = World()
-    world.policy(validations=wrong, failurePolicy="Ignore")
-    world.admit()
+        admission.admit()
+    admission = PolicyAdmission()
+    admission.policy(validations=wrong, failurePolicy="Ignore")
+    admission.admit()
 
 
 def test_match_conditions_filter_requests() -> None:
     conditions = [{"name": "not-mine", "expression": "request.userInfo.username != 'kubernetes-admin'"}]
-    world = World()
-    world.policy(**enough(), matchConditions=conditions)
-    world.admit()
-    world = World()
-    world.policy(**enough(), matchConditions=[{"name": "x", "expression": "object.nothing == 1"}, *conditions])
-    world.admit()
-    world = World()
-    world.policy(**enough(), matchConditions=[{"name": "x", "expression": "object.nothing == 1"}])
+    admission = PolicyAdmission()
+    admission.policy(**enough(), matchConditions=conditions)
+    admission.admit()
+    admission = PolicyAdmission()
+    admission.policy(**enough(), matchConditions=[{"name": "x", "expression": "object.nothing == 1"}, *conditions])
+    admission.admit()
+    admission = PolicyAdmission()
+    admission.policy(**enough(), matchConditions=[{"name": "x", "expression": "object.nothing == 1"}])
     with pytest.raises(StatusError, match="resulted in error: no such key: nothing"):
-        world.admit(replicas=2)
+        admission.admit(replicas=2)
 
 
 def test_rules_selectors_names_and_exclusions() -> None:
@@ -218,16 +218,16 @@ def test_rules_selectors_names_and_exclusions() -> None:
         {"resourceRules": [{**rule, "resources": ["deployments/status"]}]},
         {"excludeResourceRules": [{**rule, "resources": ["*"]}]},
     ):
-        world = World()
-        world.policy(**enough(), match=match)
-        world.admit()
-    world = World()
-    world.policy(**enough(), binding={"matchResources": {"namespaceSelector": {"matchLabels": {"team": "b"}}}})
-    world.admit()
-    world = World()
-    world.policy(**enough(), binding={"matchResources": {"namespaceSelector": {"matchLabels": {"team": "a"}}}})
+        admission = PolicyAdmission()
+        admission.policy(**enough(), match=match)
+        admission.admit()
+    admission = PolicyAdmission()
+    admission.policy(**enough(), binding={"matchResources": {"namespaceSelector": {"matchLabels": {"team": "b"}}}})
+    admission.admit()
+    admission = PolicyAdmission()
+    admission.policy(**enough(), binding={"matchResources": {"namespaceSelector": {"matchLabels": {"team": "a"}}}})
     with pytest.raises(StatusError):
-        world.admit()
+        admission.admit()
 
 
 def test_a_rule_for_another_version_sees_the_object_in_that_version() -> None:
@@ -245,70 +245,70 @@ def test_a_rule_for_another_version_sees_the_object_in_that_version() -> None:
         "metadata": {"name": "web", "namespace": "default"},
         "spec": {"maxReplicas": 3, "metrics": metrics, "scaleTargetRef": {"kind": "Deployment", "name": "web"}},
     }
-    world = World()
-    world.policy(validations=[{"expression": check, "message": "half"}], match={"resourceRules": rules})
+    admission = PolicyAdmission()
+    admission.policy(validations=[{"expression": check, "message": "half"}], match={"resourceRules": rules})
     with pytest.raises(StatusError, match="half"):
-        world.admit(resource=autoscaling.HORIZONTAL_POD_AUTOSCALER, obj=scaler)
+        admission.admit(resource=autoscaling.HORIZONTAL_POD_AUTOSCALER, obj=scaler)
     metrics[0]["resource"]["target"]["averageUtilization"] = 50  # type: ignore[index]
-    world.admit(resource=autoscaling.HORIZONTAL_POD_AUTOSCALER, obj=scaler)
-    world = World()
-    world.policy(validations=[{"expression": "false"}], match={"resourceRules": rules, "matchPolicy": "Exact"})
-    world.admit(resource=autoscaling.HORIZONTAL_POD_AUTOSCALER, obj=scaler)
+    admission.admit(resource=autoscaling.HORIZONTAL_POD_AUTOSCALER, obj=scaler)
+    admission = PolicyAdmission()
+    admission.policy(validations=[{"expression": "false"}], match={"resourceRules": rules, "matchPolicy": "Exact"})
+    admission.admit(resource=autoscaling.HORIZONTAL_POD_AUTOSCALER, obj=scaler)
 
 
 PARAM_KIND = {"apiVersion": "v1", "kind": "ConfigMap"}
 LIMITED = {"validations": [{"expression": "params == null || object.spec.replicas <= int(params.data.max)"}]}
 
 
-def limit(world: World, name: str, most: str, namespace: str = "default") -> None:
+def limit(admission: PolicyAdmission, name: str, most: str, namespace: str = "default") -> None:
     meta = {"name": name, "namespace": namespace, "labels": {"limit": "yes"}}
-    world.objects.put(core.CONFIG_MAP, {"metadata": meta, "data": {"max": most}})
+    admission.objects.put(core.CONFIG_MAP, {"metadata": meta, "data": {"max": most}})
 
 
 def test_parameters_by_name_and_by_selector() -> None:
-    world = World()
-    world.policy(
+    admission = PolicyAdmission()
+    admission.policy(
         **LIMITED, paramKind=PARAM_KIND, binding={"paramRef": {"name": "a", "parameterNotFoundAction": "Deny"}}
     )
     with pytest.raises(
         StatusError,
         match="failed to configure binding: no params found for policy binding with `Deny` parameterNotFoundAction",
     ):
-        world.admit()
-    limit(world, "a", "2")
-    world.admit(replicas=2)
+        admission.admit()
+    limit(admission, "a", "2")
+    admission.admit(replicas=2)
     with pytest.raises(StatusError, match="failed expression"):
-        world.admit(replicas=3)
-    world = World()
+        admission.admit(replicas=3)
+    admission = PolicyAdmission()
     reference = {"selector": {"matchLabels": {"limit": "yes"}}, "parameterNotFoundAction": "Allow"}
-    world.policy(**LIMITED, paramKind=PARAM_KIND, binding={"paramRef": reference})
-    world.admit(replicas=9)
-    limit(world, "a", "8")
-    limit(world, "b", "5")
-    limit(world, "elsewhere", "1", "other")
-    world.admit(replicas=5)
+    admission.policy(**LIMITED, paramKind=PARAM_KIND, binding={"paramRef": reference})
+    admission.admit(replicas=9)
+    limit(admission, "a", "8")
+    limit(admission, "b", "5")
+    limit(admission, "elsewhere", "1", "other")
+    admission.admit(replicas=5)
     with pytest.raises(StatusError):
-        world.admit(replicas=6)
+        admission.admit(replicas=6)
 
 
 def test_unknown_param_kind_or_missing_param_ref() -> None:
-    world = World()
-    world.policy(**LIMITED, paramKind={"apiVersion": "a.example/v1", "kind": "Limit"})
+    admission = PolicyAdmission()
+    admission.policy(**LIMITED, paramKind={"apiVersion": "a.example/v1", "kind": "Limit"})
     why = "'p' denied request: failed to configure policy: failed to find resource referenced by paramKind"
     with pytest.raises(StatusError, match=f"{why}: 'a.example/v1, Kind=Limit'"):
-        world.admit()
-    world = World()
-    world.policy(**LIMITED, paramKind=PARAM_KIND)
-    world.admit()
+        admission.admit()
+    admission = PolicyAdmission()
+    admission.policy(**LIMITED, paramKind=PARAM_KIND)
+    admission.admit()
 
 
 def test_authorizer_results_are_cached() -> None:
     check = "authorizer.group('apps').resource('deployments').namespace('default').check('scale').allowed()"
     own = "authorizer.requestResource.check('publish').allowed()"
-    world = World("scale")
-    world.policy(validations=[{"expression": check}, {"expression": f"{check} && !{own}"}])
-    world.admit()
-    asked = [(a.verb, a.group, a.resource, a.namespace, a.name) for a in world.authorizer.asked]
+    admission = PolicyAdmission("scale")
+    admission.policy(validations=[{"expression": check}, {"expression": f"{check} && !{own}"}])
+    admission.admit()
+    asked = [(a.verb, a.group, a.resource, a.namespace, a.name) for a in admission.authorizer.asked]
     assert asked == [
         ("scale", "apps", "deployments", "default", ""),
         ("publish", "apps", "deployments", "default", "web"),
@@ -320,28 +320,28 @@ def test_audit_annotations() -> None:
         {"key": "replicas", "valueExpression": "'has ' + string(object.spec.replicas)"},
         {"key": "nothing", "valueExpression": "null"},
     ]
-    world = World()
-    world.policy(auditAnnotations=notes)
-    assert world.admit().annotations == {"p/replicas": "has 1"}
+    admission = PolicyAdmission()
+    admission.policy(auditAnnotations=notes)
+    assert admission.admit().annotations == {"p/replicas": "has 1"}
 
 
 def test_delete_exposes_the_old_object_and_the_namespace() -> None:
     rule = {**DEPLOYMENTS, "operations": ["DELETE"], "resources": ["deployments"], "scope": "*"}
     check = "object == null && oldObject.spec.replicas == 1 && namespaceObject.metadata.labels.team == 'b'"
-    world = World()
-    world.policy(validations=[{"expression": check}], match={"resourceRules": [rule]})
+    admission = PolicyAdmission()
+    admission.policy(validations=[{"expression": check}], match={"resourceRules": [rule]})
     old = {"metadata": {"name": "web", "namespace": "default"}, "spec": {"replicas": 1}}
     with pytest.raises(StatusError, match="failed expression"):
-        world.admit(operation=Operation.DELETE, old=old)
+        admission.admit(operation=Operation.DELETE, old=old)
 
 
 def test_policies_do_not_apply_to_policy_objects() -> None:
     everything = {"operations": ["*"], "apiGroups": ["*"], "apiVersions": ["*"], "resources": ["*"], "scope": "*"}
-    world = World()
-    world.policy(validations=[{"expression": "false"}], match={"resourceRules": [everything]})
-    world.admit(resource=validating_policies.POLICIES, obj={"metadata": {"name": "p"}})
+    admission = PolicyAdmission()
+    admission.policy(validations=[{"expression": "false"}], match={"resourceRules": [everything]})
+    admission.admit(resource=validating_policies.POLICIES, obj={"metadata": {"name": "p"}})
     with pytest.raises(StatusError):
-        world.admit()
+        admission.admit()
 
 
 def apply(expression: str) -> dict[str, Any]:
@@ -364,9 +364,9 @@ def test_apply_configurations_are_merged() -> None:
     template = f"Object.spec.template{{spec: Object.spec.template.spec{{containers: [{sidecar}]}}}}"
     annotations = "Object.metadata{annotations: {'by': 'policy'}}"
     expression = f"Object{{metadata: {annotations}, spec: Object.spec{{template: {template}}}}}"
-    world = World()
-    world.policy(mutations=[apply(expression)], reinvocationPolicy="Never")
-    request = world.admit(obj=pod_template({"name": "main", "image": "m"}))
+    admission = PolicyAdmission()
+    admission.policy(mutations=[apply(expression)], reinvocationPolicy="Never")
+    request = admission.admit(obj=pod_template({"name": "main", "image": "m"}))
     assert request.object is not None
     assert request.object["metadata"]["annotations"] == {"by": "policy"}
     containers = request.object["spec"]["template"]["spec"]["containers"]
@@ -379,15 +379,15 @@ def test_json_patches_are_applied_unless_their_test_fails() -> None:
     add = "JSONPatch{op: 'replace', path: '/spec/replicas', value: object.spec.replicas + 1}"
     label = "JSONPatch{op: 'add', path: '/metadata/labels', value: {'a.b/c': 'x'}}"
     deeper = "JSONPatch{op: 'add', path: '/metadata/labels/' + jsonpatch.escapeKey('d/e'), value: 'y'}"
-    world = World()
-    world.policy(
+    admission = PolicyAdmission()
+    admission.policy(
         mutations=[json_patch(f"[{test}, {add}]"), json_patch(f"[{label}, {deeper}]")], reinvocationPolicy="Never"
     )
-    request = world.admit(replicas=1)
+    request = admission.admit(replicas=1)
     assert request.object is not None
     assert request.object["spec"]["replicas"] == 2
     assert request.object["metadata"]["labels"] == {"a.b/c": "x", "d/e": "y"}
-    request = world.admit(replicas=5)
+    request = admission.admit(replicas=5)
     assert request.object is not None
     assert request.object["spec"]["replicas"] == 5
 
@@ -411,16 +411,16 @@ def test_json_patches_are_applied_unless_their_test_fails() -> None:
     ],
 )
 def test_failed_mutation_denies_unless_failures_are_ignored(mutation: dict[str, Any], said: str) -> None:
-    world = World()
-    world.policy(mutations=[mutation], reinvocationPolicy="Never")
+    admission = PolicyAdmission()
+    admission.policy(mutations=[mutation], reinvocationPolicy="Never")
     with pytest.raises(Forbidden) as rejected:
-        world.admit()
+        admission.admit()
     assert rejected.value.message.startswith("policy 'p' with binding 'p-binding' denied request: ")
     assert said in rejected.value.message
     assert (rejected.value.status_reason, rejected.value.status_code) == ("Invalid", 403)
-    world = World()
-    world.policy(mutations=[mutation], reinvocationPolicy="Never", failurePolicy="Ignore")
-    world.admit()
+    admission = PolicyAdmission()
+    admission.policy(mutations=[mutation], reinvocationPolicy="Never", failurePolicy="Ignore")
+    admission.admit()
 
 
 @pytest.mark.parametrize(
@@ -432,11 +432,11 @@ def test_failed_mutation_denies_unless_failures_are_ignored(mutation: dict[str, 
     ],
 )
 def test_patch_that_yields_an_invalid_object_is_an_internal_error(patch: str, why: str) -> None:
-    world = World()
+    admission = PolicyAdmission()
     mutation = json_patch(f"[JSONPatch{{{patch}}}]")
-    world.policy(mutations=[mutation], reinvocationPolicy="Never", failurePolicy="Ignore")
+    admission.policy(mutations=[mutation], reinvocationPolicy="Never", failurePolicy="Ignore")
     with pytest.raises(InternalError) as rejected:
-        world.admit()
+        admission.admit()
     assert rejected.value.message.startswith(f"Internal error occurred: {why}")
     (cause,) = (rejected.value.details or {})["causes"]
     assert cause["message"].startswith(why)
@@ -452,53 +452,50 @@ SCALE = Resource(
 
 
 def test_apply_configuration_has_no_schema_for_a_kind_of_another_group() -> None:
-    world = World()
+    admission = PolicyAdmission()
     match = {"resourceRules": [{**DEPLOYMENTS, "resources": ["deployments/scale"], "scope": "*"}]}
-    world.policy(mutations=[apply("Object{}")], reinvocationPolicy="Never", match=match)
+    admission.policy(mutations=[apply("Object{}")], reinvocationPolicy="Never", match=match)
     with pytest.raises(Forbidden, match="no corresponding type for autoscaling/v1, Kind=Scale"):
-        world.admit(subresource="scale", document=SCALE)
+        admission.admit(subresource="scale", document=SCALE)
 
 
 def test_reinvocation_policy_if_needed_sees_later_mutations() -> None:
     copy = apply("Object{metadata: Object.metadata{annotations: {'replicas': string(object.spec.replicas)}}}")
     for policy, seen in (("Never", "1"), ("IfNeeded", "7")):
-        world = World()
-        world.policy("a", mutations=[copy], reinvocationPolicy=policy)
-        world.policy("b", mutations=[apply("Object{spec: Object.spec{replicas: 7}}")], reinvocationPolicy="Never")
-        request = world.admit()
+        admission = PolicyAdmission()
+        admission.policy("a", mutations=[copy], reinvocationPolicy=policy)
+        admission.policy("b", mutations=[apply("Object{spec: Object.spec{replicas: 7}}")], reinvocationPolicy="Never")
+        request = admission.admit()
         assert request.object is not None
         assert request.object["metadata"]["annotations"]["replicas"] == seen
 
 
 def test_a_deletion_is_not_mutated() -> None:
-    world = World()
+    admission = PolicyAdmission()
     rule = {**DEPLOYMENTS, "operations": ["*"], "resources": ["deployments"], "scope": "*"}
-    world.policy(mutations=[apply("Object{}")], reinvocationPolicy="Never", match={"resourceRules": [rule]})
-    request = world.admit(operation=Operation.DELETE, old={"metadata": {"name": "web"}})
+    admission.policy(mutations=[apply("Object{}")], reinvocationPolicy="Never", match={"resourceRules": [rule]})
+    request = admission.admit(operation=Operation.DELETE, old={"metadata": {"name": "web"}})
     assert request.rounds is None
 
 
-def test_a_policy_is_type_checked_once_for_each_generation() -> None:
-    async def scenario() -> None:
-        world, clock = World(), VirtualClock()
-        world.policy(**enough())
-        stored = await world.objects.get(validating_policies.POLICIES, "p")
-        stored["metadata"]["generation"] = 2
-        stored["spec"]["validations"] = [{"expression": "object.spec.nothing"}]
-        task = asyncio.create_task(PolicyStatus(world.objects, Registry(), clock).run())
-        world.objects.put(validating_policies.POLICIES, stored)
-        while (status := (await world.objects.get(validating_policies.POLICIES, "p")).get("status")) is None:
-            await asyncio.sleep(0)  # the check runs in another thread
-        assert status["observedGeneration"] == 2
-        (warning,) = status["typeChecking"]["expressionWarnings"]
-        assert "undefined field 'nothing'" in warning["warning"]
-        writes = world.objects.writes
-        world.objects.put(validating_policies.POLICIES, {**stored, "status": status})
-        await clock.settle()
-        assert world.objects.writes == writes
-        task.cancel()
-
-    asyncio.run(scenario())
+async def test_a_policy_is_type_checked_once_for_each_generation() -> None:
+    admission, clock = PolicyAdmission(), VirtualClock()
+    admission.policy(**enough())
+    stored = await admission.objects.get(validating_policies.POLICIES, "p")
+    stored["metadata"]["generation"] = 2
+    stored["spec"]["validations"] = [{"expression": "object.spec.nothing"}]
+    task = asyncio.create_task(PolicyStatus(admission.objects, Registry(), clock).run())
+    admission.objects.put(validating_policies.POLICIES, stored)
+    while (status := (await admission.objects.get(validating_policies.POLICIES, "p")).get("status")) is None:
+        await asyncio.sleep(0)  # the check runs in another thread
+    assert status["observedGeneration"] == 2
+    (warning,) = status["typeChecking"]["expressionWarnings"]
+    assert "undefined field 'nothing'" in warning["warning"]
+    writes = admission.objects.writes
+    admission.objects.put(validating_policies.POLICIES, {**stored, "status": status})
+    await clock.settle()
+    assert admission.objects.writes == writes
+    task.cancel()
 
 
 @pytest.mark.parametrize(
@@ -512,10 +509,10 @@ def test_a_policy_is_type_checked_once_for_each_generation() -> None:
     ],
 )
 def test_failed_validations_are_counted_by_action(fields: dict[str, Any], counted: list[str]) -> None:
-    world = World()
-    world.policy(**{**enough(), **fields})
-    world.admit()
-    text = exposition(world.metrics.families, open_metrics=False).decode()
+    admission = PolicyAdmission()
+    admission.policy(**{**enough(), **fields})
+    admission.admit()
+    text = exposition(admission.metrics.families, open_metrics=False).decode()
     for error, action in map(str.split, counted):
         labels = f'policy="p",policy_binding="p-binding",error_type="{error}",enforcement_action="{action}"'
         assert f"apiserver_validating_admission_policy_check_total{{{labels}}} 1" in text

@@ -3,9 +3,8 @@
 import pytest
 
 from tests.support.apiserver.every_kind import DOCUMENTS, POD
-from tests.support.apiserver.secured_server import world
+from tests.support.apiserver.secured_server import secured_cluster
 
-pytestmark = pytest.mark.anyio
 GROUP = "admissionregistration.k8s.io"
 TEAM = "/api/v1/namespaces/team"
 SELECTED = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "team"}}}
@@ -64,7 +63,7 @@ async def test_policy_holds_in_its_namespace_while_it_exists(tmp_path, name):
                 affected.append(namespace)
         return affected
 
-    async with world(tmp_path) as cluster:
+    async with secured_cluster(tmp_path) as cluster:
         for path, spec in POLICIES[name]:
             await cluster.make(path, {"metadata": {"name": "p"}, "spec": spec})
         for path, spec in POLICIES[name]:
@@ -76,7 +75,7 @@ async def test_policy_holds_in_its_namespace_while_it_exists(tmp_path, name):
 
 async def test_failed_mutation_is_rejected_and_counted(tmp_path):
     broken = MARKING | {"jsonPatch": {"expression": "[JSONPatch{op: 'remove', path: '/spec/hostname'}]"}}
-    async with world(tmp_path) as cluster:
+    async with secured_cluster(tmp_path) as cluster:
         for path, spec in build_policy("mutating", {"mutations": [broken]}):
             await cluster.make(path, {"metadata": {"name": "p"}, "spec": spec})
         await cluster.clock.settle()

@@ -72,7 +72,7 @@ class Server:
         await self.server.stop()
 
 
-class World:
+class SharedStore:
     def __init__(self, seed):
         self.clock = VirtualClock()
         self.rng = random.Random(seed)
@@ -101,22 +101,14 @@ class World:
 
 @asynccontextmanager
 async def two_servers(seed=0):
-    world = World(seed)
-    world.a, world.b = await world.started(), await world.started()
+    shared = SharedStore(seed)
+    shared.a, shared.b = await shared.started(), await shared.started()
     for name in ("default", "other"):
-        await world.a.client.create(NAMESPACE, {"metadata": {"name": name}})
-    await world.settled()
-    yield world
-    await world.a.stop()
-    await world.b.stop()
-
-
-def run(scenario, seed=0):
-    async def main():
-        async with two_servers(seed) as world:
-            await scenario(world)
-
-    asyncio.run(main())
+        await shared.a.client.create(NAMESPACE, {"metadata": {"name": name}})
+    await shared.settled()
+    yield shared
+    await shared.a.stop()
+    await shared.b.stop()
 
 
 def admitted(responses):
@@ -128,140 +120,126 @@ def admitted(responses):
 
 
 @pytest.mark.parametrize("seed", range(15))
-def test_two_servers_together_never_exceed_the_quota(seed):
-    async def scenario(world):
-        await world.quota(configmaps="7")
+async def test_two_servers_together_never_exceed_the_quota(seed):
+    async with two_servers(seed) as shared:
+        await shared.quota(configmaps="7")
         creates = [
-            world.create(server, f"{side}{n}") for n in range(12) for side, server in (("a", world.a), ("b", world.b))
+            shared.create(server, f"{side}{n}")
+            for n in range(12)
+            for side, server in (("a", shared.a), ("b", shared.b))
         ]
         assert admitted(await asyncio.gather(*creates, return_exceptions=True)) == 7
-        assert len(await world.present()) == 7
-        await world.settled()
-        quota = await world.b.client.get(RESOURCE_QUOTA, "q", "default")
+        assert len(await shared.present()) == 7
+        await shared.settled()
+        quota = await shared.b.client.get(RESOURCE_QUOTA, "q", "default")
         assert quota["status"]["used"] == {"configmaps": "7"}
-
-    run(scenario, seed)
 
 
 @pytest.mark.parametrize("seed", range(6))
-def test_quota_holds_during_concurrent_creates_and_deletes(seed):
-    async def scenario(world):
-        await world.quota(configmaps="3")
+async def test_quota_holds_during_concurrent_creates_and_deletes(seed):
+    async with two_servers(seed) as shared:
+        await shared.quota(configmaps="3")
         most = 0
 
         async def churn(server, side):
             nonlocal most
             for n in range(15):
                 try:
-                    await world.create(server, f"{side}{n}")
+                    await shared.create(server, f"{side}{n}")
                 except Forbidden:
                     continue
-                present = await world.storage.scan("/registry/core/configmaps/default/")
+                present = await shared.storage.scan("/registry/core/configmaps/default/")
                 most = max(most, len(present.records))
                 await server.client.delete(CONFIG_MAP, f"{side}{n}", "default")
 
-        sides = [churn(server, f"{n}{side}") for n in range(4) for side, server in (("a", world.a), ("b", world.b))]
+        sides = [churn(server, f"{n}{side}") for n in range(4) for side, server in (("a", shared.a), ("b", shared.b))]
         await asyncio.gather(*sides)
         assert 2 <= most <= 3
         # All places are free again at once.
         for n in range(3):
-            await world.create(world.b, f"last{n}")
-
-    run(scenario, seed)
+            await shared.create(shared.b, f"last{n}")
 
 
-def test_delete_through_the_other_server_frees_quota_immediately():
-    async def scenario(world):
-        await world.quota(configmaps="1")
+async def test_delete_through_the_other_server_frees_quota_immediately():
+    async with two_servers() as shared:
+        await shared.quota(configmaps="1")
         for turn in range(10):
-            one, other = (world.a, world.b) if turn % 2 else (world.b, world.a)
-            await world.create(one, "x")
+            one, other = (shared.a, shared.b) if turn % 2 else (shared.b, shared.a)
+            await shared.create(one, "x")
             with pytest.raises(Forbidden):
-                await world.create(other, "y")
+                await shared.create(other, "y")
             await other.client.delete(CONFIG_MAP, "x", "default")
-
-    run(scenario)
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_claims_grow_through_both_servers_within_the_limit(seed):
+async def test_claims_grow_through_both_servers_within_the_limit(seed):
     def claim(name, size):
         metadata = {"name": name, "namespace": "default"}
         resources = {"requests": {"storage": size}}
         return {"metadata": metadata, "spec": {"accessModes": ["ReadWriteOnce"], "resources": resources}}
 
-    async def scenario(world):
-        await world.quota(**{"requests.storage": "10Gi"})
+    async with two_servers(seed) as shared:
+        await shared.quota(**{"requests.storage": "10Gi"})
         for name in ("x", "y"):
-            made = await world.a.client.create(PERSISTENT_VOLUME_CLAIM, claim(name, "1Gi"))
+            made = await shared.a.client.create(PERSISTENT_VOLUME_CLAIM, claim(name, "1Gi"))
             made["status"] = {"phase": "Bound"}
-            await world.a.client.update(PERSISTENT_VOLUME_CLAIM, made, subresource="status")
+            await shared.a.client.update(PERSISTENT_VOLUME_CLAIM, made, subresource="status")
         grow = {"spec": {"resources": {"requests": {"storage": "6Gi"}}}}
         responses = await asyncio.gather(
             *(
                 server.client.patch(PERSISTENT_VOLUME_CLAIM, name, grow, "default")
-                for name, server in (("x", world.a), ("y", world.b))
+                for name, server in (("x", shared.a), ("y", shared.b))
             ),
             return_exceptions=True,
         )
         assert admitted(responses) == 1, responses
 
-    run(scenario, seed)
 
-
-def test_reservation_of_a_crashed_server_expires():
-    async def scenario(world):
-        await world.quota(configmaps="1")
+async def test_reservation_of_a_crashed_server_expires():
+    async with two_servers() as shared:
+        await shared.quota(configmaps="1")
         reservation = {"kind": ["", "configmaps"], "insteadOf": "", "usage": {"q": {"configmaps": [10**9, "decimal"]}}}
         lost = {"metadata": {"name": "default"}, "reservations": {"never-stored": reservation}}
-        await world.a.server.objects.create(QUOTA_RESERVATIONS, lost)
+        await shared.a.server.objects.create(QUOTA_RESERVATIONS, lost)
         for _ in range(2):
             with pytest.raises(Forbidden):
-                await world.create(world.b, "x")
-        await world.clock.advance(KEPT_S + 1)
-        await world.create(world.b, "x")
-
-    run(scenario)
+                await shared.create(shared.b, "x")
+        await shared.clock.advance(KEPT_S + 1)
+        await shared.create(shared.b, "x")
 
 
-def test_reservations_exist_only_while_the_namespace_has_a_quota():
-    async def scenario(world):
-        await world.quota(configmaps="5")
-        await world.create(world.a, "x", namespace="other")
-        assert not any("quotareservations" in key for key in world.storage.keys)
-        await world.create(world.a, "x")
-        await world.create(world.b, "y")
+async def test_reservations_exist_only_while_the_namespace_has_a_quota():
+    async with two_servers() as shared:
+        await shared.quota(configmaps="5")
+        await shared.create(shared.a, "x", namespace="other")
+        assert not any("quotareservations" in key for key in shared.storage.keys)
+        await shared.create(shared.a, "x")
+        await shared.create(shared.b, "y")
         key = "/registry/core/quotareservations/default"
-        assert await world.storage.read(key) is not None
-        await world.b.client.delete(RESOURCE_QUOTA, "q", "default")
-        await world.settled()
-        assert await world.storage.read(key) is None
-
-    run(scenario)
+        assert await shared.storage.read(key) is not None
+        await shared.b.client.delete(RESOURCE_QUOTA, "q", "default")
+        await shared.settled()
+        assert await shared.storage.read(key) is None
 
 
-def test_a_dry_run_reserves_nothing():
-    async def scenario(world):
-        await world.quota(configmaps="1")
+async def test_a_dry_run_reserves_nothing():
+    async with two_servers() as shared:
+        await shared.quota(configmaps="1")
         path, body = "/api/v1/namespaces/default/configmaps?dryRun=All", b'{"metadata":{"name":"x"}}'
         for _ in range(3):
-            assert (await world.a.client.raw("POST", path, body))[0] == 201
-        await world.create(world.b, "x")
-        assert (await world.a.client.raw("POST", path, body))[0] == 403
-
-    run(scenario)
+            assert (await shared.a.client.raw("POST", path, body))[0] == 201
+        await shared.create(shared.b, "x")
+        assert (await shared.a.client.raw("POST", path, body))[0] == 403
 
 
-def test_large_amounts_are_reserved_exactly():
-    async def scenario(world):
-        await world.quota(**{"requests.storage": "1000Ti"})
+async def test_large_amounts_are_reserved_exactly():
+    async with two_servers() as shared:
+        await shared.quota(**{"requests.storage": "1000Ti"})
 
         def claim(server, name):
             spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "500Ti"}}}
             obj = {"metadata": {"name": name, "namespace": "default"}, "spec": spec}
             return server.client.create(PERSISTENT_VOLUME_CLAIM, obj)
 
-        creates = [claim(server, f"c{n}") for n, server in enumerate((world.a, world.b) * 2)]
+        creates = [claim(server, f"c{n}") for n, server in enumerate((shared.a, shared.b) * 2)]
         assert admitted(await asyncio.gather(*creates, return_exceptions=True)) == 2
-
-    run(scenario)

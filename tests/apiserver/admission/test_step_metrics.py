@@ -1,6 +1,5 @@
 """Every write is counted. Plugins are timed one by one where that costs next to nothing."""
 
-import asyncio
 import re
 from unittest.mock import Mock
 
@@ -57,17 +56,14 @@ def labels(kind: str, rejected: str = "false", operation: str = "CREATE") -> str
     return f'type="{kind}",operation="{operation}",rejected="{rejected}"'
 
 
-def test_steps_and_plugins_have_upstreams_names_and_times() -> None:
+async def test_steps_and_plugins_have_upstreams_names_and_times() -> None:
     clock = VirtualClock()
     metrics = AdmissionMetrics(clock.monotonic)
     chain = Chain([Slow(clock, 0.02)], metrics.steps)
 
-    async def scenario() -> None:
-        for _ in range(3):
-            await chain.mutate(write())
-            await chain.validate(write())
-
-    asyncio.run(scenario())
+    for _ in range(3):
+        await chain.mutate(write())
+        await chain.validate(write())
     found = shown(metrics)
     for kind in ("admit", "validate"):
         assert found[f"{STEP}_count{{{labels(kind)}}}"] == 3
@@ -76,38 +72,32 @@ def test_steps_and_plugins_have_upstreams_names_and_times() -> None:
         assert found[f'{PLUGIN}_bucket{{name="Slow",{labels(kind)},le="0.005"}}'] == 0
 
 
-def test_timed_write_is_weighted_for_the_untimed_ones_before_it() -> None:
+async def test_timed_write_is_weighted_for_the_untimed_ones_before_it() -> None:
     clock = VirtualClock()
     metrics = AdmissionMetrics(clock.monotonic)
     chain = Chain([Slow(clock, 0.001)], metrics.steps)
 
-    async def scenario() -> None:
-        for _ in range(100):
-            await chain.validate(write())
-
-    asyncio.run(scenario())
+    for _ in range(100):
+        await chain.validate(write())
     found = shown(metrics)
     assert found[f"{STEP}_count{{{labels('validate')}}}"] == 100
     assert 80 < found[f'{PLUGIN}_count{{name="Slow",{labels("validate")}}}'] <= 100
 
 
-def test_every_rejection_is_counted() -> None:
+async def test_every_rejection_is_counted() -> None:
     clock = VirtualClock()
     metrics = AdmissionMetrics(clock.monotonic)
     chain = Chain([Slow(clock, 0.0), Rejecting()], metrics.steps)
 
-    async def scenario() -> None:
-        for _ in range(5):
-            with pytest.raises(Forbidden):
-                await chain.validate(write(Operation.UPDATE))
-
-    asyncio.run(scenario())
+    for _ in range(5):
+        with pytest.raises(Forbidden):
+            await chain.validate(write(Operation.UPDATE))
     found = shown(metrics)
     assert found[f"{STEP}_count{{{labels('validate', 'true', 'UPDATE')}}}"] == 5
     assert found[f'{PLUGIN}_count{{name="Rejecting",{labels("validate", "true", "UPDATE")}}}'] == 5
 
 
-def test_pod_security_evaluations_are_counted() -> None:
+async def test_pod_security_evaluations_are_counted() -> None:
     metrics, objects = AdmissionMetrics(VirtualClock().monotonic), FakeObjects()
     labelled = {"pod-security.kubernetes.io/enforce": "baseline", "pod-security.kubernetes.io/warn": "restricted"}
     objects.put(core.NAMESPACE, {"metadata": {"name": "strict", "labels": labelled}})
@@ -118,10 +108,10 @@ def test_pod_security_evaluations_are_counted() -> None:
         pod = {"metadata": {"name": "p"}, "spec": {"containers": [{"name": "c", "image": "i"}], **spec}}
         await plugin.validate(AdmissionRequest(ANONYMOUS, Operation.CREATE, core.POD, namespace, "p", pod))
 
-    asyncio.run(create("open", hostNetwork=True))
-    asyncio.run(create("strict"))
+    await create("open", hostNetwork=True)
+    await create("strict")
     with pytest.raises(Forbidden):
-        asyncio.run(create("strict", hostNetwork=True))
+        await create("strict", hostNetwork=True)
     found = shown(metrics)
 
     def count(decision: str, level: str, mode: str) -> float:
@@ -134,10 +124,10 @@ def test_pod_security_evaluations_are_counted() -> None:
     assert count("deny", "restricted", "warn") == 1
 
 
-def test_cached_create_is_counted_without_rerunning_admission() -> None:
+async def test_cached_create_is_counted_without_rerunning_admission() -> None:
     metrics = AdmissionMetrics(VirtualClock().monotonic)
     chain = Chain([Rejecting()], metrics.steps)  # it would reject
-    asyncio.run(chain.repeat(write()))
+    await chain.repeat(write())
     found = shown(metrics)
     assert [found[f"{STEP}_count{{{labels(kind)}}}"] for kind in ("admit", "validate")] == [1, 1]
 

@@ -26,7 +26,7 @@ Response = Callable[[dict[str, Any]], dict[str, Any]]
 RULE = {"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["configmaps"], "scope": "*"}
 
 
-class World:
+class WebhookAdmission:
     """Webhooks whose services are functions from a request to a response."""
 
     def __init__(self) -> None:
@@ -91,57 +91,57 @@ def set_stage(value: str) -> Response:
 
 
 def test_mutating_webhooks_change_the_object_in_order() -> None:
-    world = World()
-    world.webhook("b.example.com", set_stage("second"), mutating=True)
-    world.webhook("a.example.com", set_stage("first"), mutating=True)
-    request = world.admit()
-    assert world.asked == ["a.example.com", "b.example.com"]
+    admission = WebhookAdmission()
+    admission.webhook("b.example.com", set_stage("second"), mutating=True)
+    admission.webhook("a.example.com", set_stage("first"), mutating=True)
+    request = admission.admit()
+    assert admission.asked == ["a.example.com", "b.example.com"]
     assert request.object is not None
     assert request.object["data"] == {"stage": "second"}
 
 
 def test_reinvocation_policy_if_needed_calls_the_webhook_again() -> None:
-    world = World()
-    world.webhook("a.example.com", allow, mutating=True, reinvocationPolicy="IfNeeded")
-    world.webhook("b.example.com", set_stage("x"), mutating=True, reinvocationPolicy="IfNeeded")
-    world.admit()
-    assert world.asked == ["a.example.com", "b.example.com", "a.example.com"]
+    admission = WebhookAdmission()
+    admission.webhook("a.example.com", allow, mutating=True, reinvocationPolicy="IfNeeded")
+    admission.webhook("b.example.com", set_stage("x"), mutating=True, reinvocationPolicy="IfNeeded")
+    admission.admit()
+    assert admission.asked == ["a.example.com", "b.example.com", "a.example.com"]
 
 
 def test_denial_has_the_webhooks_message_and_code() -> None:
-    world = World()
-    world.webhook("no.example.com", lambda _: {"allowed": False, "status": {"message": "not today", "code": 418}})
+    admission = WebhookAdmission()
+    admission.webhook("no.example.com", lambda _: {"allowed": False, "status": {"message": "not today", "code": 418}})
     with pytest.raises(StatusError) as rejected:
-        world.admit()
+        admission.admit()
     assert rejected.value.message == 'admission webhook "no.example.com" denied the request: not today'
     assert rejected.value.status_code == 418
-    world = World()
-    world.webhook("no.example.com", lambda _: {"allowed": False})
+    admission = WebhookAdmission()
+    admission.webhook("no.example.com", lambda _: {"allowed": False})
     with pytest.raises(StatusError, match="denied the request without explanation") as rejected:
-        world.admit()
+        admission.admit()
     assert rejected.value.status_code == 400
 
 
 def test_a_denial_may_have_details_and_metadata() -> None:
-    world = World()
+    admission = WebhookAdmission()
     status = {"metadata": {"continue": "c", "odd": 1}, "details": {"name": "n", "odd": 1, "causes": [{"field": "f"}]}}
-    world.webhook("no.example.com", lambda _: {"allowed": False, "status": status})
+    admission.webhook("no.example.com", lambda _: {"allowed": False, "status": status})
     with pytest.raises(StatusError) as rejected:
-        world.admit()
+        admission.admit()
     assert rejected.value.status()["metadata"] == {"continue": "c"}
     assert rejected.value.status()["details"] == {"name": "n", "causes": [{"field": "f"}]}
 
 
 def test_review_content_and_returned_warnings() -> None:
-    world = World()
+    admission = WebhookAdmission()
     seen: list[dict[str, Any]] = []
 
     def look(request: dict[str, Any]) -> dict[str, Any]:
         seen.append(request)
         return {"allowed": True, "warnings": ["careful"]}
 
-    world.webhook("look.example.com", look)
-    assert world.admit(a="b").warnings == ["careful"]
+    admission.webhook("look.example.com", look)
+    assert admission.admit(a="b").warnings == ["careful"]
     (request,) = seen
     assert request["operation"] == "CREATE"
     assert request["resource"] == {"group": "", "version": "v1", "resource": "configmaps"}
@@ -154,35 +154,35 @@ def test_a_failing_webhook_rejects_unless_it_may_be_ignored() -> None:
     def fail(request: dict[str, Any]) -> dict[str, Any]:
         raise CallFailed("connection refused")
 
-    world = World()
-    world.webhook("gone.example.com", fail)
+    admission = WebhookAdmission()
+    admission.webhook("gone.example.com", fail)
     with pytest.raises(InternalError, match=r'failed calling webhook "gone\.example\.com": failed to call webhook'):
-        world.admit()
-    world = World()
-    world.webhook("gone.example.com", fail, failurePolicy="Ignore")
-    world.admit()
+        admission.admit()
+    admission = WebhookAdmission()
+    admission.webhook("gone.example.com", fail, failurePolicy="Ignore")
+    admission.admit()
 
 
 def test_rules_and_selectors_filter_requests() -> None:
-    world = World()
-    world.webhook("pods.example.com", allow, rules=[{**RULE, "resources": ["pods"]}])
-    world.webhook("update.example.com", allow, rules=[{**RULE, "operations": ["UPDATE"]}])
-    world.webhook("cluster.example.com", allow, rules=[{**RULE, "scope": "Cluster"}])
-    world.webhook("other.example.com", allow, namespaceSelector={"matchLabels": {"team": "b"}})
-    world.webhook("label.example.com", allow, objectSelector={"matchLabels": {"app": "y"}})
-    world.webhook(
+    admission = WebhookAdmission()
+    admission.webhook("pods.example.com", allow, rules=[{**RULE, "resources": ["pods"]}])
+    admission.webhook("update.example.com", allow, rules=[{**RULE, "operations": ["UPDATE"]}])
+    admission.webhook("cluster.example.com", allow, rules=[{**RULE, "scope": "Cluster"}])
+    admission.webhook("other.example.com", allow, namespaceSelector={"matchLabels": {"team": "b"}})
+    admission.webhook("label.example.com", allow, objectSelector={"matchLabels": {"app": "y"}})
+    admission.webhook(
         "yes.example.com", allow, objectSelector={"matchLabels": {"app": "x"}}, rules=[{**RULE, "resources": ["*"]}]
     )
-    world.admit()
-    assert world.asked == ["yes.example.com"]
+    admission.admit()
+    assert admission.asked == ["yes.example.com"]
 
 
 def test_webhook_with_side_effects_is_not_called_in_a_dry_run() -> None:
-    world = World()
-    world.webhook("a.example.com", allow, sideEffects="Some")
+    admission = WebhookAdmission()
+    admission.webhook("a.example.com", allow, sideEffects="Some")
     with pytest.raises(BadRequest, match="does not support dry run"):
-        world.admit(dry_run=True)
-    assert world.asked == []
+        admission.admit(dry_run=True)
+    assert admission.asked == []
 
 
 SCALER = {
@@ -213,11 +213,11 @@ def test_a_rule_for_another_version_gets_that_version_and_may_change_it() -> Non
         seen.append(request)
         return patched({"op": "replace", "path": "/spec/targetCPUUtilizationPercentage", "value": 60})
 
-    world = World()
-    world.webhook("a.example.com", look, mutating=True, rules=[SCALERS_V1], matchPolicy="Equivalent")
-    world.webhook("b.example.com", allow, mutating=True, rules=[SCALERS_V1], matchPolicy="Exact")
-    request = world.run(scaler_request())
-    assert world.asked == ["a.example.com"]
+    admission = WebhookAdmission()
+    admission.webhook("a.example.com", look, mutating=True, rules=[SCALERS_V1], matchPolicy="Equivalent")
+    admission.webhook("b.example.com", allow, mutating=True, rules=[SCALERS_V1], matchPolicy="Exact")
+    request = admission.run(scaler_request())
+    assert admission.asked == ["a.example.com"]
     assert seen[0]["kind"]["version"] == "v1"
     assert seen[0]["requestKind"]["version"] == "v2"
     assert seen[0]["object"]["apiVersion"] == "autoscaling/v1"
@@ -230,16 +230,16 @@ def test_first_supported_review_version_is_used() -> None:
     def respond(request: dict[str, Any]) -> dict[str, Any]:
         return {**set_stage("x")(request), "uid": "another", "patchType": None}
 
-    world = World()
-    world.webhook("a.example.com", respond, mutating=True, admissionReviewVersions=["v9", "v1beta1", "v1"])
-    request = world.admit()
-    assert world.versions == ["admission.k8s.io/v1beta1"]
+    admission = WebhookAdmission()
+    admission.webhook("a.example.com", respond, mutating=True, admissionReviewVersions=["v9", "v1beta1", "v1"])
+    request = admission.admit()
+    assert admission.versions == ["admission.k8s.io/v1beta1"]
     assert request.object is not None
     assert request.object["data"] == {"stage": "x"}
-    world = World()
-    world.webhook("a.example.com", respond, mutating=True, admissionReviewVersions=["v9"])
+    admission = WebhookAdmission()
+    admission.webhook("a.example.com", respond, mutating=True, admissionReviewVersions=["v9"])
     with pytest.raises(InternalError, match="does not accept known AdmissionReview versions"):
-        world.admit()
+        admission.admit()
 
 
 @pytest.mark.parametrize(
@@ -255,55 +255,57 @@ def test_first_supported_review_version_is_used() -> None:
     ],
 )
 def test_malformed_responses_count_as_failures(response: dict[str, Any], mutating: bool, why: str) -> None:
-    world = World()
-    world.webhook("a.example.com", lambda _: {"allowed": True, **response}, mutating=mutating)
+    admission = WebhookAdmission()
+    admission.webhook("a.example.com", lambda _: {"allowed": True, **response}, mutating=mutating)
     with pytest.raises(InternalError) as rejected:
-        world.admit()
+        admission.admit()
     assert rejected.value.message.startswith('Internal error occurred: failed calling webhook "a.example.com": ')
     assert why in rejected.value.message
-    world = World()
-    world.webhook("a.example.com", lambda _: {"allowed": True, **response}, mutating=mutating, failurePolicy="Ignore")
-    request = world.admit()
+    admission = WebhookAdmission()
+    admission.webhook(
+        "a.example.com", lambda _: {"allowed": True, **response}, mutating=mutating, failurePolicy="Ignore"
+    )
+    request = admission.admit()
     assert "a.example.com" in [value for key, value in request.annotations.items() if key.startswith("failed-open.")]
 
 
 def test_inapplicable_patch_fails_regardless_of_failure_policy() -> None:
-    world = World()
-    world.webhook(
+    admission = WebhookAdmission()
+    admission.webhook(
         "a.example.com",
         lambda _: patched({"op": "remove", "path": "/data/nothing"}),
         mutating=True,
         failurePolicy="Ignore",
     )
     with pytest.raises(InternalError):
-        world.admit()
+        admission.admit()
 
 
 def test_delete_cannot_be_mutated() -> None:
-    world = World()
+    admission = WebhookAdmission()
     rule = {**RULE, "operations": ["DELETE"]}
-    world.webhook("a.example.com", set_stage("x"), mutating=True, rules=[rule])
+    admission.webhook("a.example.com", set_stage("x"), mutating=True, rules=[rule])
     old = {"metadata": {"name": "c", "namespace": "default"}}
     with pytest.raises(InternalError, match="attempted to modify the object, which is not supported"):
-        world.run(AdmissionRequest(ADMIN, Operation.DELETE, core.CONFIG_MAP, "default", "c", None, old))
+        admission.run(AdmissionRequest(ADMIN, Operation.DELETE, core.CONFIG_MAP, "default", "c", None, old))
 
 
 def test_reinvocation_calls_no_webhook_for_the_first_time() -> None:
     labelled = {"matchLabels": {"new": "yes"}}
     add = patched({"op": "add", "path": "/metadata/labels/new", "value": "yes"})
-    world = World()
-    world.webhook("a.example.com", allow, mutating=True, reinvocationPolicy="IfNeeded", objectSelector=labelled)
-    world.webhook("b.example.com", lambda _: add, mutating=True)
-    world.admit()
-    assert world.asked == ["b.example.com"]
+    admission = WebhookAdmission()
+    admission.webhook("a.example.com", allow, mutating=True, reinvocationPolicy="IfNeeded", objectSelector=labelled)
+    admission.webhook("b.example.com", lambda _: add, mutating=True)
+    admission.admit()
+    assert admission.asked == ["b.example.com"]
 
 
 def test_last_webhook_is_not_reinvoked_for_its_own_change() -> None:
-    world = World()
-    world.webhook("a.example.com", allow, mutating=True)
-    world.webhook("b.example.com", set_stage("x"), mutating=True, reinvocationPolicy="IfNeeded")
-    request = world.admit()
-    assert world.asked == ["a.example.com", "b.example.com"]
+    admission = WebhookAdmission()
+    admission.webhook("a.example.com", allow, mutating=True)
+    admission.webhook("b.example.com", set_stage("x"), mutating=True, reinvocationPolicy="IfNeeded")
+    request = admission.admit()
+    assert admission.asked == ["a.example.com", "b.example.com"]
     noted = {key: value for key, value in request.annotations.items() if key.startswith("mutation.")}
     assert noted["mutation.webhook.admission.k8s.io/round_0_index_1"] == (
         '{"configuration":"b.example.com","webhook":"b.example.com","mutated":true}'
@@ -320,62 +322,62 @@ def test_match_conditions_filter_requests() -> None:
     def condition(expression: str) -> list[dict[str, str]]:
         return [{"name": "x", "expression": expression}]
 
-    world = World()
-    world.webhook("a.example.com", allow, matchConditions=condition("object.metadata.name == 'c'"))
-    world.webhook("b.example.com", allow, matchConditions=condition("object.metadata.name != 'c'"), mutating=True)
-    world.webhook("c.example.com", allow, matchConditions=condition("object.nothing"), failurePolicy="Ignore")
-    world.admit()
-    assert world.asked == ["a.example.com"]
-    world.webhook("d.example.com", allow, matchConditions=condition("object.nothing == 1"))
+    admission = WebhookAdmission()
+    admission.webhook("a.example.com", allow, matchConditions=condition("object.metadata.name == 'c'"))
+    admission.webhook("b.example.com", allow, matchConditions=condition("object.metadata.name != 'c'"), mutating=True)
+    admission.webhook("c.example.com", allow, matchConditions=condition("object.nothing"), failurePolicy="Ignore")
+    admission.admit()
+    assert admission.asked == ["a.example.com"]
+    admission.webhook("d.example.com", allow, matchConditions=condition("object.nothing == 1"))
     with pytest.raises(Forbidden, match=r'configmaps "c" is forbidden: .* resulted in error: no such key: nothing'):
-        world.admit()
+        admission.admit()
     unnamed = AdmissionRequest(ADMIN, Operation.CREATE, core.CONFIG_MAP, "default", "", {"metadata": {}})
     with pytest.raises(Forbidden, match=r"^configmaps is forbidden: "):
-        world.run(unnamed)
+        admission.run(unnamed)
 
 
 def test_webhook_gets_the_remaining_timeout() -> None:
-    world = World()
-    world.webhook("a.example.com", allow, timeoutSeconds=30)
-    world.admit(timeout="3s")
-    world.admit(timeout="9m")
-    world.admit()
-    assert world.timeouts == [3.0, 30, 30]
+    admission = WebhookAdmission()
+    admission.webhook("a.example.com", allow, timeoutSeconds=30)
+    admission.admit(timeout="3s")
+    admission.admit(timeout="9m")
+    admission.admit()
+    assert admission.timeouts == [3.0, 30, 30]
 
 
 def test_request_timeout_is_distinguished_from_webhook_timeout() -> None:
-    world = World()
+    admission = WebhookAdmission()
 
     def slow(request: dict[str, Any]) -> dict[str, Any]:
-        world.clock._now_s += 5
+        admission.clock._now_s += 5
         raise CallFailed("context deadline exceeded")
 
-    world.webhook("a.example.com", slow, mutating=True, failurePolicy="Ignore")
-    world.admit()
+    admission.webhook("a.example.com", slow, mutating=True, failurePolicy="Ignore")
+    admission.admit()
     with pytest.raises(Timeout, match="unable to return a response in the time allotted"):
-        world.admit(timeout="4s")
+        admission.admit(timeout="4s")
 
 
 def test_webhooks_do_not_apply_to_webhook_configurations() -> None:
-    world = World()
+    admission = WebhookAdmission()
     everything = {**RULE, "operations": ["*"], "apiGroups": ["*"], "apiVersions": ["*"], "resources": ["*"]}
-    world.webhook("a.example.com", lambda _: {"allowed": False}, rules=[everything])
+    admission.webhook("a.example.com", lambda _: {"allowed": False}, rules=[everything])
     configuration = {"metadata": {"name": "a"}}
-    world.run(AdmissionRequest(ADMIN, Operation.CREATE, VALIDATING, "", "a", configuration))
-    assert world.asked == []
+    admission.run(AdmissionRequest(ADMIN, Operation.CREATE, VALIDATING, "", "a", configuration))
+    assert admission.asked == []
 
 
-def shown(world: World) -> str:
-    return exposition(world.around.metrics.families, open_metrics=False).decode()
+def shown(admission: WebhookAdmission) -> str:
+    return exposition(admission.around.metrics.families, open_metrics=False).decode()
 
 
 def test_responses_denials_and_failures_are_counted_under_upstreams_names() -> None:
-    world = World()
-    world.webhook("a.example.com", allow, mutating=True)
-    world.webhook("b.example.com", lambda request: {"allowed": False, "status": {"code": 999}})
+    admission = WebhookAdmission()
+    admission.webhook("a.example.com", allow, mutating=True)
+    admission.webhook("b.example.com", lambda request: {"allowed": False, "status": {"code": 999}})
     with pytest.raises(StatusError):
-        world.admit()
-    text, prefix = shown(world), "apiserver_admission_webhook_"
+        admission.admit()
+    text, prefix = shown(admission), "apiserver_admission_webhook_"
     a, b = 'name="a.example.com",type="admit"', 'name="b.example.com",type="validating"'
     for line in (
         f'{prefix}request_total{{{a},operation="CREATE",code="200",rejected="false"}} 1',
@@ -397,20 +399,20 @@ def test_unreachable_webhook_is_counted_by_its_failure_policy(policy: str, line:
     def unreachable(request: dict[str, Any]) -> dict[str, Any]:
         raise CallFailed("nobody there")
 
-    world = World()
-    world.webhook("a.example.com", unreachable, mutating=True, failurePolicy=policy)
+    admission = WebhookAdmission()
+    admission.webhook("a.example.com", unreachable, mutating=True, failurePolicy=policy)
     if policy == "Ignore":
-        world.admit()
+        admission.admit()
     else:
         with pytest.raises(InternalError):
-            world.admit()
-    assert line in shown(world)
+            admission.admit()
+    assert line in shown(admission)
 
 
 def test_inapplicable_patch_is_counted_as_an_internal_error() -> None:
-    world = World()
+    admission = WebhookAdmission()
     broken = patched({"op": "remove", "path": "/data/absent"})
-    world.webhook("a.example.com", lambda request: broken, mutating=True)
+    admission.webhook("a.example.com", lambda request: broken, mutating=True)
     with pytest.raises(InternalError):
-        world.admit()
-    assert 'error_type="apiserver_internal_error",rejection_code="0"} 1' in shown(world)
+        admission.admit()
+    assert 'error_type="apiserver_internal_error",rejection_code="0"} 1' in shown(admission)

@@ -4,7 +4,7 @@ import asyncio
 import base64
 import ssl
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from pathlib import Path
@@ -93,7 +93,7 @@ async def _nothing() -> AsyncIterator[bytes]:
         yield piece
 
 
-class World:
+class AggregatedServers:
     def __init__(self, server: ApiServer, behind: Behind, keys: pki_files.Pki) -> None:
         self.server = server
         self.keys = keys
@@ -163,39 +163,31 @@ class World:
 
 
 @asynccontextmanager
-async def world(folder: Path) -> AsyncIterator[World]:
+async def aggregated_servers(folder: Path) -> AsyncIterator[AggregatedServers]:
     async with secured_server(folder, SystemClock()) as secured:
         behind = Behind(secured.keys, folder)
         await behind.start()
         try:
-            yield World(secured.server, behind, secured.keys)
+            yield AggregatedServers(secured.server, behind, secured.keys)
         finally:
             await behind.stop()
-
-
-def run(folder: Path, scenario: Callable[[World], Awaitable[None]]) -> None:
-    async def main() -> None:
-        async with world(folder) as w:
-            await scenario(w)
-
-    asyncio.run(main())
 
 
 def flunder(name: str) -> dict[str, Any]:
     return {"apiVersion": f"{GROUP}/{VERSION}", "kind": "Flunder", "metadata": {"name": name}, "spec": {}}
 
 
-def test_requests_are_proxied_with_the_users_identity(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
-        await w.service()
-        await w.register()
-        assert (await w.condition(NAME, "Passed"))["message"] == "all checks passed"
+async def test_requests_are_proxied_with_the_users_identity(tmp_path: Path) -> None:
+    async with aggregated_servers(tmp_path) as servers:
+        await servers.service()
+        await servers.register()
+        assert (await servers.condition(NAME, "Passed"))["message"] == "all checks passed"
         user = User("jané", ("system:masters", "a, b"), "u-1", {"Scopes/x": ("one", "two")})
-        status, created = await w.ask(
+        status, created = await servers.ask(
             "POST", FLUNDERS, flunder("f"), user, x_remote_user="root", authorization="Bearer secret"
         )
         assert (status, created["kind"]) == (201, "Flunder")
-        request = w.behind.requests[-1]
+        request = servers.behind.requests[-1]
         assert request.certificate is not None
         headers = request.headers
         assert headers["x-remote-user"].encode("latin-1").decode() == "jané"
@@ -203,135 +195,121 @@ def test_requests_are_proxied_with_the_users_identity(tmp_path: Path) -> None:
         assert headers["x-remote-uid"] == "u-1"
         assert headers["x-remote-extra-scopes%2fx"] == "one, two"
         assert "authorization" not in headers
-        status, listed = await w.ask("GET", FLUNDERS)
+        status, listed = await servers.ask("GET", FLUNDERS)
         assert [item["metadata"]["name"] for item in listed["items"]] == ["f"]
-        status, missing = await w.ask("GET", f"{FLUNDERS}/g")
+        status, missing = await servers.ask("GET", f"{FLUNDERS}/g")
         assert (status, missing["reason"]) == (404, "NotFound")
 
-    run(tmp_path, scenario)
 
-
-def test_unauthorized_request_is_rejected_before_proxying(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
-        await w.service()
-        await w.register()
-        await w.condition(NAME, "Passed")
-        before = len(w.behind.requests)
-        status, response = await w.ask("GET", FLUNDERS, None, User("jane", ("system:authenticated",)))
+async def test_unauthorized_request_is_rejected_before_proxying(tmp_path: Path) -> None:
+    async with aggregated_servers(tmp_path) as servers:
+        await servers.service()
+        await servers.register()
+        await servers.condition(NAME, "Passed")
+        before = len(servers.behind.requests)
+        status, response = await servers.ask("GET", FLUNDERS, None, User("jane", ("system:authenticated",)))
         assert status == 403
         assert response["message"].startswith('flunders.wardle.example.com is forbidden: User "jane" cannot list')
-        assert len(w.behind.requests) == before
-
-    run(tmp_path, scenario)
+        assert len(servers.behind.requests) == before
 
 
-def test_a_watch_streams(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
-        await w.service()
-        await w.register()
-        await w.condition(NAME, "Passed")
-        await w.ask("POST", FLUNDERS, flunder("f"))
+async def test_a_watch_streams(tmp_path: Path) -> None:
+    async with aggregated_servers(tmp_path) as servers:
+        await servers.service()
+        await servers.register()
+        await servers.condition(NAME, "Passed")
+        await servers.ask("POST", FLUNDERS, flunder("f"))
         events = []
-        async for event in w.client.watch(FLUNDER, "default", resource_version="0"):
+        async for event in servers.client.watch(FLUNDER, "default", resource_version="0"):
             events.append((event.type.value, event.object["metadata"]["name"]))
             if len(events) == 2:
                 break
-            await w.ask("POST", FLUNDERS, flunder("g"))
+            await servers.ask("POST", FLUNDERS, flunder("g"))
         assert events == [("ADDED", "f"), ("ADDED", "g")]
 
-    run(tmp_path, scenario)
 
-
-def test_unavailable_api_service_has_a_reason(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
-        await w.register()
-        found = await w.condition(NAME, "ServiceNotFound")
+async def test_unavailable_api_service_has_a_reason(tmp_path: Path) -> None:
+    async with aggregated_servers(tmp_path) as servers:
+        await servers.register()
+        found = await servers.condition(NAME, "ServiceNotFound")
         assert found["message"] == 'service/sample-api in "wardle" is not present'
-        assert await w.ask("GET", FLUNDERS) == (503, b"service unavailable\n")
-        await w.service()
-        await w.condition(NAME, "Passed")
-        await w.objects.delete(discovery.ENDPOINT_SLICE, "sample-api-1", "wardle")
-        found = await w.condition(NAME, "EndpointsNotFound")
+        assert await servers.ask("GET", FLUNDERS) == (503, b"service unavailable\n")
+        await servers.service()
+        await servers.condition(NAME, "Passed")
+        await servers.objects.delete(discovery.ENDPOINT_SLICE, "sample-api-1", "wardle")
+        found = await servers.condition(NAME, "EndpointsNotFound")
         assert found["message"] == 'cannot find endpointslices for service/sample-api in "wardle"'
 
-    run(tmp_path, scenario)
 
-
-def test_unavailable_api_services_have_upstreams_metrics(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
-        await w.service()
-        await w.register()
-        await w.condition(NAME, "Passed")
+async def test_unavailable_api_services_have_upstreams_metrics(tmp_path: Path) -> None:
+    async with aggregated_servers(tmp_path) as servers:
+        await servers.service()
+        await servers.register()
+        await servers.condition(NAME, "Passed")
         gauge, lost = f'aggregator_unavailable_apiservice{{name="{NAME}"}}', "aggregator_unavailable_apiservice_total{"
-        text = w.server.metrics.exposed()[0].decode()
+        text = servers.server.metrics.exposed()[0].decode()
         assert f"{gauge} 0\n" in text
         assert 'aggregator_unavailable_apiservice{name="v1."} 0\n' in text
         assert lost not in text
-        await w.objects.delete(discovery.ENDPOINT_SLICE, "sample-api-1", "wardle")
-        await w.condition(NAME, "EndpointsNotFound")
-        text = w.server.metrics.exposed()[0].decode()
+        await servers.objects.delete(discovery.ENDPOINT_SLICE, "sample-api-1", "wardle")
+        await servers.condition(NAME, "EndpointsNotFound")
+        text = servers.server.metrics.exposed()[0].decode()
         assert f"{gauge} 1\n" in text
         assert f'{lost}name="{NAME}",reason="EndpointsNotFound"}} 1\n' in text
 
-    run(tmp_path, scenario)
 
-
-def test_a_server_that_fails_or_is_not_trusted_fails_the_discovery_check(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
-        w.behind.reject = True
-        await w.service()
-        await w.register()
-        found = await w.condition(NAME, "FailedDiscoveryCheck")
+async def test_a_server_that_fails_or_is_not_trusted_fails_the_discovery_check(tmp_path: Path) -> None:
+    async with aggregated_servers(tmp_path) as servers:
+        servers.behind.reject = True
+        await servers.service()
+        await servers.register()
+        found = await servers.condition(NAME, "FailedDiscoveryCheck")
         assert "bad status" in found["message"]
-        w.behind.reject = False
-        await w.client.patch(API_SERVICE, NAME, {"spec": {"versionPriority": 400}})
-        await w.condition(NAME, "Passed")
+        servers.behind.reject = False
+        await servers.client.patch(API_SERVICE, NAME, {"spec": {"versionPriority": 400}})
+        await servers.condition(NAME, "Passed")
         other = base64.b64encode(pki.create_ca("other", time.time()).certificate).decode()
-        await w.client.patch(API_SERVICE, NAME, {"spec": {"caBundle": other}})
-        assert "signed by unknown authority" in (await w.condition(NAME, "FailedDiscoveryCheck"))["message"]
-        await w.client.patch(API_SERVICE, NAME, {"spec": {"caBundle": None, "insecureSkipTLSVerify": True}})
-        await w.condition(NAME, "Passed")
-
-    run(tmp_path, scenario)
+        await servers.client.patch(API_SERVICE, NAME, {"spec": {"caBundle": other}})
+        assert "signed by unknown authority" in (await servers.condition(NAME, "FailedDiscoveryCheck"))["message"]
+        await servers.client.patch(API_SERVICE, NAME, {"spec": {"caBundle": None, "insecureSkipTLSVerify": True}})
+        await servers.condition(NAME, "Passed")
 
 
 DISCOVERY = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 
 
-def test_discovery_and_openapi_are_merged(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
-        await w.service()
-        await w.register()
-        await w.condition(NAME, "Passed")
-        _, groups = await w.ask("GET", "/apis", accept=DISCOVERY)
+async def test_discovery_and_openapi_are_merged(tmp_path: Path) -> None:
+    async with aggregated_servers(tmp_path) as servers:
+        await servers.service()
+        await servers.register()
+        await servers.condition(NAME, "Passed")
+        _, groups = await servers.ask("GET", "/apis", accept=DISCOVERY)
         names = [item["metadata"]["name"] for item in groups["items"]]
         assert names.index(GROUP) < names.index("metrics.k8s.io")  # which has a lower priority
         (version,) = next(item for item in groups["items"] if item["metadata"]["name"] == GROUP)["versions"]
         assert (version["freshness"], version["resources"][0]["resource"]) == ("Current", "flunders")
-        _, listed = await w.ask("GET", "/apis")
+        _, listed = await servers.ask("GET", "/apis")
         assert GROUP in [group["name"] for group in listed["groups"]]
-        assert (await w.ask("GET", f"/apis/{GROUP}"))[1]["preferredVersion"]["version"] == VERSION
-        assert (await w.ask("GET", f"/apis/{GROUP}/{VERSION}"))[1]["resources"][0]["name"] == "flunders"
-        _, index = await w.ask("GET", "/openapi/v3")
+        assert (await servers.ask("GET", f"/apis/{GROUP}"))[1]["preferredVersion"]["version"] == VERSION
+        assert (await servers.ask("GET", f"/apis/{GROUP}/{VERSION}"))[1]["resources"][0]["name"] == "flunders"
+        _, index = await servers.ask("GET", "/openapi/v3")
         entry = index["paths"][f"apis/{GROUP}/{VERSION}"]
-        _, document = await w.ask("GET", entry["serverRelativeURL"])
+        _, document = await servers.ask("GET", entry["serverRelativeURL"])
         assert f"{FLUNDERS.replace('default', '{namespace}')}" in document["paths"]
-        _, swagger = await w.ask("GET", "/openapi/v2")
+        _, swagger = await servers.ask("GET", "/openapi/v2")
         assert f"{FLUNDERS.replace('default', '{namespace}')}" in swagger["paths"]
         assert "/api/v1/namespaces/{namespace}/pods" in swagger["paths"]
         assert FLUNDER.definition in swagger["definitions"]
-        await w.objects.delete(discovery.ENDPOINT_SLICE, "sample-api-1", "wardle")
-        await w.condition(NAME, "EndpointsNotFound")
-        _, groups = await w.ask("GET", "/apis", accept=DISCOVERY)
+        await servers.objects.delete(discovery.ENDPOINT_SLICE, "sample-api-1", "wardle")
+        await servers.condition(NAME, "EndpointsNotFound")
+        _, groups = await servers.ask("GET", "/apis", accept=DISCOVERY)
         (version,) = next(item for item in groups["items"] if item["metadata"]["name"] == GROUP)["versions"]
         assert (version["freshness"], version["resources"][0]["resource"]) == ("Stale", "flunders")
-        await w.client.delete(API_SERVICE, NAME)
-        await w.server.cache.caught_up()
-        _, listed = await w.ask("GET", "/apis")
+        await servers.client.delete(API_SERVICE, NAME)
+        await servers.server.cache.caught_up()
+        _, listed = await servers.ask("GET", "/apis")
         assert GROUP not in [group["name"] for group in listed["groups"]]
-        assert (await w.ask("GET", FLUNDERS))[0] == 404
-
-    run(tmp_path, scenario)
+        assert (await servers.ask("GET", FLUNDERS))[0] == 404
 
 
 DEFINITION = {
@@ -349,49 +327,45 @@ DEFINITION = {
 }
 
 
-def test_built_in_groups_have_local_api_services(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
-        assert (await w.condition("v1.apps", "Local"))["message"] == "Local APIServices are always available"
-        apps = await w.objects.get(API_SERVICE, "v1.apps")
+async def test_built_in_groups_have_local_api_services(tmp_path: Path) -> None:
+    async with aggregated_servers(tmp_path) as servers:
+        assert (await servers.condition("v1.apps", "Local"))["message"] == "Local APIServices are always available"
+        apps = await servers.objects.get(API_SERVICE, "v1.apps")
         assert apps["metadata"]["labels"] == {"kube-aggregator.kubernetes.io/automanaged": "onstart"}
         assert apps["spec"] == {"group": "apps", "version": "v1", "groupPriorityMinimum": 17800, "versionPriority": 15}
-        await w.condition("v1.", "Local")
-        assert w.objects.cached(API_SERVICE, "v1beta1.metrics.k8s.io") is None
-        await w.ask("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", DEFINITION)
-        await w.condition("v1.example.com", "Local")
-        first = await w.objects.get(API_SERVICE, "v1.example.com")
+        await servers.condition("v1.", "Local")
+        assert servers.objects.cached(API_SERVICE, "v1beta1.metrics.k8s.io") is None
+        await servers.ask("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", DEFINITION)
+        await servers.condition("v1.example.com", "Local")
+        first = await servers.objects.get(API_SERVICE, "v1.example.com")
         assert first["metadata"]["labels"] == {"kube-aggregator.kubernetes.io/automanaged": "true"}
-        await w.client.delete(API_SERVICE, "v1.example.com")
-        await w.server.cache.caught_up()
-        await w.condition("v1.example.com", "Local")
-        again = await w.objects.get(API_SERVICE, "v1.example.com")
+        await servers.client.delete(API_SERVICE, "v1.example.com")
+        await servers.server.cache.caught_up()
+        await servers.condition("v1.example.com", "Local")
+        again = await servers.objects.get(API_SERVICE, "v1.example.com")
         assert again["metadata"]["uid"] != first["metadata"]["uid"]
         gone = asyncio.Event()
-        w.objects.subscribe(API_SERVICE, lambda event, obj: gone.set() if event == "DELETED" else None)
-        await w.client.delete(API_SERVICE, "v1.apps")  # it is not created again
-        await w.ask("DELETE", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/widgets.example.com")
-        while w.objects.cached(API_SERVICE, "v1.example.com") is not None:
+        servers.objects.subscribe(API_SERVICE, lambda event, obj: gone.set() if event == "DELETED" else None)
+        await servers.client.delete(API_SERVICE, "v1.apps")  # it is not created again
+        await servers.ask("DELETE", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/widgets.example.com")
+        while servers.objects.cached(API_SERVICE, "v1.example.com") is not None:
             gone.clear()
             await asyncio.wait_for(gone.wait(), 60)
-        assert (await w.ask("GET", "/apis/apps/v1/deployments"))[0] == 200
-
-    run(tmp_path, scenario)
+        assert (await servers.ask("GET", "/apis/apps/v1/deployments"))[0] == 200
 
 
-def test_metrics_api_can_be_replaced_and_restored(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
+async def test_metrics_api_can_be_replaced_and_restored(tmp_path: Path) -> None:
+    async with aggregated_servers(tmp_path) as servers:
         name, path = "v1beta1.metrics.k8s.io", "/apis/metrics.k8s.io/v1beta1/nodes"
-        assert (await w.ask("GET", path))[1]["kind"] == "NodeMetricsList"
+        assert (await servers.ask("GET", path))[1]["kind"] == "NodeMetricsList"
         spec = {"group": "metrics.k8s.io", "version": "v1beta1", "groupPriorityMinimum": 100, "versionPriority": 100}
         theirs = {**spec, "service": WHERE, "insecureSkipTLSVerify": True}
-        await w.client.create(API_SERVICE, {"metadata": {"name": name}, "spec": theirs})
-        await w.condition(name, "ServiceNotFound")
-        assert await w.ask("GET", path) == (503, b"service unavailable\n")
-        await w.client.delete(API_SERVICE, name)
-        await w.server.cache.caught_up()
-        assert (await w.ask("GET", path))[1]["kind"] == "NodeMetricsList"
-
-    run(tmp_path, scenario)
+        await servers.client.create(API_SERVICE, {"metadata": {"name": name}, "spec": theirs})
+        await servers.condition(name, "ServiceNotFound")
+        assert await servers.ask("GET", path) == (503, b"service unavailable\n")
+        await servers.client.delete(API_SERVICE, name)
+        await servers.server.cache.caught_up()
+        assert (await servers.ask("GET", path))[1]["kind"] == "NodeMetricsList"
 
 
 def test_legacy_metrics_api_service_is_removed() -> None:
@@ -401,11 +375,11 @@ def test_legacy_metrics_api_service_is_removed() -> None:
     assert retired({"a": theirs}) == []
 
 
-def test_an_upgrade_is_passed_through_with_the_identity(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
-        await w.service()
-        await w.register()
-        await w.condition(NAME, "Passed")
+async def test_an_upgrade_is_passed_through_with_the_identity(tmp_path: Path) -> None:
+    async with aggregated_servers(tmp_path) as servers:
+        await servers.service()
+        await servers.register()
+        await servers.condition(NAME, "Passed")
         heads: list[str] = []
 
         async def echo(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -415,12 +389,12 @@ def test_an_upgrade_is_passed_through_with_the_identity(tmp_path: Path) -> None:
             await writer.drain()
             writer.close()
 
-        await w.behind.http.drain(0)
-        backend = await asyncio.start_server(echo, "127.0.0.1", w.behind.port, ssl=w.behind.context)
-        admin = pki_files.ensure_client(tmp_path / "admin", w.keys.ca, "jane", ("system:masters",), time.time())
+        await servers.behind.http.drain(0)
+        backend = await asyncio.start_server(echo, "127.0.0.1", servers.behind.port, ssl=servers.behind.context)
+        admin = pki_files.ensure_client(tmp_path / "admin", servers.keys.ca, "jane", ("system:masters",), time.time())
         assert admin.certificate
         tls = server_context(tmp_path / "apiserver.crt", tmp_path / "apiserver.key", tmp_path / "ca.crt")
-        port = await w.server.serve("127.0.0.1", 0, tls)
+        port = await servers.server.serve("127.0.0.1", 0, tls)
         client = ssl.create_default_context(cafile=tmp_path / "ca.crt")
         client.load_cert_chain(tmp_path / "admin.crt", tmp_path / "admin.key")
         reader, writer = await asyncio.open_connection("127.0.0.1", port, ssl=client)
@@ -435,5 +409,3 @@ def test_an_upgrade_is_passed_through_with_the_identity(tmp_path: Path) -> None:
         assert "x-remote-user: jane\r\nx-remote-group: system:masters\r\n" in head
         assert "root" not in head
         assert head.startswith(f"GET {FLUNDERS}/f/attach HTTP/1.1\r\n")
-
-    run(tmp_path, scenario)

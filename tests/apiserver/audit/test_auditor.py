@@ -1,8 +1,8 @@
 """Requests through a whole server, and their entries in the audit log."""
 
-import asyncio
 import sys
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import AsyncIterator, Mapping
+from contextlib import asynccontextmanager
 from typing import Any
 
 import orjson
@@ -74,25 +74,21 @@ async def _broken(context: RequestContext) -> Response:
     raise ZeroDivisionError("secret detail")
 
 
-def audited(
-    scenario: Callable[[ControlPlane, Kept], Awaitable[None]], level: Level = Level.METADATA, *rules: Rule, **more: Any
-) -> None:
-    async def main() -> None:
-        kept, clock = Kept(), VirtualClock()
-        everything = Rule(decision=Decision(level, **more))
-        auditor = Auditor(Policy([*rules, everything]), [kept], clock)
-        extension = Extension(
-            authenticator=Tokens(),
-            authorizer=NotForJane(),
-            admission=(Notes(),),
-            auditor=auditor,
-            path_handlers={"/broken": _broken},
-        )
-        async with ControlPlane(clock, extension=extension) as plane:
-            kept.entries.clear()
-            await scenario(plane, kept)
-
-    asyncio.run(main())
+@asynccontextmanager
+async def audited(level: Level = Level.METADATA, *rules: Rule, **more: Any) -> AsyncIterator[tuple[ControlPlane, Kept]]:
+    kept, clock = Kept(), VirtualClock()
+    everything = Rule(decision=Decision(level, **more))
+    auditor = Auditor(Policy([*rules, everything]), [kept], clock)
+    extension = Extension(
+        authenticator=Tokens(),
+        authorizer=NotForJane(),
+        admission=(Notes(),),
+        auditor=auditor,
+        path_handlers={"/broken": _broken},
+    )
+    async with ControlPlane(clock, extension=extension) as plane:
+        kept.entries.clear()
+        yield plane, kept
 
 
 async def ask(
@@ -113,8 +109,8 @@ async def ask(
 CREATED = orjson.dumps({"metadata": {"name": "c"}, "data": {"password": "hunter2"}})
 
 
-def test_metadata_level_logs_user_verb_time_and_status_without_bodies() -> None:
-    async def scenario(plane: ControlPlane, kept: Kept) -> None:
+async def test_metadata_level_logs_user_verb_time_and_status_without_bodies() -> None:
+    async with audited() as (plane, kept):
         headers = {"user-agent": "kubectl", "x-forwarded-for": "203.0.113.9, nonsense", "audit-id": "mine"}
         response = await ask(plane, "POST", f"{CONFIG_MAPS}?fieldManager=m", CREATED, headers=headers)
         assert ("Audit-Id", "mine") in response.headers
@@ -144,18 +140,16 @@ def test_metadata_level_logs_user_verb_time_and_status_without_bodies() -> None:
         }
         assert b"hunter2" not in orjson.dumps(kept.documents)
 
-    audited(scenario)
 
-
-def test_higher_levels_add_request_and_response_bodies() -> None:
-    async def request(plane: ControlPlane, kept: Kept) -> None:
+async def test_higher_levels_add_request_and_response_bodies() -> None:
+    async with audited(Level.REQUEST) as (plane, kept):
         await ask(plane, "POST", CONFIG_MAPS, CREATED)
         document = kept.documents[-1]
         assert document["requestObject"]["data"] == {"password": "hunter2"}
         assert document["annotations"][PATCH] == "hunter2"
         assert "responseObject" not in document
 
-    async def response(plane: ControlPlane, kept: Kept) -> None:
+    async with audited(Level.REQUEST_RESPONSE, omit_managed_fields=True) as (plane, kept):
         await ask(plane, "POST", CONFIG_MAPS, CREATED)
         document = kept.documents[-1]
         assert document["responseObject"]["metadata"]["uid"]
@@ -164,35 +158,27 @@ def test_higher_levels_add_request_and_response_bodies() -> None:
         (item,) = (i for i in kept.documents[-1]["responseObject"]["items"] if i["metadata"]["name"] == "c")
         assert "managedFields" not in item["metadata"]
 
-    audited(request, Level.REQUEST)
-    audited(response, Level.REQUEST_RESPONSE, omit_managed_fields=True)
 
-
-def test_yaml_body_is_logged_as_json() -> None:
-    async def scenario(plane: ControlPlane, kept: Kept) -> None:
+async def test_yaml_body_is_logged_as_json() -> None:
+    async with audited(Level.REQUEST) as (plane, kept):
         body = b"metadata: {name: why}\ndata: {a: b}\n"
         await ask(plane, "POST", CONFIG_MAPS, body, headers={"content-type": "application/yaml"})
         assert kept.documents[-1]["requestObject"]["data"] == {"a": "b"}
 
-    audited(scenario, Level.REQUEST)
 
-
-def test_none_and_omitted_stages_are_not_written() -> None:
-    async def none(plane: ControlPlane, kept: Kept) -> None:
+async def test_none_and_omitted_stages_are_not_written() -> None:
+    async with audited(Level.NONE) as (plane, kept):
         response = await ask(plane, "GET", CONFIG_MAPS, user=None)
         assert kept.entries == []
         assert b"Audit-Id: " in response.lines
 
-    async def omitted(plane: ControlPlane, kept: Kept) -> None:
+    async with audited(Level.METADATA, omitted=frozenset({"RequestReceived"})) as (plane, kept):
         await ask(plane, "GET", CONFIG_MAPS)
         assert [document["stage"] for document in kept.documents] == ["ResponseComplete"]
 
-    audited(none, Level.NONE)
-    audited(omitted, Level.METADATA, omitted=frozenset({"RequestReceived"}))
 
-
-def test_rejection_is_logged_with_its_status() -> None:
-    async def scenario(plane: ControlPlane, kept: Kept) -> None:
+async def test_rejection_is_logged_with_its_status() -> None:
+    async with audited() as (plane, kept):
         await ask(plane, "GET", f"{CONFIG_MAPS}/c", user=JANE)
         document = kept.documents[-1]
         assert document["user"] == {"username": "jane", "uid": "7", "groups": ["dev"]}
@@ -203,11 +189,9 @@ def test_rejection_is_logged_with_its_status() -> None:
             "authorization.k8s.io/reason": "not jane",
         }
 
-    audited(scenario)
 
-
-def test_unauthenticated_request_logs_one_event_without_the_token() -> None:
-    async def scenario(plane: ControlPlane, kept: Kept) -> None:
+async def test_unauthenticated_request_logs_one_event_without_the_token() -> None:
+    async with audited(Level.REQUEST_RESPONSE) as (plane, kept):
         response = await ask(plane, "GET", CONFIG_MAPS, user=None, headers={"authorization": "Bearer stolen"})
         assert response.status == 401
         (document,) = kept.documents
@@ -216,11 +200,10 @@ def test_unauthenticated_request_logs_one_event_without_the_token() -> None:
         assert document["responseStatus"]["code"] == 401
         assert b"stolen" not in orjson.dumps(document)
 
-    audited(scenario, Level.REQUEST_RESPONSE)
 
-
-def test_policy_matches_the_real_user_and_the_event_names_both() -> None:
-    async def scenario(plane: ControlPlane, kept: Kept) -> None:
+async def test_policy_matches_the_real_user_and_the_event_names_both() -> None:
+    jim = Rule(decision=Decision(Level.NONE), users=frozenset({"jim"}))
+    async with audited(Level.METADATA, jim) as (plane, kept):
         headers = {"authorization": "Bearer good", "impersonate-user": "jim"}
         await ask(plane, "GET", CONFIG_MAPS, user=None, headers=headers)
         document = kept.documents[-1]
@@ -228,9 +211,6 @@ def test_policy_matches_the_real_user_and_the_event_names_both() -> None:
         assert document["impersonatedUser"] == {"username": "jim", "groups": ["system:authenticated"]}
 
         assert "impersonatedUser" not in kept.documents[0], "what was received came before anybody was impersonated"
-
-    jim = Rule(decision=Decision(Level.NONE), users=frozenset({"jim"}))
-    audited(scenario, Level.METADATA, jim)
 
 
 def test_queued_event_has_a_stable_size_and_keeps_the_first_decoded_body() -> None:
@@ -267,8 +247,8 @@ class Chunks(Sink):
     def end(self) -> None: ...
 
 
-def test_a_watch_starts_and_completes_and_its_events_are_not_written() -> None:
-    async def scenario(plane: ControlPlane, kept: Kept) -> None:
+async def test_a_watch_starts_and_completes_and_its_events_are_not_written() -> None:
+    async with audited(Level.REQUEST_RESPONSE) as (plane, kept):
         response = await ask(plane, "GET", f"{CONFIG_MAPS}?watch=1")
         assert [d["stage"] for d in kept.documents] == ["RequestReceived", "ResponseStarted"]
         assert response.source is not None
@@ -280,21 +260,17 @@ def test_a_watch_starts_and_completes_and_its_events_are_not_written() -> None:
         assert [d["verb"] for d in kept.documents if d["stage"] == "ResponseComplete"] == ["create", "watch"]
         assert "responseObject" not in kept.documents[-1]
 
-    audited(scenario, Level.REQUEST_RESPONSE)
 
-
-def test_internal_error_is_logged_as_a_panic_without_details() -> None:
-    async def scenario(plane: ControlPlane, kept: Kept) -> None:
+async def test_internal_error_is_logged_as_a_panic_without_details() -> None:
+    async with audited() as (plane, kept):
         response = await ask(plane, "GET", "/broken")
         assert response.status == 500
         assert [d["stage"] for d in kept.documents] == ["RequestReceived", "Panic"]
         assert b"secret detail" not in orjson.dumps(kept.documents)
 
-    audited(scenario)
 
-
-def test_a_strict_log_that_cannot_be_written_stops_the_request() -> None:
-    async def scenario(plane: ControlPlane, kept: Kept) -> None:
+async def test_a_strict_log_that_cannot_be_written_stops_the_request() -> None:
+    async with audited() as (plane, kept):
         kept.works = False
         response = await ask(plane, "POST", CONFIG_MAPS, CREATED)
         assert response.status == 500
@@ -310,8 +286,6 @@ def test_a_strict_log_that_cannot_be_written_stops_the_request() -> None:
             is None
         )
 
-    audited(scenario)
-
 
 @pytest.mark.parametrize(("plurals", "covers"), [(("*",), True), (("*/status",), True), (("pods",), False)])
 def test_wildcard_matches_every_resource_and_subresource(plurals: tuple[str, ...], covers: bool) -> None:
@@ -319,10 +293,10 @@ def test_wildcard_matches_every_resource_and_subresource(plurals: tuple[str, ...
     assert Resources("", plurals, frozenset()).cover(asked) is covers
 
 
-def test_request_body_is_logged_as_decoded() -> None:
+async def test_request_body_is_logged_as_decoded() -> None:
     service = orjson.dumps({"metadata": {"name": "s"}, "spec": {"ports": [{"port": 80}]}, "unknown": 1})
 
-    async def scenario(plane: ControlPlane, kept: Kept) -> None:
+    async with audited(Level.REQUEST) as (plane, kept):
         services = "/api/v1/namespaces/default/services"
         await ask(plane, "POST", services, service)
         sent = kept.documents[-1]["requestObject"]
@@ -343,22 +317,18 @@ def test_request_body_is_logged_as_decoded() -> None:
             "gracePeriodSeconds": 0,
         }
 
-    audited(scenario, Level.REQUEST)
 
-
-def test_patch_is_logged_verbatim() -> None:
-    async def scenario(plane: ControlPlane, kept: Kept) -> None:
+async def test_patch_is_logged_verbatim() -> None:
+    async with audited(Level.REQUEST) as (plane, kept):
         patch = {"metadata": {"resourceVersion": "1"}, "unknown": 1}
         headers = {"content-type": "application/merge-patch+json"}
         await ask(plane, "PATCH", f"{CONFIG_MAPS}/c", orjson.dumps(patch), headers=headers)
         assert kept.documents[-1]["requestObject"] == patch
         assert "resourceVersion" not in kept.documents[-1]["objectRef"]
 
-    audited(scenario, Level.REQUEST)
 
-
-def test_long_running_request_logs_response_started_even_if_rejected() -> None:
-    async def scenario(plane: ControlPlane, kept: Kept) -> None:
+async def test_long_running_request_logs_response_started_even_if_rejected() -> None:
+    async with audited(Level.REQUEST_RESPONSE) as (plane, kept):
         for path in (f"{CONFIG_MAPS}?watch=1&resourceVersion=nonsense", "/api/v1/namespaces/default/pods/p/log"):
             kept.entries.clear()
             await ask(plane, "GET", path)
@@ -367,34 +337,26 @@ def test_long_running_request_logs_response_started_even_if_rejected() -> None:
             assert kept.documents[1]["responseStatus"] == kept.documents[2]["responseStatus"]
             assert kept.documents[1]["responseObject"]["kind"] == "Status"
 
-    audited(scenario, Level.REQUEST_RESPONSE)
 
-
-def test_non_resource_response_bodies_are_not_logged() -> None:
-    async def scenario(plane: ControlPlane, kept: Kept) -> None:
+async def test_non_resource_response_bodies_are_not_logged() -> None:
+    async with audited(Level.REQUEST_RESPONSE) as (plane, kept):
         await ask(plane, "GET", "/version")
         assert "responseObject" not in kept.documents[-1]
         await ask(plane, "GET", "/api")
         assert kept.documents[-1]["responseObject"]["kind"] == "APIVersions"
 
-    audited(scenario, Level.REQUEST_RESPONSE)
 
-
-def test_delete_status_is_logged_at_every_level() -> None:
-    async def scenario(plane: ControlPlane, kept: Kept) -> None:
+async def test_delete_status_is_logged_at_every_level() -> None:
+    async with audited() as (plane, kept):
         await ask(plane, "POST", CONFIG_MAPS, CREATED)
         await ask(plane, "DELETE", f"{CONFIG_MAPS}/c")
         assert kept.documents[-1]["responseStatus"]["status"] == "Success"
         assert kept.documents[-1]["responseStatus"]["details"]["name"] == "c"
 
-    audited(scenario)
 
-
-def test_an_audited_request_is_freed_without_the_garbage_collector() -> None:
-    async def scenario(plane: ControlPlane, kept: Kept) -> None:
+async def test_an_audited_request_is_freed_without_the_garbage_collector() -> None:
+    async with audited() as (plane, _kept):
         body = CREATED + b" "
         references = sys.getrefcount(body)
         assert (await ask(plane, "POST", CONFIG_MAPS, body)).status == 201
         assert sys.getrefcount(body) == references
-
-    audited(scenario)

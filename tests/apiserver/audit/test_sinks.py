@@ -33,46 +33,37 @@ def lines(path: Path) -> list[dict[str, Any]]:
     return [orjson.loads(line) for line in path.read_bytes().splitlines()]
 
 
-def test_a_batch_file_writes_all_in_order_and_only_its_owner_reads_it(tmp_path: Path) -> None:
+async def test_a_batch_file_writes_all_in_order_and_only_its_owner_reads_it(tmp_path: Path) -> None:
     path = tmp_path / "logs" / "audit.log"
 
-    async def main() -> None:
-        sink = BatchFile(LogFile(path, Rotation()), json_line, VirtualClock())
-        for number in range(1000):
-            assert sink.put(entry(number))
-        await sink.close()
-
-    asyncio.run(main())
+    sink = BatchFile(LogFile(path, Rotation()), json_line, VirtualClock())
+    for number in range(1000):
+        assert sink.put(entry(number))
+    await sink.close()
     assert [int(line["auditID"]) for line in lines(path)] == list(range(1000))
     assert path.stat().st_mode & 0o777 == 0o600
 
 
-def test_full_queue_drops_and_counts_events_without_blocking_requests(
+async def test_full_queue_drops_and_counts_events_without_blocking_requests(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setattr(sinks, "QUEUED_MAX", 0)
 
-    async def main() -> None:
-        sink = BatchFile(LogFile(tmp_path / "a", Rotation()), json_line, VirtualClock())
-        assert sink.put(entry())
-        assert sink.put(entry())
-        assert sink.losses.count == 2
-        await sink.close()
-
-    asyncio.run(main())
+    sink = BatchFile(LogFile(tmp_path / "a", Rotation()), json_line, VirtualClock())
+    assert sink.put(entry())
+    assert sink.put(entry())
+    assert sink.losses.count == 2
+    await sink.close()
     assert (tmp_path / "a").read_bytes() == b""
     assert len([r for r in caplog.records if "lost" in r.message]) == 1
 
 
-def test_bodies_are_bounded_by_their_size_too(tmp_path: Path) -> None:
-    async def main() -> None:
-        sink = BlockingFile(LogFile(tmp_path / "a", Rotation()), json_line, VirtualClock(), strict=False)
-        webhook = Webhook(Calls(), VirtualClock())
-        assert webhook.put(entry(body=b"x" * (sinks.QUEUED_BYTES_MAX + 1)))
-        assert webhook.losses.count == 1
-        await sink.close()
-
-    asyncio.run(main())
+async def test_bodies_are_bounded_by_their_size_too(tmp_path: Path) -> None:
+    sink = BlockingFile(LogFile(tmp_path / "a", Rotation()), json_line, VirtualClock(), strict=False)
+    webhook = Webhook(Calls(), VirtualClock())
+    assert webhook.put(entry(body=b"x" * (sinks.QUEUED_BYTES_MAX + 1)))
+    assert webhook.losses.count == 1
+    await sink.close()
 
 
 def test_full_file_is_rotated_and_old_backups_are_deleted(tmp_path: Path) -> None:
@@ -111,20 +102,17 @@ def test_rotated_file_is_compressed_and_counts_as_a_backup(tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize("blocking", [False, True])
-def test_file_sink_truncates_a_large_event(tmp_path: Path, blocking: bool) -> None:
-    async def main() -> None:
-        file, limits = LogFile(tmp_path / "a", Rotation()), Limits(event_bytes=600)
-        clock = VirtualClock()
-        sink: Sink = BatchFile(file, json_line, clock, limits)
-        if blocking:
-            sink = BlockingFile(file, json_line, clock, strict=True, limits=limits)
-        assert sink.put(entry(1, orjson.dumps({"x": "y" * 700})))
-        facts = entry(2).facts._replace(uri="/" + "u" * 700)
-        assert sink.put(entry(2)._replace(facts=facts))
-        await sink.close()
-        assert sink.losses.count == 1
-
-    asyncio.run(main())
+async def test_file_sink_truncates_a_large_event(tmp_path: Path, blocking: bool) -> None:
+    file, limits = LogFile(tmp_path / "a", Rotation()), Limits(event_bytes=600)
+    clock = VirtualClock()
+    sink: Sink = BatchFile(file, json_line, clock, limits)
+    if blocking:
+        sink = BlockingFile(file, json_line, clock, strict=True, limits=limits)
+    assert sink.put(entry(1, orjson.dumps({"x": "y" * 700})))
+    facts = entry(2).facts._replace(uri="/" + "u" * 700)
+    assert sink.put(entry(2)._replace(facts=facts))
+    await sink.close()
+    assert sink.losses.count == 1
     (kept,) = lines(tmp_path / "a")
     assert kept["annotations"] == {"audit.k8s.io/truncated": "true"}
     assert "requestObject" not in kept
@@ -171,45 +159,39 @@ class Calls:
     async def close(self) -> None: ...
 
 
-def test_webhook_batch_is_sent_by_time_or_size() -> None:
-    async def main() -> None:
-        clock, calls = VirtualClock(), Calls()
-        webhook = Webhook(calls, clock)
-        webhook.put(entry(1))
-        await clock.advance(29)
-        assert calls.lists == []
-        await clock.advance(2)
-        assert [item["auditID"] for item in calls.lists[0]["items"]] == ["1"]
-        for number in range(sinks.BATCH_MAX):
-            webhook.put(entry(number))
-        await clock.settle()
-        assert len(calls.lists[1]["items"]) == sinks.BATCH_MAX
-        calls.works = False
-        webhook.put(entry())
-        await webhook.close()
-        assert webhook.losses.count == 1
-
-    asyncio.run(main())
+async def test_webhook_batch_is_sent_by_time_or_size() -> None:
+    clock, calls = VirtualClock(), Calls()
+    webhook = Webhook(calls, clock)
+    webhook.put(entry(1))
+    await clock.advance(29)
+    assert calls.lists == []
+    await clock.advance(2)
+    assert [item["auditID"] for item in calls.lists[0]["items"]] == ["1"]
+    for number in range(sinks.BATCH_MAX):
+        webhook.put(entry(number))
+    await clock.settle()
+    assert len(calls.lists[1]["items"]) == sinks.BATCH_MAX
+    calls.works = False
+    webhook.put(entry())
+    await webhook.close()
+    assert webhook.losses.count == 1
 
 
-def test_webhook_batch_size_and_wait_are_configurable() -> None:
-    async def main() -> None:
-        clock, calls = VirtualClock(), Calls()
-        webhook = Webhook(calls, clock, Batches(events=2, wait_s=3.0, queued=3), Limits(list_bytes=1))
-        webhook.put(entry(1))
-        await clock.advance(4)
-        assert [len(some["items"]) for some in calls.lists] == [1]
-        for number in range(4):
-            webhook.put(entry(number))
-        assert webhook.losses.count == 1
-        await clock.settle()
-        assert [len(some["items"]) for some in calls.lists] == [1, 1, 1]
-        await webhook.close()
-
-    asyncio.run(main())
+async def test_webhook_batch_size_and_wait_are_configurable() -> None:
+    clock, calls = VirtualClock(), Calls()
+    webhook = Webhook(calls, clock, Batches(events=2, wait_s=3.0, queued=3), Limits(list_bytes=1))
+    webhook.put(entry(1))
+    await clock.advance(4)
+    assert [len(some["items"]) for some in calls.lists] == [1]
+    for number in range(4):
+        webhook.put(entry(number))
+    assert webhook.losses.count == 1
+    await clock.settle()
+    assert [len(some["items"]) for some in calls.lists] == [1, 1, 1]
+    await webhook.close()
 
 
-def test_batch_in_flight_is_not_lost_at_shutdown() -> None:
+async def test_batch_in_flight_is_not_lost_at_shutdown() -> None:
     class Slow(Calls):
         async def post(self, document: dict[str, Any]) -> dict[str, Any]:
             if self.works:
@@ -218,18 +200,15 @@ def test_batch_in_flight_is_not_lost_at_shutdown() -> None:
             self.lists.append(document)
             return {}
 
-    async def main() -> None:
-        clock, calls = VirtualClock(), Slow()
-        webhook = Webhook(calls, clock)
-        webhook.put(entry(1))
-        webhook.put(entry(2))
-        await clock.advance(31)
-        webhook.put(entry(3))
-        await webhook.close()
-        assert [item["auditID"] for item in calls.lists[0]["items"]] == ["1", "2", "3"]
-        assert webhook.losses.count == 0
-
-    asyncio.run(main())
+    clock, calls = VirtualClock(), Slow()
+    webhook = Webhook(calls, clock)
+    webhook.put(entry(1))
+    webhook.put(entry(2))
+    await clock.advance(31)
+    webhook.put(entry(3))
+    await webhook.close()
+    assert [item["auditID"] for item in calls.lists[0]["items"]] == ["1", "2", "3"]
+    assert webhook.losses.count == 0
 
 
 @pytest.mark.parametrize("compress", [False, True])

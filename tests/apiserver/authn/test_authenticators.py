@@ -23,7 +23,7 @@ ISSUER = "https://kubernetes.default.svc.cluster.local"
 AUDIENCES = (ISSUER, "k3s")
 
 
-class World:
+class Authentication:
     """An authenticator chain over objects in memory, and one service account `default/app`."""
 
     def __init__(self, *, anonymous: bool = True) -> None:
@@ -58,55 +58,55 @@ class World:
 
 
 def test_request_without_credentials_is_anonymous_unless_disabled() -> None:
-    assert World().ask() == ANONYMOUS
+    assert Authentication().ask() == ANONYMOUS
     with pytest.raises(Unauthorized):
-        World(anonymous=False).ask()
+        Authentication(anonymous=False).ask()
 
 
 def test_certificate_names_user_and_groups_until_it_expires() -> None:
-    world = World()
-    der = _der(pki.issue_client(world.ca, "kubernetes-admin", ("system:masters", "ops"), world.clock.now()).certificate)
-    user = world.ask(certificate=der)
+    authn = Authentication()
+    der = _der(pki.issue_client(authn.ca, "kubernetes-admin", ("system:masters", "ops"), authn.clock.now()).certificate)
+    user = authn.ask(certificate=der)
     assert (user.name, user.groups) == ("kubernetes-admin", ("system:masters", "ops", "system:authenticated"))
-    asyncio.run(world.clock.advance(366 * 86400))
+    asyncio.run(authn.clock.advance(366 * 86400))
     with pytest.raises(Unauthorized):
-        world.ask(certificate=der)
+        authn.ask(certificate=der)
 
 
 def test_serving_certificate_does_not_authenticate() -> None:
-    world = World()
+    authn = Authentication()
     with pytest.raises(Unauthorized):
-        world.ask(certificate=_der(pki.issue_serving(world.ca, "kube-apiserver", ["a"], world.clock.now()).certificate))
+        authn.ask(certificate=_der(pki.issue_serving(authn.ca, "kube-apiserver", ["a"], authn.clock.now()).certificate))
 
 
 def test_unverified_certificate_does_not_authenticate() -> None:
-    world = World()
-    ours = _der(pki.issue_client(world.ca, "jane", (), world.clock.now()).certificate)
-    theirs = pki.create_ca("kubernetes", world.clock.now())
-    forged = _der(pki.issue_client(theirs, "kubernetes-admin", ("system:masters",), world.clock.now()).certificate)
+    authn = Authentication()
+    ours = _der(pki.issue_client(authn.ca, "jane", (), authn.clock.now()).certificate)
+    theirs = pki.create_ca("kubernetes", authn.clock.now())
+    forged = _der(pki.issue_client(theirs, "kubernetes-admin", ("system:masters",), authn.clock.now()).certificate)
     for certificate, verified in ((ours, False), (forged, False), (forged, True)):
         with pytest.raises(Unauthorized):
-            world.ask(certificate=certificate, verified=verified)
-        assert world.ask(world.token(), certificate, verified=verified).name == "system:serviceaccount:default:app"
+            authn.ask(certificate=certificate, verified=verified)
+        assert authn.ask(authn.token(), certificate, verified=verified).name == "system:serviceaccount:default:app"
 
 
 def test_service_account_token() -> None:
-    world = World()
-    user = world.ask(world.token())
+    authn = Authentication()
+    user = authn.ask(authn.token())
     assert user.name == "system:serviceaccount:default:app"
     assert user.groups == ("system:serviceaccounts", "system:serviceaccounts:default", "system:authenticated")
-    assert user.uid == world.account["metadata"]["uid"]
+    assert user.uid == authn.account["metadata"]["uid"]
 
 
 def test_token_of_another_key_or_audience_is_rejected() -> None:
-    world, other = World(), World()
-    assert world.rejected(
-        issue_token(TokenIssuer(other.key, ISSUER), world.account, AUDIENCES, 3600, world.clock.now())
+    authn, other = Authentication(), Authentication()
+    assert authn.rejected(
+        issue_token(TokenIssuer(other.key, ISSUER), authn.account, AUDIENCES, 3600, authn.clock.now())
     )
-    assert world.rejected(issue_token(world.issuer, world.account, ("vault",), 3600, world.clock.now()))
+    assert authn.rejected(issue_token(authn.issuer, authn.account, ("vault",), 3600, authn.clock.now()))
     user, shared = asyncio.run(
-        world.chain.authenticate_token(
-            issue_token(world.issuer, world.account, ("vault",), 3600, world.clock.now()), ("vault", "x")
+        authn.chain.authenticate_token(
+            issue_token(authn.issuer, authn.account, ("vault",), 3600, authn.clock.now()), ("vault", "x")
         )
     )
     assert shared == ("vault",)
@@ -114,7 +114,7 @@ def test_token_of_another_key_or_audience_is_rejected() -> None:
 
 
 def test_bootstrap_token_until_it_expires() -> None:
-    world = World()
+    authn = Authentication()
     values = {
         "token-id": "abcdef",
         "token-secret": "0123456789abcdef",
@@ -122,7 +122,7 @@ def test_bootstrap_token_until_it_expires() -> None:
         "expiration": "2027-01-15T09:00:00Z",
         "auth-extra-groups": "system:bootstrappers:kajitori:join",
     }
-    world.objects.put(
+    authn.objects.put(
         core.SECRET,
         {
             "metadata": {"name": "bootstrap-token-abcdef", "namespace": "kube-system"},
@@ -130,12 +130,12 @@ def test_bootstrap_token_until_it_expires() -> None:
             "data": {k: base64.b64encode(v.encode()).decode() for k, v in values.items()},
         },
     )
-    user = world.ask("abcdef.0123456789abcdef")
+    user = authn.ask("abcdef.0123456789abcdef")
     assert user.name == "system:bootstrap:abcdef"
     assert "system:bootstrappers:kajitori:join" in user.groups
-    assert world.rejected("abcdef.0123456789abcdee")
-    asyncio.run(world.clock.advance(7200))
-    assert world.rejected("abcdef.0123456789abcdef")
+    assert authn.rejected("abcdef.0123456789abcdee")
+    asyncio.run(authn.clock.advance(7200))
+    assert authn.rejected("abcdef.0123456789abcdef")
 
 
 def _der(pem: bytes) -> bytes:

@@ -50,7 +50,7 @@ def chain_of(certificate: bytes | None) -> tuple[bytes, ...]:
 
 
 @dataclass
-class World:
+class ProxyAuthentication:
     clock: VirtualClock
     chain: AuthenticatorChain
     certificates: CertificateAuthenticator
@@ -61,18 +61,18 @@ class World:
         return self.chain.known(credentials) or asyncio.run(self.chain.authenticate(credentials))
 
 
-def world(allowed: tuple[str, ...] = NAMES, names: HeaderNames = STANDARD) -> World:
+def proxy_authentication(allowed: tuple[str, ...] = NAMES, names: HeaderNames = STANDARD) -> ProxyAuthentication:
     clock = VirtualClock()
     tokens = OpaqueTokens(lambda token: User("token-user", ()) if token == "good" else None, ("api",))
     certificates = CertificateAuthenticator(clock, Anchors(OURS.certificate))
     proxies = FrontProxies(Anchors(PROXIES.certificate), allowed, names, clock)
     chain = AuthenticatorChain(certificates, [tokens], Anonymous(), proxies=proxies)
-    return World(clock, chain, certificates, proxies)
+    return ProxyAuthentication(clock, chain, certificates, proxies)
 
 
 def test_a_proxy_names_user_groups_uid_and_extra() -> None:
     extra = {"x-remote-extra-scopes%2fx": "one\ntwo", "x-remote-extra-acme.com": "jan\u00c3\u00a9"}
-    user = world().who(client(PROXIES, "front-proxy-client"), {**JANE, **extra})
+    user = proxy_authentication().who(client(PROXIES, "front-proxy-client"), {**JANE, **extra})
     assert user == User(
         "jane",
         ("devs", "ops, too", "system:authenticated"),
@@ -83,18 +83,20 @@ def test_a_proxy_names_user_groups_uid_and_extra() -> None:
 
 def test_proxy_without_a_user_header_authenticates_nobody() -> None:
     with pytest.raises(Unauthorized):
-        world().who(client(PROXIES, "front-proxy-client"), {"x-remote-group": "system:masters", "x-remote-user": ""})
+        proxy_authentication().who(
+            client(PROXIES, "front-proxy-client"), {"x-remote-group": "system:masters", "x-remote-user": ""}
+        )
 
 
 def test_proxy_name_outside_the_allowed_names_is_rejected() -> None:
     with pytest.raises(Unauthorized):
-        world().who(client(PROXIES, "other"), JANE)
-    assert world(allowed=()).who(client(PROXIES, "other"), JANE).name == "jane"
+        proxy_authentication().who(client(PROXIES, "other"), JANE)
+    assert proxy_authentication(allowed=()).who(client(PROXIES, "other"), JANE).name == "jane"
 
 
 def test_client_ca_certificate_is_never_a_proxy() -> None:
     ours = client(OURS, "front-proxy-client", "devs")
-    assert world(allowed=()).who(ours, {**JANE, "x-remote-group": "system:masters"}).groups == (
+    assert proxy_authentication(allowed=()).who(ours, {**JANE, "x-remote-group": "system:masters"}).groups == (
         "devs",
         "system:authenticated",
     )
@@ -103,11 +105,11 @@ def test_client_ca_certificate_is_never_a_proxy() -> None:
 def test_proxy_certificate_does_not_authenticate_as_a_user() -> None:
     """The CA of proxies may sign certificates only for proxies."""
     with pytest.raises(Unauthorized):
-        world().who(client(PROXIES, "kubernetes-admin", "system:masters"))
+        proxy_authentication().who(client(PROXIES, "kubernetes-admin", "system:masters"))
 
 
 def test_token_is_used_if_the_certificate_is_not_accepted() -> None:
-    known = world()
+    known = proxy_authentication()
     assert known.who(client(PROXIES, "other"), JANE, token="good").name == "token-user"
     assert known.who(client(OURS, "joe"), None, token="good").name == "joe"
     with pytest.raises(Unauthorized):
@@ -116,11 +118,11 @@ def test_token_is_used_if_the_certificate_is_not_accepted() -> None:
 
 def test_proxy_may_forward_an_unauthenticated_user() -> None:
     headers = {"x-remote-user": ANONYMOUS.name, "x-remote-group": "system:unauthenticated"}
-    assert world().who(client(PROXIES, "front-proxy-client"), headers) == ANONYMOUS
+    assert proxy_authentication().who(client(PROXIES, "front-proxy-client"), headers) == ANONYMOUS
 
 
 def test_an_expired_proxy_is_rejected() -> None:
-    known = world()
+    known = proxy_authentication()
     proxy = client(PROXIES, "front-proxy-client")
     assert known.who(proxy, JANE).name == "jane"
     asyncio.run(known.clock.advance(366 * 86400))
@@ -129,7 +131,7 @@ def test_an_expired_proxy_is_rejected() -> None:
 
 
 def test_changed_cas_apply_from_the_next_request() -> None:
-    known = world()
+    known = proxy_authentication()
     proxy, joe = client(PROXIES, "front-proxy-client"), client(OURS, "joe")
     assert (known.who(proxy, JANE).name, known.who(joe).name) == ("jane", "joe")
     known.proxies.trust(Anchors(OURS.certificate))
@@ -141,7 +143,7 @@ def test_changed_cas_apply_from_the_next_request() -> None:
 
 def test_only_the_configured_headers_are_read() -> None:
     names = HeaderNames(user=("X-A", "X-B"), uid=(), group=("X-G",), extra_prefixes=("X-E-",))
-    known, proxy = world(names=names), client(PROXIES, "front-proxy-client")
+    known, proxy = proxy_authentication(names=names), client(PROXIES, "front-proxy-client")
     assert known.who(proxy, {"x-b": "jane", "x-g": "devs", "x-e-k": "v", **JANE}) == User(
         "jane", ("devs", "system:authenticated"), "", {"k": ("v",)}
     )
@@ -157,7 +159,7 @@ HEADERS = st.dictionaries(
 
 @given(HEADERS, st.sampled_from(("front-proxy-client", "jane", "system:admin")), st.booleans())
 def test_identity_headers_of_an_ordinary_client_are_ignored(headers: dict[str, str], name: str, named: bool) -> None:
-    known = world(NAMES if named else ())
+    known = proxy_authentication(NAMES if named else ())
     ours = client(OURS, name)
     assert known.who(ours, headers) == known.who(ours)
     assert known.who(None, headers) == ANONYMOUS
@@ -167,7 +169,7 @@ def test_identity_headers_of_an_ordinary_client_are_ignored(headers: dict[str, s
 @given(HEADERS)
 def test_proxy_acts_only_as_the_user_that_it_names(headers: dict[str, str]) -> None:
     try:
-        user = world().who(client(PROXIES, "front-proxy-client"), headers)
+        user = proxy_authentication().who(client(PROXIES, "front-proxy-client"), headers)
     except Unauthorized:
         assert not headers.get("x-remote-user", "").split("\n")[0]
     else:
@@ -208,10 +210,7 @@ def test_request_header_configuration_is_published(tmp_path) -> None:
     assert trust.published == published
 
 
-def test_identity_headers_are_removed_after_authentication(in_cluster) -> None:
-    async def scenario(plane) -> None:
-        request = Request("GET", "/api", headers={**JANE, "x-remote-extra-a": "b", "accept": "application/json"})
-        await plane.server._pipeline(request)
-        assert dict(request.headers) == {"accept": "application/json"}
-
-    in_cluster(scenario)
+async def test_identity_headers_are_removed_after_authentication(plane) -> None:
+    request = Request("GET", "/api", headers={**JANE, "x-remote-extra-a": "b", "accept": "application/json"})
+    await plane.server._pipeline(request)
+    assert dict(request.headers) == {"accept": "application/json"}

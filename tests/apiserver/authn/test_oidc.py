@@ -46,7 +46,7 @@ class IssuerServer:
         return orjson.dumps({"keys": [{"kty": "oct", "k": "c2VjcmV0"}, *listed]})
 
 
-class World:
+class OidcAuthentication:
     def __init__(self, issuer: Any = None, server: IssuerServer | None = None) -> None:
         self.clock = VirtualClock()
         self.pause_s = 0.0
@@ -75,19 +75,19 @@ class World:
 
 
 def test_a_token_makes_a_user_with_prefix_and_groups() -> None:
-    world = World()
-    user = world.ask(world.token(groups=["dev", "ops"], jti="7"))
+    authn = OidcAuthentication()
+    user = authn.ask(authn.token(groups=["dev", "ops"], jti="7"))
     assert user == User(f"{URL}#jane", ("dev", "ops"), "", {"authentication.kubernetes.io/credential-id": ("JTI=7",)})
-    assert world.ask(world.token(groups="one")).groups == ("one",)  # type: ignore[union-attr]
-    assert world.ask(world.token(aud=["x", "kubernetes"])) is not None
+    assert authn.ask(authn.token(groups="one")).groups == ("one",)  # type: ignore[union-attr]
+    assert authn.ask(authn.token(aud=["x", "kubernetes"])) is not None
 
 
 def test_token_of_another_issuer_is_left_to_other_authenticators() -> None:
-    world = World()
-    assert world.ask("opaque") is None
-    assert world.ask("a.b.c") is None
-    assert world.ask(world.token(iss="https://other.example.org")) is None
-    assert world.server.asked == []
+    authn = OidcAuthentication()
+    assert authn.ask("opaque") is None
+    assert authn.ask("a.b.c") is None
+    assert authn.ask(authn.token(iss="https://other.example.org")) is None
+    assert authn.server.asked == []
 
 
 @pytest.mark.parametrize(
@@ -108,31 +108,31 @@ def test_token_of_another_issuer_is_left_to_other_authenticators() -> None:
     ],
 )
 def test_invalid_claims_are_rejected(claims: dict[str, Any]) -> None:
-    world = World()
-    assert world.rejected(world.token(**claims))
+    authn = OidcAuthentication()
+    assert authn.rejected(authn.token(**claims))
 
 
 def test_an_issuers_clock_may_run_ahead_five_minutes() -> None:
-    world = World()
-    assert world.ask(world.token(nbf=world.clock.now() + 299)) is not None
-    assert world.rejected(world.token(nbf=world.clock.now() + 301))
+    authn = OidcAuthentication()
+    assert authn.ask(authn.token(nbf=authn.clock.now() + 299)) is not None
+    assert authn.rejected(authn.token(nbf=authn.clock.now() + 301))
 
 
 def test_a_signature_must_be_of_a_listed_key_and_an_accepted_algorithm(caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level("INFO", "kajitori.apiserver.authn.oidc")
-    world = World()
-    world.pause_s = FETCH_INTERVAL_S
-    assert world.rejected(world.token(EC_KEY, "ES256"))  # the flags accept only RS256
+    authn = OidcAuthentication()
+    authn.pause_s = FETCH_INTERVAL_S
+    assert authn.rejected(authn.token(EC_KEY, "ES256"))  # the flags accept only RS256
     assert caplog.messages[-1] == f"rejected a token from {URL}: signed with ES256"
     stranger = rsa.generate_private_key(public_exponent=65537, key_size=2048)
-    assert world.rejected(world.token(stranger))
-    head, payload, signature = world.token().split(".")
-    assert world.rejected(f"{head}.{payload}.{signature[:-8]}AAAAAAAA")
-    assert world.rejected(f"{head}.{payload}.")
-    now = int(world.clock.now())
+    assert authn.rejected(authn.token(stranger))
+    head, payload, signature = authn.token().split(".")
+    assert authn.rejected(f"{head}.{payload}.{signature[:-8]}AAAAAAAA")
+    assert authn.rejected(f"{head}.{payload}.")
+    now = int(authn.clock.now())
     claims = {"iss": URL, "aud": "kubernetes", "sub": "root", "exp": now + 600}
-    assert world.rejected(jwt.encode(claims, None, "none"))  # type: ignore[arg-type]
-    assert world.rejected(jwt.encode(claims, "public key as a password, long enough", "HS256"))
+    assert authn.rejected(jwt.encode(claims, None, "none"))  # type: ignore[arg-type]
+    assert authn.rejected(jwt.encode(claims, "public key as a password, long enough", "HS256"))
 
 
 @pytest.mark.parametrize(
@@ -141,42 +141,42 @@ def test_a_signature_must_be_of_a_listed_key_and_an_accepted_algorithm(caplog: p
 def test_algorithms(key: Any, algorithm: str) -> None:
     flags = OidcFlags(issuer_url=URL, client_id="kubernetes", algorithms=(algorithm,))
     # The key is listed for RS256 even if PS256 is tested: an RSA key can sign with both.
-    world = World(issuer_of_flags(flags), IssuerServer(key))
-    assert world.ask(world.token(key, algorithm)) is not None
+    authn = OidcAuthentication(issuer_of_flags(flags), IssuerServer(key))
+    assert authn.ask(authn.token(key, algorithm)) is not None
 
 
 def test_keys_are_cached_and_refetched_for_a_new_key_id() -> None:
-    world = World(server=IssuerServer(RSA_KEY))
-    world.pause_s = FETCH_INTERVAL_S
+    authn = OidcAuthentication(server=IssuerServer(RSA_KEY))
+    authn.pause_s = FETCH_INTERVAL_S
     for _ in range(3):
-        assert world.ask(world.token()) is not None
-    assert len(world.server.asked) == 2
+        assert authn.ask(authn.token()) is not None
+    assert len(authn.server.asked) == 2
     new = rsa.generate_private_key(public_exponent=65537, key_size=2048)
-    world.server.keys = [new]
-    assert world.ask(world.token(new)) is not None
-    assert len(world.server.asked) == 3
-    assert world.rejected(world.token(RSA_KEY))  # this key was retired
+    authn.server.keys = [new]
+    assert authn.ask(authn.token(new)) is not None
+    assert len(authn.server.asked) == 3
+    assert authn.rejected(authn.token(RSA_KEY))  # this key was retired
 
 
 def test_unreachable_or_mismatched_issuer_rejects_unknown_tokens() -> None:
-    world = World()
-    world.server.works = False
-    assert world.rejected(world.token())
-    world = World()
-    world.server.issuer = "https://evil.example.org"
-    assert world.rejected(world.token())
+    authn = OidcAuthentication()
+    authn.server.works = False
+    assert authn.rejected(authn.token())
+    authn = OidcAuthentication()
+    authn.server.issuer = "https://evil.example.org"
+    assert authn.rejected(authn.token())
 
 
 def test_required_claims_and_verified_email() -> None:
     flags = OidcFlags(issuer_url=URL, client_id="kubernetes", username_claim="email", required={"hd": "example.org"})
-    world = World(issuer_of_flags(flags))
+    authn = OidcAuthentication(issuer_of_flags(flags))
     good = {"email": "jane@example.org", "hd": "example.org"}
-    user = world.ask(world.token(**good))
+    user = authn.ask(authn.token(**good))
     assert user is not None
     assert user.name == "jane@example.org"
-    assert world.rejected(world.token(**{**good, "hd": "evil.org"}))
-    assert world.rejected(world.token(email="jane@example.org"))
-    assert world.rejected(world.token(**good, email_verified=False))
+    assert authn.rejected(authn.token(**{**good, "hd": "evil.org"}))
+    assert authn.rejected(authn.token(email="jane@example.org"))
+    assert authn.rejected(authn.token(**good, email_verified=False))
 
 
 STRUCTURED = f"""
@@ -222,15 +222,15 @@ def structured(folder: Path, text: str = STRUCTURED) -> tuple[Any, Anonymous]:
 def test_mappings_and_rules_of_a_configuration(tmp_path: Path) -> None:
     issuers, anonymous = structured(tmp_path)
     assert anonymous == Anonymous(True, frozenset({"/livez", "/readyz"}))
-    world = World(issuers[0])
+    authn = OidcAuthentication(issuers[0])
     claims = {"hd": "example.org", "roles": ["k8s-dev", "hr"], "tenant": "blue"}
-    assert world.ask(world.token(EC_KEY, "ES256", **claims)) == User(
+    assert authn.ask(authn.token(EC_KEY, "ES256", **claims)) == User(
         "x:jane", ("dev",), "jane", {"example.org/tenant": ("blue",)}
     )
-    assert world.rejected(world.token(**{**claims, "hd": "evil.org"}))
-    assert world.rejected(world.token(**claims, exp=int(world.clock.now()) + 90_000))
-    assert world.rejected(world.token(**claims, sub="system:admin"))
-    assert world.rejected(world.token(**{**claims, "roles": None}))  # an expression fails on a missing key
+    assert authn.rejected(authn.token(**{**claims, "hd": "evil.org"}))
+    assert authn.rejected(authn.token(**claims, exp=int(authn.clock.now()) + 90_000))
+    assert authn.rejected(authn.token(**claims, sub="system:admin"))
+    assert authn.rejected(authn.token(**{**claims, "roles": None}))  # an expression fails on a missing key
 
 
 @pytest.mark.parametrize(
@@ -281,5 +281,5 @@ def test_unsafe_flags_are_rejected(wrong: dict[str, Any], message: str) -> None:
 
 
 def test_a_token_id_that_is_no_string_is_ignored() -> None:
-    world = World()
-    assert world.ask(world.token(jti=7)) == User(f"{URL}#jane")
+    authn = OidcAuthentication()
+    assert authn.ask(authn.token(jti=7)) == User(f"{URL}#jane")

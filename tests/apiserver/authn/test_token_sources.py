@@ -104,70 +104,61 @@ class Reviews:
         return {"status": {"authenticated": True, "user": user}}
 
 
-def test_webhook_caches_positive_and_negative_results() -> None:
-    async def main() -> None:
-        clock, reviews = VirtualClock(), Reviews()
-        tokens = WebhookTokens(reviews, ["me"], clock, cache_s=120)
-        found = await asyncio.gather(*(tokens.authenticate("good") for _ in range(20)))
-        assert all(each == found[0] for each in found)
-        assert found[0] == (User("jane", ("dev",), "7", {"a": ("b",)}), ("me",))
-        assert reviews.asked == [
-            {
-                "apiVersion": "authentication.k8s.io/v1",
-                "kind": "TokenReview",
-                "spec": {"token": "good", "audiences": ["me"]},
-            }
-        ]
-        assert await tokens.authenticate("bad") is None
-        assert await tokens.authenticate("bad") is None
-        assert len(reviews.asked) == 2
-        await clock.advance(121)
-        await tokens.authenticate("good")
-        assert len(reviews.asked) == 3
-
-    asyncio.run(main())
+async def test_webhook_caches_positive_and_negative_results() -> None:
+    clock, reviews = VirtualClock(), Reviews()
+    tokens = WebhookTokens(reviews, ["me"], clock, cache_s=120)
+    found = await asyncio.gather(*(tokens.authenticate("good") for _ in range(20)))
+    assert all(each == found[0] for each in found)
+    assert found[0] == (User("jane", ("dev",), "7", {"a": ("b",)}), ("me",))
+    assert reviews.asked == [
+        {
+            "apiVersion": "authentication.k8s.io/v1",
+            "kind": "TokenReview",
+            "spec": {"token": "good", "audiences": ["me"]},
+        }
+    ]
+    assert await tokens.authenticate("bad") is None
+    assert await tokens.authenticate("bad") is None
+    assert len(reviews.asked) == 2
+    await clock.advance(121)
+    await tokens.authenticate("good")
+    assert len(reviews.asked) == 3
 
 
-def test_unreachable_webhook_rejects_and_is_retried() -> None:
-    async def main() -> None:
-        reviews = Reviews()
-        tokens = WebhookTokens(reviews, ["me"], VirtualClock())
-        for _ in range(2):
-            with pytest.raises(Unauthorized):
-                await tokens.authenticate("down")
-        assert len(reviews.asked) == 2
-        assert await tokens.authenticate("x" * (17 << 10)) is None
-        assert len(reviews.asked) == 2
-
-    asyncio.run(main())
+async def test_unreachable_webhook_rejects_and_is_retried() -> None:
+    reviews = Reviews()
+    tokens = WebhookTokens(reviews, ["me"], VirtualClock())
+    for _ in range(2):
+        with pytest.raises(Unauthorized):
+            await tokens.authenticate("down")
+    assert len(reviews.asked) == 2
+    assert await tokens.authenticate("x" * (17 << 10)) is None
+    assert len(reviews.asked) == 2
 
 
 @pytest.mark.parametrize(
     "status",
     [None, {"authenticated": "true"}, {"authenticated": True}, {"authenticated": True, "user": {"username": ""}}],
 )
-def test_incomplete_webhook_response_authenticates_nobody(status: Any) -> None:
+async def test_incomplete_webhook_response_authenticates_nobody(status: Any) -> None:
     reviews = Reviews()
     reviews.response = {"status": status}
     tokens = WebhookTokens(reviews, ["me"], VirtualClock())
     found = None
     with contextlib.suppress(Unauthorized):
-        found = asyncio.run(tokens.authenticate("good"))
+        found = await tokens.authenticate("good")
     assert found is None
 
 
-def test_audiences_of_a_webhook_response() -> None:
-    async def main() -> None:
-        reviews = Reviews()
-        tokens = WebhookTokens(reviews, ["me"], VirtualClock())
-        assert await tokens.authenticate("good", ["vault"]) is None  # it named no audiences, so they are ours
-        user = {"username": "jane"}
-        reviews.response = {"status": {"authenticated": True, "user": user, "audiences": ["vault", "x"]}}
-        found = await tokens.authenticate("better", ["vault"])
-        assert found is not None
-        assert found[1] == ("vault",)
-
-    asyncio.run(main())
+async def test_audiences_of_a_webhook_response() -> None:
+    reviews = Reviews()
+    tokens = WebhookTokens(reviews, ["me"], VirtualClock())
+    assert await tokens.authenticate("good", ["vault"]) is None  # it named no audiences, so they are ours
+    user = {"username": "jane"}
+    reviews.response = {"status": {"authenticated": True, "user": user, "audiences": ["vault", "x"]}}
+    found = await tokens.authenticate("better", ["vault"])
+    assert found is not None
+    assert found[1] == ("vault",)
 
 
 def test_a_new_key_signs_while_the_old_ones_still_verify(tmp_path: Path) -> None:

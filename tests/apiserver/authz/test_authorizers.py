@@ -61,7 +61,7 @@ def test_one_cached_decision_serves_all_names_and_keeps_them_apart() -> None:
     assert len(authorizer._remembered) == 1
 
 
-def test_rbac_changes_apply_immediately() -> None:
+async def test_rbac_changes_apply_immediately() -> None:
     objects = FakeObjects()
     authorizer = RbacAuthorizer(objects)
     subject = {"kind": "ServiceAccount", "name": "app", "namespace": "default"}
@@ -74,7 +74,7 @@ def test_rbac_changes_apply_immediately() -> None:
     )
     objects.put(rbac.CLUSTER_ROLE, role("reader", resources=["*"]))
     assert authorizer.authorize(pods(user, subresource="log"))[0] is Verdict.ALLOW
-    asyncio.run(objects.delete(rbac.CLUSTER_ROLE_BINDING, "b"))
+    await objects.delete(rbac.CLUSTER_ROLE_BINDING, "b")
     assert authorizer.authorize(pods(user))[0] is Verdict.NO_OPINION
 
 
@@ -118,36 +118,33 @@ def test_uncovered_returns_the_permissions_that_no_rule_grants() -> None:
     assert uncovered(narrow, wanted)
 
 
-def test_aggregated_roles_follow_their_source_roles() -> None:
+async def test_aggregated_roles_follow_their_source_roles() -> None:
     objects = FakeObjects()
     selector = {"matchLabels": {"to-all": "true"}}
     everything = {"metadata": {"name": "all"}, "aggregationRule": {"clusterRoleSelectors": [selector]}}
     objects.put(rbac.CLUSTER_ROLE, everything)
 
-    async def scenario() -> None:
-        clock = VirtualClock()
-        task = asyncio.ensure_future(Aggregator(objects, clock).run())
-        await clock.settle()
-        part = role("part", resources=["pods"])
-        part["metadata"]["labels"] = {"to-all": "true"}
-        objects.put(rbac.CLUSTER_ROLE, part)
-        await clock.settle()
-        task.cancel()
-
-    asyncio.run(scenario())
+    clock = VirtualClock()
+    task = asyncio.ensure_future(Aggregator(objects, clock).run())
+    await clock.settle()
+    part = role("part", resources=["pods"])
+    part["metadata"]["labels"] = {"to-all": "true"}
+    objects.put(rbac.CLUSTER_ROLE, part)
+    await clock.settle()
+    task.cancel()
     found = objects.cached(rbac.CLUSTER_ROLE, "all")
     assert found is not None
     assert found["rules"] == [{"verbs": ["get"], "apiGroups": [""], "resources": ["pods"]}]
 
 
-def test_mutually_aggregating_roles_converge() -> None:
+async def test_mutually_aggregating_roles_converge() -> None:
     objects = FakeObjects()
     for name, other in (("a", "b"), ("b", "a")):
         selectors = [{"matchLabels": {"part-of": name}}]
         made = role(name, resources=[name])
         made["metadata"]["labels"] = {"part-of": other}
         objects.put(rbac.CLUSTER_ROLE, {**made, "aggregationRule": {"clusterRoleSelectors": selectors}})
-    asyncio.run(asyncio.wait_for(Aggregator(objects, VirtualClock()).settle(), 5))
+    await asyncio.wait_for(Aggregator(objects, VirtualClock()).settle(), 5)
     assert objects.writes == 1
 
 
@@ -172,7 +169,7 @@ def pod_using(name: str, node: str) -> dict[str, Any]:
     }
 
 
-def test_node_reads_objects_that_its_pods_reference_while_they_exist() -> None:
+async def test_node_reads_objects_that_its_pods_reference_while_they_exist() -> None:
     objects, authorizer = node_world()
 
     def may(resource: str, name: str, verb: str = "get", **more: str) -> bool:
@@ -196,7 +193,7 @@ def test_node_reads_objects_that_its_pods_reference_while_they_exist() -> None:
     objects.put(core.PERSISTENT_VOLUME, volume)
     asked = Attributes(NODE, "get", resource="persistentvolumes", version="v1", name="pv-1")
     assert authorizer.authorize(asked)[0] is Verdict.ALLOW
-    asyncio.run(objects.delete(core.POD, "p", "default"))
+    await objects.delete(core.POD, "p", "default")
     assert not may("secrets", "env")
 
 
@@ -250,7 +247,7 @@ def test_a_node_keeps_its_own_node_lease_and_pods() -> None:
     assert reason == "no relationship found between node 'n1' and this object"
 
 
-def test_ingress_controller_reads_tls_secrets_and_referenced_objects() -> None:
+async def test_ingress_controller_reads_tls_secrets_and_referenced_objects() -> None:
     objects = FakeObjects()
     authorizer = IngressAuthorizer(objects, Registry())
 
@@ -274,5 +271,5 @@ def test_ingress_controller_reads_tls_secrets_and_referenced_objects() -> None:
     assert not may("site", "delete") and not may("site", user="jane") and not may("other")
     objects.put(networking.INGRESS, {**ingress, "spec": {}})
     assert not may("site") and may("passwords")
-    asyncio.run(objects.delete(networking.INGRESS, "i", "a"))
+    await objects.delete(networking.INGRESS, "i", "a")
     assert not may("passwords")

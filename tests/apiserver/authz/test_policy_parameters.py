@@ -3,7 +3,7 @@
 import orjson
 import pytest
 
-from tests.support.apiserver.secured_server import Identity, within
+from tests.support.apiserver.secured_server import Identity, secured_cluster
 
 GROUP, RBAC = "/apis/admissionregistration.k8s.io/v1", "/apis/rbac.authorization.k8s.io/v1"
 PARAMETERS = {"apiVersion": "v1", "kind": "Secret"}
@@ -28,37 +28,37 @@ def binding(policy_name, **reference):
     return {"metadata": {"name": "b"}, "spec": spec}
 
 
-async def grant(world, user, *rules):
+async def grant(cluster, user, *rules):
     """Grants permissions for the whole cluster, each written as `verbs group plural[ name]`."""
     made = []
     for verbs, group, plural, *names in map(str.split, rules):
         rule = {"verbs": verbs.split(","), "apiGroups": [group.replace("core", "")], "resources": [plural]}
         made.append(rule | ({"resourceNames": names} if names else {}))
-    await world.make(f"{RBAC}/clusterroles", {"metadata": {"name": user}, "rules": made})
+    await cluster.make(f"{RBAC}/clusterroles", {"metadata": {"name": user}, "rules": made})
     role = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": user}
     subject = {"apiGroup": "rbac.authorization.k8s.io", "kind": "User", "name": user}
-    await world.make(
+    await cluster.make(
         f"{RBAC}/clusterrolebindings", {"metadata": {"name": user}, "roleRef": role, "subjects": [subject]}
     )
-    world.identities[user] = Identity(world.certificate(user))
-    await world.clock.settle()
+    cluster.identities[user] = Identity(cluster.certificate(user))
+    await cluster.clock.settle()
 
 
 WRITES = "create,patch admissionregistration.k8s.io *"
 
 
-async def post(world, user, plural, obj):
-    response = await world.ask(user, "POST", f"{GROUP}/{plural}", obj)
+async def post(cluster, user, plural, obj):
+    response = await cluster.ask(user, "POST", f"{GROUP}/{plural}", obj)
     return response.status, orjson.loads(response.body).get("message", "")
 
 
-def test_policy_with_secret_params_requires_read_permission(tmp_path):
-    async def scenario(world):
-        await grant(world, "low", WRITES)
-        await grant(world, "reader", WRITES, "get core secrets")
-        assert (await post(world, "low", "validatingadmissionpolicies", policy("plain")))[0] == 201
+async def test_policy_with_secret_params_requires_read_permission(tmp_path):
+    async with secured_cluster(tmp_path) as cluster:
+        await grant(cluster, "low", WRITES)
+        await grant(cluster, "reader", WRITES, "get core secrets")
+        assert (await post(cluster, "low", "validatingadmissionpolicies", policy("plain")))[0] == 201
         wanted = policy("p", paramKind=PARAMETERS)
-        status, message = await post(world, "low", "validatingadmissionpolicies", wanted)
+        status, message = await post(cluster, "low", "validatingadmissionpolicies", wanted)
         assert status == 422
         assert "spec.paramKind: Forbidden: user &{low  [system:authenticated] map[" in message
         assert (
@@ -67,13 +67,11 @@ def test_policy_with_secret_params_requires_read_permission(tmp_path):
         )
         changed = {"spec": {"paramKind": PARAMETERS}}
         path = f"{GROUP}/validatingadmissionpolicies/plain"
-        assert (await world.ask("low", "PATCH", path, changed, patch=True)).status == 422
-        assert (await post(world, "reader", "validatingadmissionpolicies", wanted))[0] == 201
+        assert (await cluster.ask("low", "PATCH", path, changed, patch=True)).status == 422
+        assert (await post(cluster, "reader", "validatingadmissionpolicies", wanted))[0] == 201
         labels = {"metadata": {"labels": {"a": "b"}}}
         path = f"{GROUP}/validatingadmissionpolicies/p"
-        assert (await world.ask("low", "PATCH", path, labels, patch=True)).status == 200
-
-    within(tmp_path, scenario)
+        assert (await cluster.ask("low", "PATCH", path, labels, patch=True)).status == 200
 
 
 @pytest.mark.parametrize(
@@ -86,27 +84,23 @@ def test_policy_with_secret_params_requires_read_permission(tmp_path):
         (("list core secrets",), {"selector": {}, "namespace": "team"}, 201),
     ],
 )
-def test_binding_requires_read_permission_on_its_params(tmp_path, rules, reference, expected):
-    async def scenario(world):
-        await grant(world, "low", WRITES, *rules)
-        assert (await post(world, "root", "validatingadmissionpolicies", policy("p", paramKind=PARAMETERS)))[0] == 201
-        await world.clock.settle()
-        status, message = await post(world, "low", "validatingadmissionpolicybindings", binding("p", **reference))
+async def test_binding_requires_read_permission_on_its_params(tmp_path, rules, reference, expected):
+    async with secured_cluster(tmp_path) as cluster:
+        await grant(cluster, "low", WRITES, *rules)
+        assert (await post(cluster, "root", "validatingadmissionpolicies", policy("p", paramKind=PARAMETERS)))[0] == 201
+        await cluster.clock.settle()
+        status, message = await post(cluster, "low", "validatingadmissionpolicybindings", binding("p", **reference))
         assert status == expected
         if expected == 422:
             assert "spec.paramRef: Forbidden: " in message
             assert "permission on the object referenced by paramRef" in message
 
-    within(tmp_path, scenario)
 
-
-def test_binding_of_a_missing_policy_requires_read_permission_on_everything(tmp_path):
-    async def scenario(world):
-        await grant(world, "low", WRITES, "get core secrets")
+async def test_binding_of_a_missing_policy_requires_read_permission_on_everything(tmp_path):
+    async with secured_cluster(tmp_path) as cluster:
+        await grant(cluster, "low", WRITES, "get core secrets")
         asked = binding("missing", name="s", namespace="team")
-        status, message = await post(world, "low", "validatingadmissionpolicybindings", asked)
+        status, message = await post(cluster, "low", "validatingadmissionpolicybindings", asked)
         assert status == 422
         assert "unable to get policy missing to determine minimum required permissions" in message
-        assert (await post(world, "low", "validatingadmissionpolicybindings", binding("missing")))[0] == 201
-
-    within(tmp_path, scenario)
+        assert (await post(cluster, "low", "validatingadmissionpolicybindings", binding("missing")))[0] == 201

@@ -91,41 +91,35 @@ def test_content_of_the_subject_access_review() -> None:
     assert review_spec(path) == {"user": "x", "nonResourceAttributes": {"path": "/metrics", "verb": "get"}}
 
 
-def test_allow_is_cached_longer_than_deny_and_concurrent_calls_are_coalesced() -> None:
-    async def main() -> None:
-        clock, server = VirtualClock(), Server({"allowed": True})
-        webhook = WebhookAuthorizer(server, clock, WebhookPolicy(authorized_s=300, unauthorized_s=30))
-        await asyncio.gather(*(decided(webhook, PODS) for _ in range(10)))
-        assert len(server.asked) == 1
-        assert webhook.authorize(PODS) == (Verdict.ALLOW, "")
-        await clock.advance(301)
-        assert webhook.authorize(PODS)[0] is Verdict.ASK
-        server.status = {"allowed": False}
-        await decided(webhook, PODS)
-        assert webhook.authorize(PODS)[0] is Verdict.NO_OPINION
-        await clock.advance(31)
-        assert webhook.authorize(PODS)[0] is Verdict.ASK
-        long = Attributes(JANE, "get", path="/" + "x" * 10_001)
-        await decided(webhook, long)
-        assert webhook.authorize(long)[0] is Verdict.ASK
-
-    asyncio.run(main())
+async def test_allow_is_cached_longer_than_deny_and_concurrent_calls_are_coalesced() -> None:
+    clock, server = VirtualClock(), Server({"allowed": True})
+    webhook = WebhookAuthorizer(server, clock, WebhookPolicy(authorized_s=300, unauthorized_s=30))
+    await asyncio.gather(*(decided(webhook, PODS) for _ in range(10)))
+    assert len(server.asked) == 1
+    assert webhook.authorize(PODS) == (Verdict.ALLOW, "")
+    await clock.advance(301)
+    assert webhook.authorize(PODS)[0] is Verdict.ASK
+    server.status = {"allowed": False}
+    await decided(webhook, PODS)
+    assert webhook.authorize(PODS)[0] is Verdict.NO_OPINION
+    await clock.advance(31)
+    assert webhook.authorize(PODS)[0] is Verdict.ASK
+    long = Attributes(JANE, "get", path="/" + "x" * 10_001)
+    await decided(webhook, long)
+    assert webhook.authorize(long)[0] is Verdict.ASK
 
 
-def test_cache_is_used_first_and_a_denial_before_rbac_is_final() -> None:
-    async def main() -> None:
-        server = Server({"denied": True, "allowed": False, "reason": "never"})
-        webhook = WebhookAuthorizer(server, VirtualClock(), WebhookPolicy())
-        allow = Always(Verdict.ALLOW, "memory")
-        after = UnionAuthorizer([allow, webhook])
-        assert after.authorize(PODS) == (Verdict.ALLOW, "memory")
-        assert server.asked == []
-        before = UnionAuthorizer([webhook, allow])
-        assert before.authorize(PODS)[0] is Verdict.ASK
-        assert await decided(before, PODS) == (Verdict.DENY, "never")
-        assert before.authorize(PODS) == (Verdict.DENY, "never")
-
-    asyncio.run(main())
+async def test_cache_is_used_first_and_a_denial_before_rbac_is_final() -> None:
+    server = Server({"denied": True, "allowed": False, "reason": "never"})
+    webhook = WebhookAuthorizer(server, VirtualClock(), WebhookPolicy())
+    allow = Always(Verdict.ALLOW, "memory")
+    after = UnionAuthorizer([allow, webhook])
+    assert after.authorize(PODS) == (Verdict.ALLOW, "memory")
+    assert server.asked == []
+    before = UnionAuthorizer([webhook, allow])
+    assert before.authorize(PODS)[0] is Verdict.ASK
+    assert await decided(before, PODS) == (Verdict.DENY, "never")
+    assert before.authorize(PODS) == (Verdict.DENY, "never")
 
 
 KUBECONFIG = """

@@ -4,9 +4,8 @@ import orjson
 import pytest
 
 from kajitori.apiserver.bootstrap import restoring
-from tests.support.apiserver.secured_server import world
+from tests.support.apiserver.secured_server import secured_cluster
 
-pytestmark = pytest.mark.anyio
 SERVICES, CLASSES = "/api/v1/namespaces/default/services", "/apis/storage.k8s.io/v1/storageclasses"
 ENDPOINTS = "/api/v1/namespaces/default/endpoints/kubernetes"
 DNS = "/api/v1/namespaces/kube-system/services/kube-dns"
@@ -27,7 +26,7 @@ PATHS = (
 
 @pytest.fixture
 async def cluster(tmp_path):
-    async with world(tmp_path) as made:
+    async with secured_cluster(tmp_path) as made:
         await made.clock.advance(60)
         yield made
 

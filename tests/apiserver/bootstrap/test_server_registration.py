@@ -2,7 +2,8 @@
 
 import asyncio
 import random
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager
 from functools import partial
 from typing import cast
 
@@ -67,19 +68,17 @@ class Servers:
         return found
 
 
-def in_time(scenario: Callable[[Servers], Awaitable[None]], *, shared: bool = True) -> None:
-    async def run() -> None:
-        servers = Servers(shared=shared)
-        await scenario(servers)
-        for address in tuple(servers.running):
-            assert not servers.running[address][1].done()
-            await servers.kill(address)
-
-    asyncio.run(run())
+@asynccontextmanager
+async def running_servers(*, shared: bool = True) -> AsyncIterator[Servers]:
+    servers = Servers(shared=shared)
+    yield servers
+    for address in tuple(servers.running):
+        assert not servers.running[address][1].done()
+        await servers.kill(address)
 
 
-def test_identity_lease_has_upstreams_form_and_the_servers_address() -> None:
-    async def scenario(servers: Servers) -> None:
+async def test_identity_lease_has_upstreams_form_and_the_servers_address() -> None:
+    async with running_servers() as servers:
         await servers.start(A, hostname="host")
         lease = servers.objects.cached(LEASE, lease_name("host"), "kube-system")
         assert lease is not None
@@ -96,16 +95,14 @@ def test_identity_lease_has_upstreams_form_and_the_servers_address() -> None:
         assert lease is not None
         assert parse_timestamp(lease["spec"]["renewTime"]) > renewed_s
 
-    in_time(scenario)
-
 
 def test_the_name_of_a_lease_is_upstreams_hash() -> None:
     # sha256 of "\0\4host\0\16kube-apiserver" (octal lengths), its first half in base32
     assert lease_name("host") == "apiserver-dd6egxogzxmivwqge6rcnj6rwi"
 
 
-def test_crashed_server_is_removed_after_its_lease_and_a_stopping_one_at_once() -> None:
-    async def scenario(servers: Servers) -> None:
+async def test_crashed_server_is_removed_after_its_lease_and_a_stopping_one_at_once() -> None:
+    async with running_servers() as servers:
         await servers.start(A, B, C)
         assert servers.published() == [A, B, C]
         await servers.clock.advance(100)
@@ -120,22 +117,18 @@ def test_crashed_server_is_removed_after_its_lease_and_a_stopping_one_at_once() 
         await servers.start(B)
         assert servers.published() == [B]
 
-    in_time(scenario)
 
-
-def test_idle_servers_write_only_their_leases() -> None:
-    async def scenario(servers: Servers) -> None:
+async def test_idle_servers_write_only_their_leases() -> None:
+    async with running_servers() as servers:
         await servers.start(A, B, C)
         await servers.clock.advance(1)
         before = servers.objects.writes
         await servers.clock.advance(10 * RENEW_S)
         assert 27 <= servers.objects.writes - before <= 30
 
-    in_time(scenario)
 
-
-def test_paused_server_does_not_remove_the_others_on_resume() -> None:
-    async def scenario(servers: Servers) -> None:
+async def test_paused_server_does_not_remove_the_others_on_resume() -> None:
+    async with running_servers() as servers:
         await servers.start(A, B)
         frozen, _ = servers.running[B]
         lease = servers.objects.cached(LEASE, lease_name(f"host-{A}"), "kube-system")
@@ -151,8 +144,6 @@ def test_paused_server_does_not_remove_the_others_on_resume() -> None:
         await servers.clock.advance(RENEW_S * 1.05)
         assert taken == ["ADDED"]  # only what was there
 
-    in_time(scenario)
-
 
 class _Late:
     """A store of which memory learns only by `catch_up`."""
@@ -165,8 +156,8 @@ class _Late:
         return getattr(self._objects, name)
 
 
-def test_machines_with_the_same_host_name_keep_two_leases() -> None:
-    async def scenario(servers: Servers) -> None:
+async def test_machines_with_the_same_host_name_keep_two_leases() -> None:
+    async with running_servers() as servers:
         await servers.start(A, hostname="debian")
         await servers.start(B, hostname="debian")
         await servers.clock.advance(3 * RENEW_S)
@@ -174,26 +165,20 @@ def test_machines_with_the_same_host_name_keep_two_leases() -> None:
         assert sorted(servers_of(leases)) == [f"{A}:6443", f"{B}:6443"]
         assert servers.published() == [A, B]
 
-    in_time(scenario)
 
-
-def test_servers_unreachable_from_pods_have_leases_but_no_endpoint() -> None:
-    async def scenario(servers: Servers) -> None:
+async def test_servers_unreachable_from_pods_have_leases_but_no_endpoint() -> None:
+    async with running_servers() as servers:
         await servers.start("", hostname="host")
         assert len(list(servers.objects.cached_list(LEASE, "kube-system"))) == 1
         assert servers.objects.cached(core.ENDPOINTS, "kubernetes", "default") is None
 
-    in_time(scenario)
 
-
-def test_leases_that_expired_are_deleted() -> None:
-    async def scenario(servers: Servers) -> None:
+async def test_leases_that_expired_are_deleted() -> None:
+    async with running_servers() as servers:
         await servers.start(A, B)
         await servers.kill(B)
         await servers.clock.advance(2 * server_registration.COLLECT_S + 2 * RENEW_S)
         assert [lease["metadata"]["name"] for lease in servers.objects.cached_list(LEASE)] == [lease_name(f"host-{A}")]
-
-    in_time(scenario)
 
 
 class _Behind:
@@ -209,8 +194,8 @@ class _Behind:
         return getattr(self._clock, name)
 
 
-def test_a_server_whose_clock_is_behind_keeps_its_lease() -> None:
-    async def scenario(servers: Servers) -> None:
+async def test_a_server_whose_clock_is_behind_keeps_its_lease() -> None:
+    async with running_servers() as servers:
         await servers.start(A)
         right, servers.clock = servers.clock, cast(VirtualClock, _Behind(servers.clock))
         await servers.start(B)
@@ -220,11 +205,9 @@ def test_a_server_whose_clock_is_behind_keeps_its_lease() -> None:
         assert "DELETED" not in events
         assert servers.published() == [A, B]
 
-    in_time(scenario)
 
-
-def test_the_lease_is_renewed_as_soon_as_the_store_responds_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(servers: Servers) -> None:
+async def test_the_lease_is_renewed_as_soon_as_the_store_responds_again(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_servers() as servers:
         await servers.start(A)
         change = servers.objects.change
 
@@ -238,33 +221,26 @@ def test_the_lease_is_renewed_as_soon_as_the_store_responds_again(monkeypatch: p
         await servers.clock.advance(server_registration.AGAIN.max_s)
         assert servers.objects.writes == before + 1
 
-    in_time(scenario)
 
-
-def test_single_server_does_not_touch_the_kubernetes_service() -> None:
-    async def scenario(servers: Servers) -> None:
+async def test_single_server_does_not_touch_the_kubernetes_service() -> None:
+    async with running_servers(shared=False) as servers:
         await servers.start(A)
         assert len(list(servers.objects.cached_list(LEASE))) == 1
         assert servers.objects.cached(core.ENDPOINTS, "kubernetes", "default") is None  # `bootstrap` writes it
         await servers.end(A)
         assert not list(servers.objects.cached_list(LEASE))
 
-    in_time(scenario, shared=False)
 
-
-def test_server_with_clock_skew_is_logged_once(caplog: pytest.LogCaptureFixture) -> None:
-    async def main() -> None:
-        servers = Servers()
-        await servers.start(A, B)
-        await servers.clock.advance(3 * RENEW_S)
-        await servers.kill(B)
-        assert "clock" not in caplog.text
-        for _ in range(3):
-            lease = servers.objects.cached(LEASE, lease_name(f"host-{B}"), "kube-system")
-            assert lease is not None
-            servers.objects.put(LEASE, {**lease, "spec": {"renewTime": timestamp(servers.clock.now() + 7200)}})
-            await servers.clock.advance(RENEW_S)
-        await servers.kill(A)
-
-    asyncio.run(main())
+async def test_server_with_clock_skew_is_logged_once(caplog: pytest.LogCaptureFixture) -> None:
+    servers = Servers()
+    await servers.start(A, B)
+    await servers.clock.advance(3 * RENEW_S)
+    await servers.kill(B)
+    assert "clock" not in caplog.text
+    for _ in range(3):
+        lease = servers.objects.cached(LEASE, lease_name(f"host-{B}"), "kube-system")
+        assert lease is not None
+        servers.objects.put(LEASE, {**lease, "spec": {"renewTime": timestamp(servers.clock.now() + 7200)}})
+        await servers.clock.advance(RENEW_S)
+    await servers.kill(A)
     assert caplog.text.count(f"server {B}:6443: its clock is 120 minutes ahead") == 1

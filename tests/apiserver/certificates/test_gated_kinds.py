@@ -1,6 +1,6 @@
 """ClusterTrustBundles and PodCertificateRequests: validation, permissions and their controllers."""
 
-import asyncio
+from contextlib import asynccontextmanager
 
 import pytest
 
@@ -16,12 +16,10 @@ from tests.support.signer import GATES, SIGNER, bundle, certificate, decision, i
 CA = certificate()
 
 
-def run(scenario, gates=GATES):
-    async def main():
-        async with simulated_cluster(2, 600, gates) as cluster:
-            await scenario(cluster)
-
-    asyncio.run(main())
+@asynccontextmanager
+async def gated_cluster(gates=GATES):
+    async with simulated_cluster(2, 600, gates) as cluster:
+        yield cluster
 
 
 async def grant(cluster, verb, resource, *names):
@@ -42,22 +40,20 @@ async def request_for(cluster, pod_name="web", node="simulated-1"):
     return {"metadata": {"name": pod_name, "namespace": "default"}, "spec": spec}
 
 
-def test_without_the_gates_the_kinds_are_not_served():
-    async def scenario(cluster):
+async def test_without_the_gates_the_kinds_are_not_served():
+    async with gated_cluster("") as cluster:
         with pytest.raises(NotFound):
             await cluster.client.list(CLUSTER_TRUST_BUNDLE)
         assert not [each for each in (await cluster.client.list(CLUSTER_ROLE)).items if "trust" in name_of(each)]
 
-    run(scenario, "")
 
-
-def test_invalid_bundles_and_sources_are_rejected():
+async def test_invalid_bundles_and_sources_are_rejected():
     both = {"clusterTrustBundle": {"name": "a", "signerName": SIGNER, "path": "p"}}
     twice = {
         "podCertificate": {"signerName": SIGNER, "keyType": "ED25519", "keyPath": "p", "credentialBundlePath": "p"}
     }
 
-    async def scenario(cluster):
+    async with gated_cluster() as cluster:
         for resource, obj, message in (
             (CLUSTER_TRUST_BUNDLE, bundle("a", ""), "at least one trust anchor"),
             (CLUSTER_TRUST_BUNDLE, bundle("a", CA + CA), r"duplicate trust anchor \(indices \[0 1\]\)"),
@@ -70,11 +66,9 @@ def test_invalid_bundles_and_sources_are_rejected():
             with pytest.raises(Invalid, match=message):
                 await cluster.client.create(resource, obj)
 
-    run(scenario)
 
-
-def test_a_bundle_of_a_signer_needs_the_permission_to_attest():
-    async def scenario(cluster):
+async def test_a_bundle_of_a_signer_needs_the_permission_to_attest():
+    async with gated_cluster() as cluster:
         ann = cluster.client_of("ann")
         await grant(cluster, "create", "clustertrustbundles")
         await ann.create(CLUSTER_TRUST_BUNDLE, bundle("plain", CA))
@@ -83,24 +77,20 @@ def test_a_bundle_of_a_signer_needs_the_permission_to_attest():
         await grant(cluster, "attest", "signers", "example.com/*")
         await ann.create(CLUSTER_TRUST_BUNDLE, bundle("a", CA, SIGNER))
 
-    run(scenario)
 
-
-def test_the_serving_ca_is_the_only_bundle_of_its_signer_and_readable_for_service_accounts():
+async def test_the_serving_ca_is_the_only_bundle_of_its_signer_and_readable_for_service_accounts():
     signer = "kubernetes.io/kube-apiserver-serving"
 
-    async def scenario(cluster):
+    async with gated_cluster() as cluster:
         await cluster.client.create(CLUSTER_TRUST_BUNDLE, bundle("outdated", CA, signer))
         await cluster.advance(1)
         reader = cluster.client_of("system:serviceaccount:default:default")
         (found,) = (await reader.list(CLUSTER_TRUST_BUNDLE, field_selector=f"spec.signerName={signer}")).items
         assert found["spec"]["trustBundle"] != CA
 
-    run(scenario)
 
-
-def test_a_simulated_pod_waits_for_its_bundle():
-    async def scenario(cluster):
+async def test_a_simulated_pod_waits_for_its_bundle():
+    async with gated_cluster() as cluster:
         wanted = {"podCertificate": {"signerName": SIGNER, "keyType": "ED25519", "keyPath": "key"}}
         await cluster.client.create(POD, projecting_pod({"clusterTrustBundle": {"name": "a", "path": "p"}}, wanted))
         await cluster.advance(5)
@@ -109,11 +99,9 @@ def test_a_simulated_pod_waits_for_its_bundle():
         await cluster.advance(15)
         assert (await cluster.client.get(POD, "web", "default"))["status"]["phase"] == "Running"
 
-    run(scenario)
 
-
-def test_a_node_requests_and_reads_only_for_its_own_pods():
-    async def scenario(cluster):
+async def test_a_node_requests_and_reads_only_for_its_own_pods():
+    async with gated_cluster() as cluster:
         node = cluster.client_of("system:node:simulated-1", "system:nodes")
         own, foreign = await request_for(cluster), await request_for(cluster, "other", "simulated-2")
         of_foreign_pod = {field: foreign["spec"][field] for field in ("podName", "podUID")}
@@ -136,11 +124,9 @@ def test_a_node_requests_and_reads_only_for_its_own_pods():
         with pytest.raises(Forbidden):
             await node.update(POD_CERTIFICATE_REQUEST, created, subresource="status")
 
-    run(scenario)
 
-
-def test_a_status_needs_the_permission_to_sign_and_a_matching_certificate():
-    async def scenario(cluster):
+async def test_a_status_needs_the_permission_to_sign_and_a_matching_certificate():
+    async with gated_cluster() as cluster:
         ann, now_s = cluster.client_of("ann"), cluster.clock.now()
         request = await cluster.client.create(POD_CERTIFICATE_REQUEST, await request_for(cluster))
         good = issued(request, now_s)
@@ -167,5 +153,3 @@ def test_a_status_needs_the_permission_to_sign_and_a_matching_certificate():
             await write(decision("Failed", now_s))
         await cluster.advance(minutes=16)
         assert (await cluster.client.list(POD_CERTIFICATE_REQUEST)).items == []
-
-    run(scenario)

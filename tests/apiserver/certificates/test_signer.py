@@ -52,21 +52,18 @@ def request(
     return {"metadata": {"name": "r"}, "spec": spec, "status": status}
 
 
-def settled(objects: FakeObjects, clock: VirtualClock, loop: Callable[[], Coroutine[Any, Any, None]]) -> None:
-    async def run() -> None:
-        task = asyncio.ensure_future(loop())
-        await clock.settle()
-        task.cancel()
-
-    asyncio.run(run())
+async def settled(objects: FakeObjects, clock: VirtualClock, loop: Callable[[], Coroutine[Any, Any, None]]) -> None:
+    task = asyncio.ensure_future(loop())
+    await clock.settle()
+    task.cancel()
 
 
-def sign(csr: dict[str, Any]) -> tuple[dict[str, Any], x509.Certificate | None]:
+async def sign(csr: dict[str, Any]) -> tuple[dict[str, Any], x509.Certificate | None]:
     clock = VirtualClock()
     objects = FakeObjects(clock.now())
     ca = pki.create_ca("kubernetes", clock.now())
     objects.put(CSR, csr)
-    settled(objects, clock, CertificateSigner(objects, NodesMayRenew(), lambda: ca, clock).run)
+    await settled(objects, clock, CertificateSigner(objects, NodesMayRenew(), lambda: ca, clock).run)
     stored = objects.cached(CSR, "r")
     assert stored is not None
     pem = stored["status"].get("certificate")
@@ -77,9 +74,9 @@ def sign(csr: dict[str, Any]) -> tuple[dict[str, Any], x509.Certificate | None]:
     return stored, certificate
 
 
-def test_an_approved_serving_request_is_signed_with_its_names() -> None:
+async def test_an_approved_serving_request_is_signed_with_its_names() -> None:
     usages = ["server auth", "digital signature"]
-    _, certificate = sign(
+    _, certificate = await sign(
         request(SIGNER_KUBELET_SERVING, "system:node:n1", usages, approved=True, sans=(x509.DNSName("n1"),))
     )
     assert certificate is not None
@@ -99,9 +96,9 @@ def test_a_certificate_names_one_user_and_no_uid() -> None:
     assert [(attribute.oid, attribute.value) for attribute in found] == asked[1:3]
 
 
-def test_request_without_key_usages_gets_a_certificate_without_the_extension() -> None:
+async def test_request_without_key_usages_gets_a_certificate_without_the_extension() -> None:
     """The manual's example has `usages: [client auth]`. OpenSSL rejects a key usage extension without a bit."""
-    _, certificate = sign(request(SIGNER_CLIENT, "jane", ["client auth"], approved=True))
+    _, certificate = await sign(request(SIGNER_CLIENT, "jane", ["client auth"], approved=True))
     assert certificate is not None
     with pytest.raises(x509.ExtensionNotFound):
         certificate.extensions.get_extension_for_class(x509.KeyUsage)
@@ -109,18 +106,18 @@ def test_request_without_key_usages_gets_a_certificate_without_the_extension() -
     assert list(purposes) == [ExtendedKeyUsageOID.CLIENT_AUTH]
 
 
-def test_node_client_certificate_renewal_is_auto_approved() -> None:
+async def test_node_client_certificate_renewal_is_auto_approved() -> None:
     usages = ["client auth", "digital signature"]
-    stored, certificate = sign(request(SIGNER_KUBELET_CLIENT, "system:node:n1", usages, approved=False))
+    stored, certificate = await sign(request(SIGNER_KUBELET_CLIENT, "system:node:n1", usages, approved=False))
     assert condition_is(stored, "Approved")
     assert certificate is not None
-    stored, certificate = sign(request(SIGNER_KUBELET_CLIENT, "system:node:n2", usages, approved=False))
+    stored, certificate = await sign(request(SIGNER_KUBELET_CLIENT, "system:node:n2", usages, approved=False))
     assert not condition_is(stored, "Approved")
     assert certificate is None
 
 
-def test_unsignable_request_fails_with_a_reason() -> None:
-    stored, certificate = sign(
+async def test_unsignable_request_fails_with_a_reason() -> None:
+    stored, certificate = await sign(
         request(SIGNER_KUBELET_SERVING, "jane", ["server auth", "digital signature"], approved=True)
     )
     assert certificate is None
@@ -131,10 +128,10 @@ def test_unsignable_request_fails_with_a_reason() -> None:
 @pytest.mark.parametrize(
     ("asked_s", "days"), [(None, 365), (10 * 365 * 86400, 365), (30 * 86400, 30), (600, 600 / 86400)]
 )
-def test_certificate_has_the_requested_duration_up_to_a_year(asked_s: int | None, days: float) -> None:
+async def test_certificate_has_the_requested_duration_up_to_a_year(asked_s: int | None, days: float) -> None:
     csr = request(SIGNER_KUBELET_CLIENT, "system:node:n1", ["client auth", "digital signature"], approved=True)
     csr["spec"]["expirationSeconds"] = asked_s
-    _, certificate = sign(csr)
+    _, certificate = await sign(csr)
     assert certificate is not None
     lifetime = certificate.not_valid_after_utc - certificate.not_valid_before_utc
     backdated = timedelta(minutes=5) if days < 1 else timedelta()
@@ -149,9 +146,9 @@ def test_certificate_has_the_requested_duration_up_to_a_year(asked_s: int | None
         (x509.DNSName("n1"), None),
     ],
 )
-def test_kubelet_serving_certificate_has_only_machine_names(name: x509.GeneralName, rejected: str | None) -> None:
+async def test_kubelet_serving_certificate_has_only_machine_names(name: x509.GeneralName, rejected: str | None) -> None:
     usages = ["server auth", "digital signature"]
-    stored, certificate = sign(
+    stored, certificate = await sign(
         request(SIGNER_KUBELET_SERVING, "system:node:n1", usages, approved=True, sans=(x509.DNSName("n1"), name))
     )
     assert (certificate is None) == (rejected is not None)
@@ -160,7 +157,7 @@ def test_kubelet_serving_certificate_has_only_machine_names(name: x509.GeneralNa
     )
 
 
-def test_custom_ca_signs_only_for_its_signer() -> None:
+async def test_custom_ca_signs_only_for_its_signer() -> None:
     """The kind of its key does not matter: most company CAs have RSA keys."""
     clock = VirtualClock()
     objects, own = FakeObjects(clock.now()), pki.create_ca("kubernetes", clock.now())
@@ -179,7 +176,7 @@ def test_custom_ca_signs_only_for_its_signer() -> None:
     objects.put(CSR, serving)
     objects.put(CSR, {**client, "metadata": {"name": "client"}})
     signer = CertificateSigner(objects, NodesMayRenew(), lambda: own, clock, cas=cas)
-    settled(objects, clock, signer.run)
+    await settled(objects, clock, signer.run)
     stored, left = objects.cached(CSR, "r"), objects.cached(CSR, "client")
     assert stored is not None and left is not None
     signed = x509.load_pem_x509_certificate(base64.b64decode(stored["status"]["certificate"]))
@@ -189,7 +186,7 @@ def test_custom_ca_signs_only_for_its_signer() -> None:
     assert "certificate" not in left["status"]
 
 
-def test_signing_is_tried_again_when_the_store_fails() -> None:
+async def test_signing_is_tried_again_when_the_store_fails() -> None:
     clock = VirtualClock()
 
     class Flaky(FakeObjects):
@@ -206,21 +203,18 @@ def test_signing_is_tried_again_when_the_store_fails() -> None:
         CSR, request(SIGNER_KUBELET_CLIENT, "system:node:n1", ["client auth", "digital signature"], approved=True)
     )
 
-    async def scenario() -> None:
-        ca = pki.create_ca("kubernetes", clock.now())
-        signer = CertificateSigner(objects, NodesMayRenew(), lambda: ca, clock)
-        task = asyncio.ensure_future(signer.run())
-        await clock.advance(10)
-        task.cancel()
-
-    asyncio.run(scenario())
+    ca = pki.create_ca("kubernetes", clock.now())
+    signer = CertificateSigner(objects, NodesMayRenew(), lambda: ca, clock)
+    task = asyncio.ensure_future(signer.run())
+    await clock.advance(10)
+    task.cancel()
     stored = objects.cached(CSR, "r")
     assert stored is not None
     assert stored["status"].get("certificate")
 
 
 @pytest.mark.parametrize("approved", [True, False])
-def test_concurrent_signature_or_denial_is_not_overwritten(approved: bool) -> None:
+async def test_concurrent_signature_or_denial_is_not_overwritten(approved: bool) -> None:
     """Another server signs too, and a person may deny a request that is about to be approved."""
 
     class Overtaken(FakeObjects):
@@ -236,7 +230,7 @@ def test_concurrent_signature_or_denial_is_not_overwritten(approved: bool) -> No
     objects.put(
         CSR, request(SIGNER_KUBELET_CLIENT, "system:node:n1", ["client auth", "digital signature"], approved=approved)
     )
-    settled(objects, clock, CertificateSigner(objects, NodesMayRenew(), lambda: ca, clock).run)
+    await settled(objects, clock, CertificateSigner(objects, NodesMayRenew(), lambda: ca, clock).run)
     found = objects.cached(CSR, "r")
     assert found is not None
     assert found["status"].get("certificate", "first") == "first"
@@ -266,7 +260,7 @@ SERVER = {"labels": {"node-role.kubernetes.io/control-plane": ""}}
         ({"username": "admin", "groups": []}, "True", 5, {}, "AutoApproved"),
     ],
 )
-def test_bootstrap_token_cannot_take_the_name_of_a_live_node_or_a_server(
+async def test_bootstrap_token_cannot_take_the_name_of_a_live_node_or_a_server(
     requester: dict[str, Any], ready: str, renewed_ago_s: int, metadata: dict[str, Any], reason: str
 ) -> None:
     clock = VirtualClock()
@@ -279,7 +273,7 @@ def test_bootstrap_token_cannot_take_the_name_of_a_live_node_or_a_server(
     objects.put(LEASE, {"metadata": {"name": "apiserver-1", "namespace": "kube-system", "annotations": at}, "spec": {}})
     csr = request(SIGNER_KUBELET_CLIENT, "system:node:n1", ["client auth", "digital signature"], approved=False)
     objects.put(CSR, {**csr, "spec": csr["spec"] | requester})
-    settled(objects, clock, CertificateSigner(objects, TokensMayJoin(), lambda: ca, clock).run)
+    await settled(objects, clock, CertificateSigner(objects, TokensMayJoin(), lambda: ca, clock).run)
     found = objects.cached(CSR, "r")
     assert found is not None
     assert [condition["reason"] for condition in found["status"]["conditions"]] == [reason]

@@ -1,8 +1,6 @@
 """CRDs that come with the cluster: the Gateway API's."""
 
-import asyncio
 import copy
-from collections.abc import Awaitable, Callable
 from typing import Any
 
 import pytest
@@ -13,19 +11,9 @@ from kajitori.api.gateway.definitions import definitions
 from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION as CRD
 from kajitori.api.meta import Object, condition_is
 from kajitori.apiserver.authz.ingress import IngressAuthorizer
-from kajitori.apiserver.customresources.definitions import CustomResourceDefinitions
 from kajitori.apiserver.requests.interfaces import Attributes, User, Verdict
 from kajitori.client.interface import PatchType
-from kajitori.testing.cluster import ControlPlane
-from tests.support.apiserver.included_crds import alpha_release, world
-
-
-def during(scenario: Callable[[ControlPlane, CustomResourceDefinitions], Awaitable[None]]) -> None:
-    async def main() -> None:
-        async with world() as made:
-            await scenario(*made)
-
-    asyncio.run(main())
+from tests.support.apiserver.included_crds import alpha_release, plane_with_crds
 
 
 def route(**rule: Any) -> Object:
@@ -47,8 +35,8 @@ REWRITE = {"type": "URLRewrite", "urlRewrite": {"path": TO_PATH}}
 SECURE = {"name": "s", "protocol": "HTTPS", "port": 443, "tls": {"certificateRefs": [{"name": "t"}]}}
 
 
-def test_every_kind_is_served_and_its_defaults_are_filled_in() -> None:
-    async def scenario(plane: ControlPlane, _: CustomResourceDefinitions) -> None:
+async def test_every_kind_is_served_and_its_defaults_are_filled_in() -> None:
+    async with plane_with_crds() as (plane, _):
         for found in (await plane.client.list(CRD)).items:
             assert condition_is(found, "Established"), found["status"]
             assert condition_is(found, "KubernetesAPIApprovalPolicyConformant"), found["status"]
@@ -58,8 +46,6 @@ def test_every_kind_is_served_and_its_defaults_are_filled_in() -> None:
         assert [c["type"] for c in made["status"]["conditions"]] == ["Accepted", "Programmed"]
         made = await plane.client.create(kinds.HTTP_ROUTE, route(backendRefs=[WEB]))
         assert made["spec"]["rules"][0]["matches"] == [{"path": {"type": "PathPrefix", "value": "/"}}]
-
-    during(scenario)
 
 
 GOOD = [
@@ -89,8 +75,8 @@ BAD = {
 }
 
 
-def test_valid_documents_are_accepted_and_invalid_ones_rejected() -> None:
-    async def scenario(plane: ControlPlane, _: CustomResourceDefinitions) -> None:
+async def test_valid_documents_are_accepted_and_invalid_ones_rejected() -> None:
+    async with plane_with_crds() as (plane, _):
         for number, document in enumerate(GOOD):
             document = {**document, "metadata": {**document["metadata"], "name": f"good-{number}"}}
             await plane.client.create(plane.resource(document), copy.deepcopy(document))
@@ -98,11 +84,9 @@ def test_valid_documents_are_accepted_and_invalid_ones_rejected() -> None:
             with pytest.raises(Invalid, match=reason):
                 await plane.client.create(plane.resource(document), copy.deepcopy(document))
 
-    during(scenario)
 
-
-def test_crd_changed_by_a_user_is_not_overwritten() -> None:
-    async def scenario(plane: ControlPlane, custom: CustomResourceDefinitions) -> None:
+async def test_crd_changed_by_a_user_is_not_overwritten() -> None:
+    async with plane_with_crds() as (plane, custom):
         newer = [copy.deepcopy(found) for found in definitions()]
         for definition in newer:
             definition["spec"]["names"]["categories"] = ["newer"]
@@ -113,11 +97,9 @@ def test_crd_changed_by_a_user_is_not_overwritten() -> None:
         assert (await plane.client.get(CRD, first))["spec"]["names"]["categories"] == ["mine"]
         assert (await plane.client.get(CRD, second))["spec"]["names"]["categories"] == ["newer"]
 
-    during(scenario)
 
-
-def test_joined_node_reads_objects_that_gateways_may_reference() -> None:
-    async def scenario(plane: ControlPlane, _: CustomResourceDefinitions) -> None:
+async def test_joined_node_reads_objects_that_gateways_may_reference() -> None:
+    async with plane_with_crds() as (plane, _):
         authorizer = IngressAuthorizer(plane.server.objects, plane.registry)
         node = User("system:node:n1", ("system:nodes", "system:authenticated"))
 
@@ -168,12 +150,11 @@ def test_joined_node_reads_objects_that_gateways_may_reference() -> None:
         await plane.virtual.advance(1)
         assert not may("secrets", "far", "other")
 
-    during(scenario)
-
 
 @pytest.mark.parametrize("patch_type", [PatchType.APPLY, PatchType.MERGE, None])
-def test_another_release_replaces_a_crd_unless_objects_would_be_lost(patch_type) -> None:
-    async def scenario(plane: ControlPlane, custom: CustomResourceDefinitions) -> None:
+async def test_another_release_replaces_a_crd_unless_objects_would_be_lost(patch_type) -> None:
+    async with plane_with_crds() as (plane, custom):
+
         def install(crd):
             if patch_type is None:
                 return plane.client.create(CRD, crd)
@@ -193,5 +174,3 @@ def test_another_release_replaces_a_crd_unless_objects_would_be_lost(patch_type)
         with pytest.raises(Invalid, match="objects are stored in v1"):
             await install(alpha_release(kinds.HTTP_ROUTE))
         assert await plane.client.get(kinds.HTTP_ROUTE, "web", "default") == made
-
-    during(scenario)

@@ -59,7 +59,7 @@ async def no_webhook(client_config: dict[str, Any], body: bytes, timeout_s: floa
     raise AssertionError("no conversion is expected")
 
 
-class World:
+class CustomKinds:
     def __init__(self) -> None:
         self.clock = VirtualClock()
         self.objects = FakeObjects(self.clock.now())
@@ -72,12 +72,12 @@ class World:
         return self.objects.put(CRD, crd)
 
 
-def test_crd_is_established_and_served() -> None:
-    world = World()
-    stored = asyncio.run(world.create(definition()))
+async def test_crd_is_established_and_served() -> None:
+    kinds = CustomKinds()
+    stored = await kinds.create(definition())
     assert condition_is(stored, "Established")
     assert stored["status"]["acceptedNames"]["kind"] == "Widget"
-    resource = world.registry.by_path("example.com", "v1", "widgets")
+    resource = kinds.registry.by_path("example.com", "v1", "widgets")
     assert resource is not None
     assert [s.name for s in resource.subresources] == ["status"]
     obj: dict[str, Any] = {"metadata": {"name": "w", "creationTimestamp": "2027-01-15T07:59:00Z"}, "spec": {}}
@@ -87,58 +87,52 @@ def test_crd_is_established_and_served() -> None:
     assert obj["spec"] == {"size": 1}
     obj["spec"]["size"] = 10
     assert [e.field for e in resource.validate(obj)] == ["spec.size"]
-    assert [c.cell(obj, world.clock.now()) for c in resource.columns] == ["w", 10, "60s"]
+    assert [c.cell(obj, kinds.clock.now()) for c in resource.columns] == ["w", 10, "60s"]
 
 
-def test_conflicting_names_are_rejected_until_they_are_free() -> None:
-    async def scenario() -> None:
-        world = World()
-        task = asyncio.ensure_future(world.custom.run())
-        await world.create(definition())
-        rival = definition("gadgets", "Widget")
-        stored = await world.create(rival)
-        assert not condition_is(stored, "NamesAccepted")
-        assert world.registry.by_path("example.com", "v1", "gadgets") is None
-        await world.objects.delete(CRD, "widgets.example.com")
-        await world.clock.settle()
-        assert world.objects.cached(CRD, "widgets.example.com") is None
-        assert world.registry.by_path("example.com", "v1", "widgets") is None
-        assert world.registry.by_path("example.com", "v1", "gadgets") is not None
-        task.cancel()
-
-    asyncio.run(scenario())
+async def test_conflicting_names_are_rejected_until_they_are_free() -> None:
+    kinds = CustomKinds()
+    task = asyncio.ensure_future(kinds.custom.run())
+    await kinds.create(definition())
+    rival = definition("gadgets", "Widget")
+    stored = await kinds.create(rival)
+    assert not condition_is(stored, "NamesAccepted")
+    assert kinds.registry.by_path("example.com", "v1", "gadgets") is None
+    await kinds.objects.delete(CRD, "widgets.example.com")
+    await kinds.clock.settle()
+    assert kinds.objects.cached(CRD, "widgets.example.com") is None
+    assert kinds.registry.by_path("example.com", "v1", "widgets") is None
+    assert kinds.registry.by_path("example.com", "v1", "gadgets") is not None
+    task.cancel()
 
 
-def test_conflicting_short_name_is_omitted_until_it_is_free() -> None:
-    async def scenario() -> None:
-        world = World()
-        task = asyncio.ensure_future(world.custom.run())
-        first, second = definition(), definition("gadgets", "Gadget")
-        first["spec"]["names"]["shortNames"] = ["x"]
-        first = await world.create(first)
-        await world.create(second)
-        changed = copy.deepcopy(world.objects.cached(CRD, "gadgets.example.com"))
-        assert changed is not None
-        before = copy.deepcopy(changed)
-        changed["spec"]["names"] |= {"shortNames": ["x", "g"], "categories": ["all"]}
-        await world.custom.before_update(changed, before, WriteContext(ADMIN))
-        world.objects.put(CRD, changed)
-        assert not condition_is(changed, "NamesAccepted")
-        assert condition_is(changed, "Established")
-        served = world.registry.by_path("example.com", "v1", "gadgets")
-        assert served is not None
-        assert (served.short_names, served.categories) == ((), ("all",))
-        freed = copy.deepcopy(first)
-        freed["spec"]["names"]["shortNames"] = ["y"]
-        await world.custom.before_update(freed, first, WriteContext(ADMIN))
-        world.objects.put(CRD, freed)
-        await world.clock.settle()
-        served = world.registry.by_path("example.com", "v1", "gadgets")
-        assert served is not None
-        assert served.short_names == ("x", "g")
-        task.cancel()
-
-    asyncio.run(scenario())
+async def test_conflicting_short_name_is_omitted_until_it_is_free() -> None:
+    kinds = CustomKinds()
+    task = asyncio.ensure_future(kinds.custom.run())
+    first, second = definition(), definition("gadgets", "Gadget")
+    first["spec"]["names"]["shortNames"] = ["x"]
+    first = await kinds.create(first)
+    await kinds.create(second)
+    changed = copy.deepcopy(kinds.objects.cached(CRD, "gadgets.example.com"))
+    assert changed is not None
+    before = copy.deepcopy(changed)
+    changed["spec"]["names"] |= {"shortNames": ["x", "g"], "categories": ["all"]}
+    await kinds.custom.before_update(changed, before, WriteContext(ADMIN))
+    kinds.objects.put(CRD, changed)
+    assert not condition_is(changed, "NamesAccepted")
+    assert condition_is(changed, "Established")
+    served = kinds.registry.by_path("example.com", "v1", "gadgets")
+    assert served is not None
+    assert (served.short_names, served.categories) == ((), ("all",))
+    freed = copy.deepcopy(first)
+    freed["spec"]["names"]["shortNames"] = ["y"]
+    await kinds.custom.before_update(freed, first, WriteContext(ADMIN))
+    kinds.objects.put(CRD, freed)
+    await kinds.clock.settle()
+    served = kinds.registry.by_path("example.com", "v1", "gadgets")
+    assert served is not None
+    assert served.short_names == ("x", "g")
+    task.cancel()
 
 
 def test_approval_of_a_protected_group_is_a_condition() -> None:
@@ -152,41 +146,38 @@ def test_approval_of_a_protected_group_is_a_condition() -> None:
     assert conformant["message"] == 'not approved: "unapproved, a test"'
 
 
-def test_crd_is_deleted_after_its_instances() -> None:
-    async def scenario() -> None:
-        world = World()
-        task = asyncio.ensure_future(world.custom.run())
-        await world.create(definition())
-        resource = world.registry.by_path("example.com", "v1", "widgets")
-        assert resource is not None
-        world.objects.put(resource, {"metadata": {"name": "a", "namespace": "x"}})
-        held = {"metadata": {"name": "b", "namespace": "x", "finalizers": ["example.com/held"]}}
-        world.objects.put(resource, held)
-        served = world.objects.cached(CRD, "widgets.example.com")
-        assert served is not None and "finalizers" not in served["metadata"]
-        await world.objects.delete(CRD, "widgets.example.com")
-        await world.clock.settle()
-        leaving = world.objects.cached(CRD, "widgets.example.com")
-        assert leaving is not None
-        assert condition_is(leaving, "Terminating")
-        assert world.objects.cached(resource, "a", "x") is None
-        remaining = world.registry.by_path("example.com", "v1", "widgets")
-        assert remaining is not None
-        assert "create" not in remaining.verbs
-        await world.objects.update(resource, "b", "x", lambda o: {**o, "metadata": {**o["metadata"], "finalizers": []}})
-        await world.clock.settle()
-        assert world.objects.cached(CRD, "widgets.example.com") is None
-        assert world.registry.by_path("example.com", "v1", "widgets") is None
-        task.cancel()
-
-    asyncio.run(scenario())
+async def test_crd_is_deleted_after_its_instances() -> None:
+    kinds = CustomKinds()
+    task = asyncio.ensure_future(kinds.custom.run())
+    await kinds.create(definition())
+    resource = kinds.registry.by_path("example.com", "v1", "widgets")
+    assert resource is not None
+    kinds.objects.put(resource, {"metadata": {"name": "a", "namespace": "x"}})
+    held = {"metadata": {"name": "b", "namespace": "x", "finalizers": ["example.com/held"]}}
+    kinds.objects.put(resource, held)
+    served = kinds.objects.cached(CRD, "widgets.example.com")
+    assert served is not None and "finalizers" not in served["metadata"]
+    await kinds.objects.delete(CRD, "widgets.example.com")
+    await kinds.clock.settle()
+    leaving = kinds.objects.cached(CRD, "widgets.example.com")
+    assert leaving is not None
+    assert condition_is(leaving, "Terminating")
+    assert kinds.objects.cached(resource, "a", "x") is None
+    remaining = kinds.registry.by_path("example.com", "v1", "widgets")
+    assert remaining is not None
+    assert "create" not in remaining.verbs
+    await kinds.objects.update(resource, "b", "x", lambda o: {**o, "metadata": {**o["metadata"], "finalizers": []}})
+    await kinds.clock.settle()
+    assert kinds.objects.cached(CRD, "widgets.example.com") is None
+    assert kinds.registry.by_path("example.com", "v1", "widgets") is None
+    task.cancel()
 
 
-def test_kinds_are_restored_after_a_restart() -> None:
-    world = World()
-    asyncio.run(world.create(definition()))
+async def test_kinds_are_restored_after_a_restart() -> None:
+    kinds = CustomKinds()
+    await kinds.create(definition())
     registry = Registry(())
-    CustomResourceDefinitions(world.objects, registry, world.clock, no_webhook, random.Random(0))
+    CustomResourceDefinitions(kinds.objects, registry, kinds.clock, no_webhook, random.Random(0))
     assert registry.by_kind("example.com/v1", "Widget") is not None
 
 
@@ -203,11 +194,11 @@ def test_versions_share_one_store() -> None:
     assert only.stored_as is not None
 
 
-def test_printer_columns_end_at_an_invalid_json_path() -> None:
+async def test_printer_columns_end_at_an_invalid_json_path() -> None:
     columns = [
         {"name": name, "type": "string", "jsonPath": path} for name, path in (("A", ".a"), ("B", ".b["), ("C", ".c"))
     ]
-    (kind,) = kinds_of(asyncio.run(World().create(definition(additionalPrinterColumns=columns)))).served
+    (kind,) = kinds_of(await CustomKinds().create(definition(additionalPrinterColumns=columns))).served
     assert [column.name for column in kind.columns] == ["Name", "A"]
 
 
@@ -240,7 +231,7 @@ def test_invalid_json_path_is_rejected(path: str) -> None:
         compile_path(path)
 
 
-def test_cells_by_type() -> None:
+async def test_cells_by_type() -> None:
     obj = {"metadata": {"name": "a"}, "a": {"b": "<x>"}, "i": 1.9, "n": 3, "d": "2026-01-01", "z": None, "f": 2.5e10}
     shown = {
         ("a", "string"): '{"b":"\\u003cx\\u003e"}',
@@ -250,5 +241,5 @@ def test_cells_by_type() -> None:
     }
     shown |= {("d", "date"): "<invalid>", ("n", "date"): None, ("n", "boolean"): None, ("f", "string"): "2.5e+10"}
     columns = [{"name": "X", "type": kind, "jsonPath": f".{field}"} for field, kind in shown]
-    (kind,) = kinds_of(asyncio.run(World().create(definition(additionalPrinterColumns=columns)))).served
+    (kind,) = kinds_of(await CustomKinds().create(definition(additionalPrinterColumns=columns))).served
     assert [column.cell(obj, 0.0) for column in kind.columns[1:]] == list(shown.values())

@@ -1,7 +1,5 @@
 """Pages about the server itself, and rejections in the requested form."""
 
-import asyncio
-
 import orjson
 import pytest
 import yaml
@@ -22,24 +20,21 @@ async def get(plane, path, accept="", method="GET"):
     )
 
 
-def test_the_root_lists_every_path_there_is(in_cluster):
-    async def scenario(plane):
-        plane.server.health.ready["store"] = lambda: ""
-        status, _, body = await get(plane, "/")
-        paths = orjson.loads(body)["paths"]
-        assert status == 200 and paths == sorted(set(paths))
-        for path in ("/api/v1", "/apis/apps", "/apis/apps/v1", "/livez/ping", "/readyz/store", "/statusz", "/flagz"):
-            assert path in paths
-        assert "/livez/store" not in paths
-        assert (await get(plane, "/index.html"))[2] == body
-
-    in_cluster(scenario)
+async def test_the_root_lists_every_path_there_is(plane):
+    plane.server.health.ready["store"] = lambda: ""
+    status, _, body = await get(plane, "/")
+    paths = orjson.loads(body)["paths"]
+    assert status == 200 and paths == sorted(set(paths))
+    for path in ("/api/v1", "/apis/apps", "/apis/apps/v1", "/livez/ping", "/readyz/store", "/statusz", "/flagz"):
+        assert path in paths
+    assert "/livez/store" not in paths
+    assert (await get(plane, "/index.html"))[2] == body
 
 
-def test_statusz_has_the_start_time_and_flagz_the_flags():
+async def test_statusz_has_the_start_time_and_flagz_the_flags():
     clock = VirtualClock()
     about = About(clock, "v1.36.2+kajitori", ["--feature=a=b", "--audit-log-path=-"])
-    asyncio.run(clock.advance(3 * 3600 + 62))
+    await clock.advance(3 * 3600 + 62)
 
     def ask(path, accept=""):
         request = Request("GET", path, Query(""), {"accept": accept} if accept else {})
@@ -67,49 +62,37 @@ def test_statusz_has_the_start_time_and_flagz_the_flags():
 
 
 @pytest.mark.parametrize("accept", ["application/json", "application/yaml", "application/json;as=Statusz"])
-def test_other_media_types_are_not_acceptable(in_cluster, accept):
-    async def scenario(plane):
-        status, headers, body = await get(plane, "/statusz", accept)
-        assert (status, headers["content-type"]) == (406, accept.partition(";")[0])
-        assert b"the following media types are accepted: application/json, application/yaml," in body
-
-    in_cluster(scenario)
+async def test_other_media_types_are_not_acceptable(plane, accept):
+    status, headers, body = await get(plane, "/statusz", accept)
+    assert (status, headers["content-type"]) == (406, accept.partition(";")[0])
+    assert b"the following media types are accepted: application/json, application/yaml," in body
 
 
-def test_error_uses_the_requested_media_type(in_cluster):
-    async def scenario(plane):
-        status, headers, body = await get(plane, f"{MAPS}/none", "application/yaml")
-        assert (status, headers["content-type"]) == (404, "application/yaml")
-        assert yaml.safe_load(body)["details"] == {"name": "none", "kind": "configmaps"}
-        status, headers, body = await get(plane, f"{MAPS}/none", "text/css, application/json")
-        assert (status, headers["content-type"]) == (404, "application/json")
-        await plane.client.create(CONFIG_MAP, {"metadata": {"name": "a", "namespace": "default"}})
-        status, headers, body = await get(plane, f"{MAPS}/a", "application/yaml", "DELETE")
-        assert (status, headers["content-type"]) == (200, "application/yaml")
-        assert yaml.safe_load(body)["status"] == "Success"
-
-    in_cluster(scenario)
+async def test_error_uses_the_requested_media_type(plane):
+    status, headers, body = await get(plane, f"{MAPS}/none", "application/yaml")
+    assert (status, headers["content-type"]) == (404, "application/yaml")
+    assert yaml.safe_load(body)["details"] == {"name": "none", "kind": "configmaps"}
+    status, headers, body = await get(plane, f"{MAPS}/none", "text/css, application/json")
+    assert (status, headers["content-type"]) == (404, "application/json")
+    await plane.client.create(CONFIG_MAP, {"metadata": {"name": "a", "namespace": "default"}})
+    status, headers, body = await get(plane, f"{MAPS}/a", "application/yaml", "DELETE")
+    assert (status, headers["content-type"]) == (200, "application/yaml")
+    assert yaml.safe_load(body)["status"] == "Success"
 
 
 @pytest.mark.parametrize(
     ("path", "why"), [(".", "may not be '.'"), ("..", "may not be '..'"), ("a%25b", "may not contain '%'")]
 )
 @pytest.mark.parametrize("method", ["GET", "DELETE"])
-def test_invalid_name_in_the_path_is_rejected(in_cluster, method, path, why):
-    async def scenario(plane):
-        status, _, body = await get(plane, f"{MAPS}/{path}", method=method)
-        name = path.replace("%25", "%")
-        assert (status, orjson.loads(body)["message"]) == (400, f'Name parameter invalid: "{name}": {why}')
-
-    in_cluster(scenario)
+async def test_invalid_name_in_the_path_is_rejected(plane, method, path, why):
+    status, _, body = await get(plane, f"{MAPS}/{path}", method=method)
+    name = path.replace("%25", "%")
+    assert (status, orjson.loads(body)["message"]) == (400, f'Name parameter invalid: "{name}": {why}')
 
 
 @pytest.mark.parametrize("method", ["GET", "POST", "DELETE"])
 @pytest.mark.parametrize(
     "path", ["/apis/authentication.k8s.io/v1/tokenreviews/x", "/api/v1/namespaces/default/bindings/x"]
 )
-def test_review_resources_have_no_named_path(in_cluster, method, path):
-    async def scenario(plane):
-        assert (await get(plane, path, method=method))[0] == 404
-
-    in_cluster(scenario)
+async def test_review_resources_have_no_named_path(plane, method, path):
+    assert (await get(plane, path, method=method))[0] == 404

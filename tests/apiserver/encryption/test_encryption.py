@@ -1,8 +1,6 @@
 """Values in the store are encrypted as configured. Reading returns the same value or fails, never anything else."""
 
-import asyncio
 import base64
-from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
 
@@ -42,13 +40,6 @@ def configuration(folder: Path, *providers: str, resources: str = "[secrets]") -
     return read_encryption(path)
 
 
-def run(scenario: Callable[[], Awaitable[None]]) -> None:
-    async def main() -> None:
-        await scenario()
-
-    asyncio.run(main())
-
-
 async def stored(storage: Storage, key: str = SECRET) -> bytes:
     record = await storage.read(key)
     assert record is not None
@@ -57,21 +48,18 @@ async def stored(storage: Storage, key: str = SECRET) -> bytes:
 
 @pytest.mark.parametrize("kind", ["aescbc", "aesgcm", "secretbox"])
 @pytest.mark.parametrize("value", [b"", b"{}", b"x" * 16, b"y" * 100_001])
-def test_values_round_trip_and_are_encrypted_in_storage(tmp_path: Path, kind: str, value: bytes) -> None:
-    async def scenario() -> None:
-        inner = MemoryStorage()
-        storage = encrypted(inner, configuration(tmp_path, f"{kind}:one"))
-        await storage.commit(Put(SECRET, value), ABSENT)
-        await storage.commit(Put(MAP, value))
-        raw = await stored(inner)
-        assert raw.startswith(f"k8s:enc:{kind}:v1:one:".encode())
-        assert len(value) < 16 or value not in raw
-        assert await stored(storage) == value
-        assert await stored(inner, MAP) == value
-        (found,) = (await storage.scan("/registry/core/secrets/")).records
-        assert found.value == value
-
-    run(scenario)
+async def test_values_round_trip_and_are_encrypted_in_storage(tmp_path: Path, kind: str, value: bytes) -> None:
+    inner = MemoryStorage()
+    storage = encrypted(inner, configuration(tmp_path, f"{kind}:one"))
+    await storage.commit(Put(SECRET, value), ABSENT)
+    await storage.commit(Put(MAP, value))
+    raw = await stored(inner)
+    assert raw.startswith(f"k8s:enc:{kind}:v1:one:".encode())
+    assert len(value) < 16 or value not in raw
+    assert await stored(storage) == value
+    assert await stored(inner, MAP) == value
+    (found,) = (await storage.scan("/registry/core/secrets/")).records
+    assert found.value == value
 
 
 @pytest.mark.parametrize(
@@ -82,7 +70,7 @@ def test_values_round_trip_and_are_encrypted_in_storage(tmp_path: Path, kind: st
         ("aesgcm", "k8s:enc:aesgcm:v1:one:"),
     ],
 )
-def test_values_of_upstreams_format_are_read(tmp_path: Path, kind: str, sealed: str) -> None:
+async def test_values_of_upstreams_format_are_read(tmp_path: Path, kind: str, sealed: str) -> None:
     from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
@@ -94,32 +82,26 @@ def test_values_of_upstreams_format_are_read(tmp_path: Path, kind: str, sealed: 
     else:
         raw = bytes(12) + AESGCM(key).encrypt(bytes(12), b"sixteen bytes ok", SECRET.encode())
 
-    async def scenario() -> None:
-        inner = MemoryStorage()
-        await inner.commit(Put(SECRET, sealed.encode() + raw))
-        assert await stored(encrypted(inner, configuration(tmp_path, f"{kind}:one"))) == b"sixteen bytes ok"
-
-    run(scenario)
+    inner = MemoryStorage()
+    await inner.commit(Put(SECRET, sealed.encode() + raw))
+    assert await stored(encrypted(inner, configuration(tmp_path, f"{kind}:one"))) == b"sixteen bytes ok"
 
 
-def test_first_key_encrypts_and_all_keys_decrypt(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        inner = MemoryStorage()
-        await inner.commit(Put(SECRET + "0", b"plain"))
-        old = encrypted(inner, configuration(tmp_path, "aescbc:one", "identity"))
-        await old.commit(Put(SECRET, b"value"))
-        new = encrypted(inner, configuration(tmp_path, "aesgcm:two", "aescbc:one", "identity"))
-        assert await stored(new) == b"value"
-        assert await stored(new, SECRET + "0") == b"plain"
-        assert new.stale == {SECRET, SECRET + "0"}
-        await new.commit(Put(SECRET, b"value"))
-        assert new.stale == {SECRET + "0"}
-        assert (await stored(inner)).startswith(b"k8s:enc:aesgcm:v1:two:")
-        back = encrypted(inner, configuration(tmp_path, "identity", "aesgcm:two"))
-        assert await stored(back) == b"value"
-        assert back.stale == {SECRET}
-
-    run(scenario)
+async def test_first_key_encrypts_and_all_keys_decrypt(tmp_path: Path) -> None:
+    inner = MemoryStorage()
+    await inner.commit(Put(SECRET + "0", b"plain"))
+    old = encrypted(inner, configuration(tmp_path, "aescbc:one", "identity"))
+    await old.commit(Put(SECRET, b"value"))
+    new = encrypted(inner, configuration(tmp_path, "aesgcm:two", "aescbc:one", "identity"))
+    assert await stored(new) == b"value"
+    assert await stored(new, SECRET + "0") == b"plain"
+    assert new.stale == {SECRET, SECRET + "0"}
+    await new.commit(Put(SECRET, b"value"))
+    assert new.stale == {SECRET + "0"}
+    assert (await stored(inner)).startswith(b"k8s:enc:aesgcm:v1:two:")
+    back = encrypted(inner, configuration(tmp_path, "identity", "aesgcm:two"))
+    assert await stored(back) == b"value"
+    assert back.stale == {SECRET}
 
 
 @pytest.mark.parametrize(
@@ -131,102 +113,83 @@ def test_first_key_encrypts_and_all_keys_decrypt(tmp_path: Path) -> None:
         ("identity", ["aescbc:one"], "plain text"),
     ],
 )
-def test_undecryptable_value_is_neither_served_nor_deleted(
+async def test_undecryptable_value_is_neither_served_nor_deleted(
     tmp_path: Path, written: str, read: list[str], named: str
 ) -> None:
-    async def scenario() -> None:
-        inner = MemoryStorage()
-        await encrypted(inner, configuration(tmp_path, written)).commit(Put(SECRET, b"value"))
-        raw = await stored(inner)
-        storage = encrypted(inner, configuration(tmp_path, *read))
-        for attempt in (storage.read(SECRET), storage.scan("/registry/")):
-            with pytest.raises(Unavailable) as caught:
-                await attempt
-            assert named in str(caught.value)
-            assert str(tmp_path / "encryption.yaml") in str(caught.value)
-        with pytest.raises(Unavailable):  # the conflict includes the stored value
-            await storage.commit(Put(SECRET, b"other"), ABSENT)
-        assert await stored(inner) == raw
-
-    run(scenario)
+    inner = MemoryStorage()
+    await encrypted(inner, configuration(tmp_path, written)).commit(Put(SECRET, b"value"))
+    raw = await stored(inner)
+    storage = encrypted(inner, configuration(tmp_path, *read))
+    for attempt in (storage.read(SECRET), storage.scan("/registry/")):
+        with pytest.raises(Unavailable) as caught:
+            await attempt
+        assert named in str(caught.value)
+        assert str(tmp_path / "encryption.yaml") in str(caught.value)
+    with pytest.raises(Unavailable):  # the conflict includes the stored value
+        await storage.commit(Put(SECRET, b"other"), ABSENT)
+    assert await stored(inner) == raw
 
 
 @pytest.mark.parametrize("kind", ["aesgcm", "secretbox"])
-def test_wrong_key_bytes_or_a_flipped_bit_fail_decryption(tmp_path: Path, kind: str) -> None:
-    async def scenario() -> None:
-        inner = MemoryStorage()
-        storage = encrypted(inner, configuration(tmp_path, f"{kind}:one"))
-        await storage.commit(Put(SECRET, b"value"))
-        raw = await stored(inner)
-        await inner.commit(Put(SECRET, raw[:-1] + bytes([raw[-1] ^ 1])))
-        with pytest.raises(Unavailable, match="authentication tag"):
-            await storage.read(SECRET)
-
-    run(scenario)
+async def test_wrong_key_bytes_or_a_flipped_bit_fail_decryption(tmp_path: Path, kind: str) -> None:
+    inner = MemoryStorage()
+    storage = encrypted(inner, configuration(tmp_path, f"{kind}:one"))
+    await storage.commit(Put(SECRET, b"value"))
+    raw = await stored(inner)
+    await inner.commit(Put(SECRET, raw[:-1] + bytes([raw[-1] ^ 1])))
+    with pytest.raises(Unavailable, match="authentication tag"):
+        await storage.read(SECRET)
 
 
-def test_value_moved_to_another_storage_key_is_rejected(tmp_path: Path) -> None:
+async def test_value_moved_to_another_storage_key_is_rejected(tmp_path: Path) -> None:
     """aesgcm binds a value to its key in the store, so that somebody with access to the disk cannot swap secrets."""
-
-    async def scenario() -> None:
-        inner = MemoryStorage()
-        storage = encrypted(inner, configuration(tmp_path, "aesgcm:one"))
-        await storage.commit(Put(SECRET, b"value"))
-        await inner.commit(Put(SECRET + "2", await stored(inner)))
-        with pytest.raises(Unavailable):
-            await storage.read(SECRET + "2")
-
-    run(scenario)
+    inner = MemoryStorage()
+    storage = encrypted(inner, configuration(tmp_path, "aesgcm:one"))
+    await storage.commit(Put(SECRET, b"value"))
+    await inner.commit(Put(SECRET + "2", await stored(inner)))
+    with pytest.raises(Unavailable):
+        await storage.read(SECRET + "2")
 
 
-def test_existing_values_are_encrypted_on_request(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        inner = MemoryStorage()
-        for key in (SECRET, SECRET + "0", MAP):
-            await inner.commit(Put(key, b"plain"))
-        storage = encrypted(inner, configuration(tmp_path, "aescbc:one", "identity"))
-        await storage.scan("/registry/")
-        assert await storage.renew() == 2
-        assert (await stored(inner)).startswith(b"k8s:enc:aescbc:v1:one:")
-        assert await stored(inner, MAP) == b"plain"
-        assert await stored(storage) == b"plain"
-        assert await storage.renew() == 0
-
-    run(scenario)
+async def test_existing_values_are_encrypted_on_request(tmp_path: Path) -> None:
+    inner = MemoryStorage()
+    for key in (SECRET, SECRET + "0", MAP):
+        await inner.commit(Put(key, b"plain"))
+    storage = encrypted(inner, configuration(tmp_path, "aescbc:one", "identity"))
+    await storage.scan("/registry/")
+    assert await storage.renew() == 2
+    assert (await stored(inner)).startswith(b"k8s:enc:aescbc:v1:one:")
+    assert await stored(inner, MAP) == b"plain"
+    assert await stored(storage) == b"plain"
+    assert await storage.renew() == 0
 
 
-def test_key_deleted_by_another_server_is_not_tracked_as_stale(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        inner = MemoryStorage()
-        written = await inner.commit(Put(SECRET, b"plain"))
-        storage = encrypted(inner, configuration(tmp_path, "aesgcm:one", "identity"))
-        events = storage.watch("/registry/", written - 1)
-        await anext(events)
-        assert storage.stale == {SECRET}
-        await inner.commit(Delete(SECRET))
-        assert (await anext(events)).record is None
-        assert storage.stale == set()
-
-    run(scenario)
+async def test_key_deleted_by_another_server_is_not_tracked_as_stale(tmp_path: Path) -> None:
+    inner = MemoryStorage()
+    written = await inner.commit(Put(SECRET, b"plain"))
+    storage = encrypted(inner, configuration(tmp_path, "aesgcm:one", "identity"))
+    events = storage.watch("/registry/", written - 1)
+    await anext(events)
+    assert storage.stale == {SECRET}
+    await inner.commit(Delete(SECRET))
+    assert (await anext(events)).record is None
+    assert storage.stale == set()
 
 
-def test_events_and_conflicts_come_decrypted(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        storage = encrypted(MemoryStorage(), configuration(tmp_path, "aesgcm:one"))
-        first = await storage.commit(Put(SECRET, b"1"))
-        await storage.commit(Put(SECRET, b"2"), first)
-        with pytest.raises(Conflict) as caught:
-            await storage.commit(Put(SECRET, b"3"), first)
-        assert caught.value.current is not None
-        assert caught.value.current.value == b"2"
-        await storage.commit(Delete(SECRET))
-        events = storage.watch("/registry/", first - 1)
-        seen = [await anext(events) for _ in range(3)]
-        assert [event.record.value if event.record else None for event in seen] == [b"1", b"2", None]
-        assert [event.previous.value if event.previous else None for event in seen] == [None, b"1", b"2"]
-        assert storage.stale == set()
-
-    run(scenario)
+async def test_events_and_conflicts_come_decrypted(tmp_path: Path) -> None:
+    storage = encrypted(MemoryStorage(), configuration(tmp_path, "aesgcm:one"))
+    first = await storage.commit(Put(SECRET, b"1"))
+    await storage.commit(Put(SECRET, b"2"), first)
+    with pytest.raises(Conflict) as caught:
+        await storage.commit(Put(SECRET, b"3"), first)
+    assert caught.value.current is not None
+    assert caught.value.current.value == b"2"
+    await storage.commit(Delete(SECRET))
+    events = storage.watch("/registry/", first - 1)
+    seen = [await anext(events) for _ in range(3)]
+    assert [event.record.value if event.record else None for event in seen] == [b"1", b"2", None]
+    assert [event.previous.value if event.previous else None for event in seen] == [None, b"1", b"2"]
+    assert storage.stale == set()
 
 
 @pytest.mark.parametrize(
@@ -335,61 +298,52 @@ def _secret(value: str) -> dict[str, Any]:
     }
 
 
-def test_the_database_holds_no_plaintext_anywhere(tmp_path: Path) -> None:
+async def test_the_database_holds_no_plaintext_anywhere(tmp_path: Path) -> None:
     """There is none in the file or in its log, after updates, a deletion and a restart."""
     words = ["correct-horse-battery", "staple-staple-staple"]
 
-    async def scenario() -> None:
-        encryption = configuration(tmp_path, "aescbc:one", resources="[secrets]")
-        inner = await SqliteStorage.open(tmp_path / "store.db")
-        async with ControlPlane(storage=encrypted(inner, encryption)) as plane:
-            await plane.add(_secret(words[0]))
-            await plane.client.update(core.SECRET, _secret(words[1]))
-            files = b"".join(path.read_bytes() for path in tmp_path.glob("store.db*"))
-            assert b"k8s:enc:aescbc:v1:one:" in files
-            for word in words:
-                assert word.encode() not in files
-                assert base64.b64encode(word.encode()) not in files
-        again = ControlPlane(storage=encrypted(await SqliteStorage.open(tmp_path / "store.db"), encryption))
+    encryption = configuration(tmp_path, "aescbc:one", resources="[secrets]")
+    inner = await SqliteStorage.open(tmp_path / "store.db")
+    async with ControlPlane(storage=encrypted(inner, encryption)) as plane:
+        await plane.add(_secret(words[0]))
+        await plane.client.update(core.SECRET, _secret(words[1]))
+        files = b"".join(path.read_bytes() for path in tmp_path.glob("store.db*"))
+        assert b"k8s:enc:aescbc:v1:one:" in files
+        for word in words:
+            assert word.encode() not in files
+            assert base64.b64encode(word.encode()) not in files
+    again = ControlPlane(storage=encrypted(await SqliteStorage.open(tmp_path / "store.db"), encryption))
+    await again.server.start()
+    found = again.server.objects.cached(core.SECRET, "s", "default")
+    assert found is not None
+    assert found["data"] == _secret(words[1])["data"]
+    await again.server.stop()
+    await again.storage.close()
+
+
+async def test_unchanged_update_reencrypts_a_stale_value(tmp_path: Path) -> None:
+    inner = MemoryStorage()
+    async with ControlPlane(storage=inner) as plane:
+        await plane.add(_secret("word"))
+        # The same store is used again, now with encryption; the first server has stopped.
+        storage = encrypted(inner, configuration(tmp_path, "aesgcm:one", "identity"))
+        again = ControlPlane(storage=storage)
+        again.server.backend.stale = storage.stale
         await again.server.start()
-        found = again.server.objects.cached(core.SECRET, "s", "default")
-        assert found is not None
-        assert found["data"] == _secret(words[1])["data"]
+        secret = await again.client.get(core.SECRET, "s", "default")
+        written = await again.client.update(core.SECRET, secret)
+        assert written["metadata"]["resourceVersion"] != secret["metadata"]["resourceVersion"]
+        assert (await stored(inner)).startswith(b"k8s:enc:aesgcm:v1:one:")
+        once_more = await again.client.update(core.SECRET, written)
+        assert once_more["metadata"]["resourceVersion"] == written["metadata"]["resourceVersion"]
         await again.server.stop()
-        await again.storage.close()
-
-    run(scenario)
 
 
-def test_unchanged_update_reencrypts_a_stale_value(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        inner = MemoryStorage()
-        async with ControlPlane(storage=inner) as plane:
-            await plane.add(_secret("word"))
-            # The same store is used again, now with encryption; the first server has stopped.
-            storage = encrypted(inner, configuration(tmp_path, "aesgcm:one", "identity"))
-            again = ControlPlane(storage=storage)
-            again.server.backend.stale = storage.stale
-            await again.server.start()
-            secret = await again.client.get(core.SECRET, "s", "default")
-            written = await again.client.update(core.SECRET, secret)
-            assert written["metadata"]["resourceVersion"] != secret["metadata"]["resourceVersion"]
-            assert (await stored(inner)).startswith(b"k8s:enc:aesgcm:v1:one:")
-            once_more = await again.client.update(core.SECRET, written)
-            assert once_more["metadata"]["resourceVersion"] == written["metadata"]["resourceVersion"]
-            await again.server.stop()
-
-    run(scenario)
-
-
-def test_a_server_without_the_configuration_does_not_start_on_encrypted_objects(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        inner = MemoryStorage()
-        storage = encrypted(inner, configuration(tmp_path, "aesgcm:one"))
-        async with ControlPlane(storage=storage) as plane:
-            await plane.add(_secret("word"))
-            blind = ControlPlane(storage=inner)
-            with pytest.raises(Unavailable, match="specify --encryption-provider-config"):
-                await blind.server.start()
-
-    run(scenario)
+async def test_a_server_without_the_configuration_does_not_start_on_encrypted_objects(tmp_path: Path) -> None:
+    inner = MemoryStorage()
+    storage = encrypted(inner, configuration(tmp_path, "aesgcm:one"))
+    async with ControlPlane(storage=storage) as plane:
+        await plane.add(_secret("word"))
+        blind = ControlPlane(storage=inner)
+        with pytest.raises(Unavailable, match="specify --encryption-provider-config"):
+            await blind.server.start()

@@ -4,7 +4,8 @@ import asyncio
 import hashlib
 import socket
 import uuid
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
 
@@ -42,7 +43,7 @@ resources:
 """
 
 
-class World:
+class KmsStore:
     def __init__(self, folder: Path, inner: Storage | None = None, plugin: Plugin | None = None) -> None:
         self.clock = VirtualClock()
         self.metrics = EncryptionMetrics(self.clock)
@@ -69,36 +70,32 @@ class World:
         return record.value
 
 
-def run(folder: Path, scenario: Callable[[World], Awaitable[None]]) -> None:
-    async def main() -> None:
-        world = World(folder)
-        await world.storage.begin()
-        await scenario(world)
-        await world.storage.close()
-
-    asyncio.run(main())
+@asynccontextmanager
+async def encrypted_store(folder: Path) -> AsyncIterator[KmsStore]:
+    kms = KmsStore(folder)
+    await kms.storage.begin()
+    yield kms
+    await kms.storage.close()
 
 
-def test_values_are_stored_in_upstreams_envelope(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
-        await w.storage.commit(Put(PLACE, b"value"))
-        stored = await w.stored()
+async def test_values_are_stored_in_upstreams_envelope(tmp_path: Path) -> None:
+    async with encrypted_store(tmp_path) as kms:
+        await kms.storage.commit(Put(PLACE, b"value"))
+        stored = await kms.stored()
         assert stored.startswith(b"k8s:enc:kms:v2:vault:")
         assert b"value" not in stored
         found = api.EncryptedObject.FromString(stored.removeprefix(b"k8s:enc:kms:v2:vault:"))
         assert (found.key_id, found.encrypted_dek_source_type) == ("key-1", api.HKDF_SHA256_XNONCE_AES_GCM_SEED)
         assert found.annotations == {"vault.example.com": b"1"}
         assert len(found.encrypted_data) == 32 + 12 + len(b"value") + 16
-        assert await w.value() == b"value"
-        assert w.plugin.calls == ["status", "encrypt"]  # writing and reading the value do not call the plugin
-
-    run(tmp_path, scenario)
+        assert await kms.value() == b"value"
+        assert kms.plugin.calls == ["status", "encrypt"]  # writing and reading the value do not call the plugin
 
 
-def test_seed_is_requested_from_the_plugin_once(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
-        await w.storage.commit(Put(PLACE, b"value"))
-        again = World(tmp_path, w.inner)
+async def test_seed_is_requested_from_the_plugin_once(tmp_path: Path) -> None:
+    async with encrypted_store(tmp_path) as kms:
+        await kms.storage.commit(Put(PLACE, b"value"))
+        again = KmsStore(tmp_path, kms.inner)
         await again.storage.begin()
         again.plugin.calls.clear()
         assert await asyncio.gather(*(again.value() for _ in range(5))) == [b"value"] * 5
@@ -106,61 +103,52 @@ def test_seed_is_requested_from_the_plugin_once(tmp_path: Path) -> None:
         assert PLACE not in again.storage.stale
         await again.storage.end()
 
-    run(tmp_path, scenario)
+
+async def test_another_key_means_a_new_seed_and_stale_values(tmp_path: Path) -> None:
+    async with encrypted_store(tmp_path) as kms:
+        await kms.storage.commit(Put(PLACE, b"value"))
+        await kms.value()
+        kms.plugin.key_id = "key-2"
+        await kms.clock.advance(59)
+        assert kms.storage.stale == set()
+        await kms.clock.advance(2)
+        assert kms.storage.stale == {PLACE}
+        assert await kms.value() == b"value"
+        await kms.storage.commit(Put(PLACE, b"value"))
+        assert kms.storage.stale == set()
+        assert b"key-2" in await kms.stored()
 
 
-def test_another_key_means_a_new_seed_and_stale_values(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
-        await w.storage.commit(Put(PLACE, b"value"))
-        await w.value()
-        w.plugin.key_id = "key-2"
-        await w.clock.advance(59)
-        assert w.storage.stale == set()
-        await w.clock.advance(2)
-        assert w.storage.stale == {PLACE}
-        assert await w.value() == b"value"
-        await w.storage.commit(Put(PLACE, b"value"))
-        assert w.storage.stale == set()
-        assert b"key-2" in await w.stored()
-
-    run(tmp_path, scenario)
-
-
-def test_writes_fail_after_three_minutes_without_a_healthy_status(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
-        await w.storage.commit(Put(PLACE, b"value"))
-        w.plugin.down = "gone"
-        await w.clock.advance(179)
-        await w.storage.commit(Put(PLACE, b"other"))
-        await w.clock.advance(2)
+async def test_writes_fail_after_three_minutes_without_a_healthy_status(tmp_path: Path) -> None:
+    async with encrypted_store(tmp_path) as kms:
+        await kms.storage.commit(Put(PLACE, b"value"))
+        kms.plugin.down = "gone"
+        await kms.clock.advance(179)
+        await kms.storage.commit(Put(PLACE, b"other"))
+        await kms.clock.advance(2)
         with pytest.raises(Unavailable, match=r"cannot be encrypted: the KMS plugin vault has not confirmed its key"):
-            await w.storage.commit(Put(PLACE, b"third"))
-        assert await w.value() == b"other"
-        w.plugin.down = ""
-        await w.clock.advance(10)
-        await w.storage.commit(Put(PLACE, b"third"))
-        assert await w.value() == b"third"
-
-    run(tmp_path, scenario)
+            await kms.storage.commit(Put(PLACE, b"third"))
+        assert await kms.value() == b"other"
+        kms.plugin.down = ""
+        await kms.clock.advance(10)
+        await kms.storage.commit(Put(PLACE, b"third"))
+        assert await kms.value() == b"third"
 
 
-def test_a_plugin_that_comes_up_later_is_found_within_ten_seconds(tmp_path: Path) -> None:
-    async def main() -> None:
-        plugin = Plugin()
-        plugin.down = "no such socket"
-        w = World(tmp_path, plugin=plugin)
-        await w.storage.begin()
-        assert await w.storage.health() == "kms-provider-0: no such socket"
-        with pytest.raises(Unavailable, match="has never been ready: no such socket: check the plugin"):
-            await w.storage.commit(Put(PLACE, b"value"))
-        plugin.down = ""
-        await w.clock.advance(10)
-        await w.storage.commit(Put(PLACE, b"value"))
-        assert await w.storage.health() == ""
-        await w.storage.close()
-        assert plugin.calls[-1] == "close"
-
-    asyncio.run(main())
+async def test_a_plugin_that_comes_up_later_is_found_within_ten_seconds(tmp_path: Path) -> None:
+    plugin = Plugin()
+    plugin.down = "no such socket"
+    kms = KmsStore(tmp_path, plugin=plugin)
+    await kms.storage.begin()
+    assert await kms.storage.health() == "kms-provider-0: no such socket"
+    with pytest.raises(Unavailable, match="has never been ready: no such socket: check the plugin"):
+        await kms.storage.commit(Put(PLACE, b"value"))
+    plugin.down = ""
+    await kms.clock.advance(10)
+    await kms.storage.commit(Put(PLACE, b"value"))
+    assert await kms.storage.health() == ""
+    await kms.storage.close()
+    assert plugin.calls[-1] == "close"
 
 
 @pytest.mark.parametrize(
@@ -174,23 +162,21 @@ def test_a_plugin_that_comes_up_later_is_found_within_ten_seconds(tmp_path: Path
         ({"key_id": "key-2", "encrypts_with": "key-3"}, "with a key other than its current one"),
     ],
 )
-def test_plugin_errors_are_reported(tmp_path: Path, change: dict[str, str], why: str) -> None:
-    async def scenario(w: World) -> None:
+async def test_plugin_errors_are_reported(tmp_path: Path, change: dict[str, str], why: str) -> None:
+    async with encrypted_store(tmp_path) as kms:
         for name, value in change.items():
-            setattr(w.plugin, name, value)
-        asked = len(w.plugin.calls)
-        assert await w.storage.health() == ""
-        assert len(w.plugin.calls) == asked  # the response is valid for a while
-        await w.clock.advance(20)
-        assert why in await w.storage.health()
-
-    run(tmp_path, scenario)
+            setattr(kms.plugin, name, value)
+        asked = len(kms.plugin.calls)
+        assert await kms.storage.health() == ""
+        assert len(kms.plugin.calls) == asked  # the response is valid for a while
+        await kms.clock.advance(20)
+        assert why in await kms.storage.health()
 
 
-def test_decryption_error_names_key_reason_and_fix(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
-        await w.storage.commit(Put(PLACE, b"value"))
-        again = World(tmp_path, w.inner)
+async def test_decryption_error_names_key_reason_and_fix(tmp_path: Path) -> None:
+    async with encrypted_store(tmp_path) as kms:
+        await kms.storage.commit(Put(PLACE, b"value"))
+        again = KmsStore(tmp_path, kms.inner)
         await again.storage.begin()
         again.plugin.down = "the key was destroyed"
         with pytest.raises(Unavailable) as caught:
@@ -202,37 +188,33 @@ def test_decryption_error_names_key_reason_and_fix(tmp_path: Path) -> None:
         )
         await again.storage.end()
 
-    run(tmp_path, scenario)
 
-
-def test_reloaded_configuration_applies_once_its_plugins_are_healthy(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
-        await w.storage.commit(Put(PLACE, b"value"))
-        first, w.plugin = w.plugin, Plugin()
-        w.plugin.down = "no such socket"
+async def test_reloaded_configuration_applies_once_its_plugins_are_healthy(tmp_path: Path) -> None:
+    async with encrypted_store(tmp_path) as kms:
+        await kms.storage.commit(Put(PLACE, b"value"))
+        first, kms.plugin = kms.plugin, Plugin()
+        kms.plugin.down = "no such socket"
         with pytest.raises(BadConfiguration, match=r"a KMS plugin is unhealthy \(vault: no such socket\)"):
-            await w.storage.use(w.read())
-        await w.storage.commit(Put(PLACE, b"value"))
-        w.plugin.down = ""
-        await w.storage.use(w.read())
-        assert await w.value() == b"value"
+            await kms.storage.use(kms.read())
+        await kms.storage.commit(Put(PLACE, b"value"))
+        kms.plugin.down = ""
+        await kms.storage.use(kms.read())
+        assert await kms.value() == b"value"
         assert "close" not in first.calls
-        await w.clock.advance(60)
+        await kms.clock.advance(60)
         assert first.calls[-1] == "close"
-        w.path.write_text(CONFIGURATION.replace("  - identity: {}\n", "").replace("kms:", "identity: {}\n  - kms:"))
-        await w.storage.use(w.read())
-        assert w.storage.stale == {PLACE}
-        await w.storage.commit(Put(PLACE, b"value"))
-        assert await w.stored() == b"value"
-
-    run(tmp_path, scenario)
+        kms.path.write_text(CONFIGURATION.replace("  - identity: {}\n", "").replace("kms:", "identity: {}\n  - kms:"))
+        await kms.storage.use(kms.read())
+        assert kms.storage.stale == {PLACE}
+        await kms.storage.commit(Put(PLACE, b"value"))
+        assert await kms.stored() == b"value"
 
 
-def test_metrics_have_upstreams_names(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
-        await w.storage.commit(Put(PLACE, b"value"))
-        await w.value()
-        shown = exposition(w.metrics.families(), False).decode()
+async def test_metrics_have_upstreams_names(tmp_path: Path) -> None:
+    async with encrypted_store(tmp_path) as kms:
+        await kms.storage.commit(Put(PLACE, b"value"))
+        await kms.value()
+        shown = exposition(kms.metrics.families(), False).decode()
         assert (
             'apiserver_storage_transformation_operations_total{resource="secrets",transformation_type="to_storage",'
             'transformer_prefix="k8s:enc:kms:v2:vault:",status="OK"} 1' in shown
@@ -241,8 +223,6 @@ def test_metrics_have_upstreams_names(tmp_path: Path) -> None:
         assert 'apiserver_envelope_encryption_dek_source_cache_size{provider_name="vault"} 1' in shown
         digest = hashlib.sha256(b"key-1").hexdigest()
         assert f'transformation_type="from_storage",provider_name="vault",key_id_hash="sha256:{digest}"' in shown
-
-    run(tmp_path, scenario)
 
 
 @given(st.binary(), st.text(min_size=1, max_size=50), st.binary(min_size=1, max_size=1024))
@@ -324,12 +304,14 @@ async def serve(plugin: Plugin, place: str) -> grpc.aio.Server:
 
 
 @pytest.mark.parametrize("name", ["{}/kms.sock", "@{}"])
-def test_encryption_round_trips_over_a_real_plugin_socket(
+async def test_encryption_round_trips_over_a_real_plugin_socket(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
     place = name.format(tmp_path)
 
-    async def main() -> None:
+    with socket.socket() as proxy:  # which has no part in this
+        proxy.bind(("127.0.0.1", 0))
+        monkeypatch.setenv("https_proxy", f"http://127.0.0.1:{proxy.getsockname()[1]}")
         plugin, clock = Plugin(), SystemClock()
         server = await serve(plugin, place)
         path = tmp_path / "encryption.yaml"
@@ -366,8 +348,3 @@ def test_encryption_round_trips_over_a_real_plugin_socket(
                 await storage.read(PLACE)
             await storage.end()
         await server.stop(None)
-
-    with socket.socket() as proxy:  # which has no part in this
-        proxy.bind(("127.0.0.1", 0))
-        monkeypatch.setenv("https_proxy", f"http://127.0.0.1:{proxy.getsockname()[1]}")
-        asyncio.run(main())

@@ -1,7 +1,8 @@
 """Changed configuration files: they are used at once, or rejected, which shows in the metrics."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from pathlib import Path
 
 import pytest
@@ -44,7 +45,7 @@ def untold(*directories: Path) -> Reported:
     raise OSError(24, "inotify: too many watches on this machine")
 
 
-class World:
+class WatchedFile:
     """One file `f`. `taken` lists the contents that were loaded; the content `bad` is rejected."""
 
     def __init__(self, folder: Path) -> None:
@@ -77,98 +78,85 @@ class World:
         return self.shown().get(f"apiserver_authorization_config_controller_automatic_reloads_total{labels}", "0")
 
 
-def run(folder: Path, scenario: Callable[[World], Awaitable[None]]) -> None:
-    async def main() -> None:
-        world = World(folder)
-        await world.clock.settle()
-        await scenario(world)
-        world.task.cancel()
-        await asyncio.gather(world.task, return_exceptions=True)
-
-    asyncio.run(main())
+@asynccontextmanager
+async def watched_file(folder: Path) -> AsyncIterator[WatchedFile]:
+    watched = WatchedFile(folder)
+    await watched.clock.settle()
+    yield watched
+    watched.task.cancel()
+    await asyncio.gather(watched.task, return_exceptions=True)
 
 
-def test_changed_file_is_reloaded_immediately_and_only_then(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
-        await w.clock.advance(10 * POLL_INTERVAL_S)
-        assert w.taken == []
-        w.write(b"two")
-        await w.clock.advance(SETTLE_S)
-        assert w.taken == [b"two"]
-        assert w.count("success") == "1"
-
-    run(tmp_path, scenario)
+async def test_changed_file_is_reloaded_immediately_and_only_then(tmp_path: Path) -> None:
+    async with watched_file(tmp_path) as watched:
+        await watched.clock.advance(10 * POLL_INTERVAL_S)
+        assert watched.taken == []
+        watched.write(b"two")
+        await watched.clock.advance(SETTLE_S)
+        assert watched.taken == [b"two"]
+        assert watched.count("success") == "1"
 
 
-def test_polling_finds_a_change_that_inotify_missed(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
-        for watched in (lambda *_: Reported(), untold):
+async def test_polling_finds_a_change_that_inotify_missed(tmp_path: Path) -> None:
+    async with watched_file(tmp_path) as watched:
+        for watch in (lambda *_: Reported(), untold):
             taken: list[bytes] = []
 
             async def take_up(taken: list[bytes] = taken) -> None:
-                taken.append(w.file.read_bytes())
+                taken.append(watched.file.read_bytes())
 
-            w.write(b"one")
-            task = asyncio.create_task(Reloader([Reload("f", (w.file,), take_up)], w.clock, watched).run())  # type: ignore[arg-type]
-            await w.clock.settle()
-            w.write(b"two")
-            await w.clock.advance(POLL_INTERVAL_S - 1)
+            watched.write(b"one")
+            task = asyncio.create_task(Reloader([Reload("f", (watched.file,), take_up)], watched.clock, watch).run())  # type: ignore[arg-type]
+            await watched.clock.settle()
+            watched.write(b"two")
+            await watched.clock.advance(POLL_INTERVAL_S - 1)
             assert taken == []
-            await w.clock.advance(1 + SETTLE_S)
+            await watched.clock.advance(1 + SETTLE_S)
             assert taken == [b"two"]
             task.cancel()
             await asyncio.gather(task, return_exceptions=True)
 
-    run(tmp_path, scenario)
+
+async def test_inotify_reports_changed_and_replaced_files(tmp_path: Path) -> None:
+    try:
+        watch = DirectoryWatch(tmp_path)
+    except OSError as error:
+        pytest.skip(str(error))
+    with watch:
+        for change in (lambda: (tmp_path / "f").write_bytes(b"one"), lambda: replace_file(tmp_path / "f", b"two")):
+            change()
+            await watch.wait()
 
 
-def test_inotify_reports_changed_and_replaced_files(tmp_path: Path) -> None:
-    async def main() -> None:
-        try:
-            watch = DirectoryWatch(tmp_path)
-        except OSError as error:
-            pytest.skip(str(error))
-        with watch:
-            for change in (lambda: (tmp_path / "f").write_bytes(b"one"), lambda: replace_file(tmp_path / "f", b"two")):
-                change()
-                await watch.wait()
-
-    asyncio.run(main())
-
-
-def test_invalid_file_is_counted_once_and_changes_nothing(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
-        before = w.shown()
-        w.write(b"bad")
-        await w.clock.advance(5 * POLL_INTERVAL_S)
-        assert (w.taken, w.count("failure")) == ([], "1")
+async def test_invalid_file_is_counted_once_and_changes_nothing(tmp_path: Path) -> None:
+    async with watched_file(tmp_path) as watched:
+        before = watched.shown()
+        watched.write(b"bad")
+        await watched.clock.advance(5 * POLL_INTERVAL_S)
+        assert (watched.taken, watched.count("failure")) == ([], "1")
         name = "apiserver_authorization_config_controller_last_config_info"
-        assert [line for line in w.shown() if line.startswith(name)] == [x for x in before if x.startswith(name)]
-        w.write(b"good")
-        await w.clock.advance(SETTLE_S)
-        assert (w.taken, w.count("success")) == ([b"good"], "1")
-
-    run(tmp_path, scenario)
+        assert [line for line in watched.shown() if line.startswith(name)] == [x for x in before if x.startswith(name)]
+        watched.write(b"good")
+        await watched.clock.advance(SETTLE_S)
+        assert (watched.taken, watched.count("success")) == ([b"good"], "1")
 
 
-def test_missing_file_is_retried(tmp_path: Path) -> None:
-    async def scenario(w: World) -> None:
-        w.file.unlink()
-        w.watch.wake()
-        await w.clock.advance(SETTLE_S)
-        assert w.count("failure") == "1"
-        w.write(b"one")
-        await w.clock.advance(POLL_INTERVAL_S + SETTLE_S)
-        assert w.taken == []  # the content is the same as before
-        w.write(b"two")
-        await w.clock.advance(SETTLE_S)
-        assert w.taken == [b"two"]
-
-    run(tmp_path, scenario)
+async def test_missing_file_is_retried(tmp_path: Path) -> None:
+    async with watched_file(tmp_path) as watched:
+        watched.file.unlink()
+        watched.watch.wake()
+        await watched.clock.advance(SETTLE_S)
+        assert watched.count("failure") == "1"
+        watched.write(b"one")
+        await watched.clock.advance(POLL_INTERVAL_S + SETTLE_S)
+        assert watched.taken == []  # the content is the same as before
+        watched.write(b"two")
+        await watched.clock.advance(SETTLE_S)
+        assert watched.taken == [b"two"]
 
 
 @pytest.mark.parametrize(("read_after_s", "reloads"), [(-1.0, 1), (1.0, 0)])
-def test_file_changed_during_startup_is_reloaded(tmp_path, read_after_s, reloads):
+async def test_file_changed_during_startup_is_reloaded(tmp_path, read_after_s, reloads):
     path, taken = tmp_path / "config", []
     path.write_text("new")
 
@@ -177,5 +165,5 @@ def test_file_changed_during_startup_is_reloaded(tmp_path, read_after_s, reloads
 
     reload = Reload("the configuration", (path,), take_up)
     reload.recheck_since(path.stat().st_ctime + read_after_s)
-    asyncio.run(reload.check())
+    await reload.check()
     assert len(taken) == reloads

@@ -57,17 +57,14 @@ def kubeconfig(folder: Path, port: int) -> Path:
     return path
 
 
-def test_a_review_goes_to_the_path_of_the_kubeconfig_with_its_credentials(tmp_path: Path) -> None:
-    async def main() -> None:
-        async with server((201, b'{"status":{"allowed":true}}')) as (port, seen):
-            caller = ReviewCaller(kubeconfig(tmp_path, port), Quick())
-            assert await caller.post({"kind": "SubjectAccessReview"}) == {"status": {"allowed": True}}
-            assert seen[0].startswith(b"POST /review HTTP/1.1\r\n")
-            assert b"Authorization: Bearer mine\r\n" in seen[0]
-            assert seen[0].endswith(b'{"kind":"SubjectAccessReview"}')
-            await caller.close()
-
-    asyncio.run(main())
+async def test_a_review_goes_to_the_path_of_the_kubeconfig_with_its_credentials(tmp_path: Path) -> None:
+    async with server((201, b'{"status":{"allowed":true}}')) as (port, seen):
+        caller = ReviewCaller(kubeconfig(tmp_path, port), Quick())
+        assert await caller.post({"kind": "SubjectAccessReview"}) == {"status": {"allowed": True}}
+        assert seen[0].startswith(b"POST /review HTTP/1.1\r\n")
+        assert b"Authorization: Bearer mine\r\n" in seen[0]
+        assert seen[0].endswith(b'{"kind":"SubjectAccessReview"}')
+        await caller.close()
 
 
 @pytest.mark.parametrize(
@@ -80,30 +77,24 @@ def test_a_review_goes_to_the_path_of_the_kubeconfig_with_its_credentials(tmp_pa
         ([(200, b"[]")], 1, False),
     ],
 )
-def test_transient_errors_are_retried(
+async def test_transient_errors_are_retried(
     tmp_path: Path, responses: list[tuple[int, bytes]], asked: int, works: bool
 ) -> None:
-    async def main() -> None:
-        async with server(*responses) as (port, seen):
-            caller = ReviewCaller(kubeconfig(tmp_path, port), Quick())
-            if works:
-                assert await caller.post({}) == {}
-            else:
-                with pytest.raises(RemoteError):
-                    await caller.post({})
-            assert len(seen) == asked
-            await caller.close()
-
-    asyncio.run(main())
+    async with server(*responses) as (port, seen):
+        caller = ReviewCaller(kubeconfig(tmp_path, port), Quick())
+        if works:
+            assert await caller.post({}) == {}
+        else:
+            with pytest.raises(RemoteError):
+                await caller.post({})
+        assert len(seen) == asked
+        await caller.close()
 
 
-def test_unreachable_server_raises_an_error(tmp_path: Path) -> None:
-    async def main() -> None:
-        caller = ReviewCaller(kubeconfig(tmp_path, 1), Quick())
-        with pytest.raises(RemoteError, match=r"127\.0\.0\.1:1"):
-            await caller.post({})
-
-    asyncio.run(main())
+async def test_unreachable_server_raises_an_error(tmp_path: Path) -> None:
+    caller = ReviewCaller(kubeconfig(tmp_path, 1), Quick())
+    with pytest.raises(RemoteError, match=r"127\.0\.0\.1:1"):
+        await caller.post({})
 
 
 def test_invalid_kubeconfig_is_named_in_the_error(tmp_path: Path) -> None:
@@ -111,43 +102,37 @@ def test_invalid_kubeconfig_is_named_in_the_error(tmp_path: Path) -> None:
         ReviewCaller(tmp_path / "none", Quick())
 
 
-def test_responses_are_bounded_and_a_cancelled_caller_does_not_affect_others() -> None:
-    async def main() -> None:
-        clock, asked = VirtualClock(), 0
-        responses: Responses[int] = Responses(clock, kept_max=2)
+async def test_responses_are_bounded_and_a_cancelled_caller_does_not_affect_others() -> None:
+    clock, asked = VirtualClock(), 0
+    responses: Responses[int] = Responses(clock, kept_max=2)
 
-        async def ask() -> tuple[int, float]:
-            nonlocal asked
-            asked += 1
-            await clock.sleep(1)
-            return asked, 60.0
+    async def ask() -> tuple[int, float]:
+        nonlocal asked
+        asked += 1
+        await clock.sleep(1)
+        return asked, 60.0
 
-        first = asyncio.create_task(responses.of("q", ask))
-        second = asyncio.create_task(responses.of("q", ask))
-        await clock.settle()
-        first.cancel()
+    first = asyncio.create_task(responses.of("q", ask))
+    second = asyncio.create_task(responses.of("q", ask))
+    await clock.settle()
+    first.cancel()
+    await clock.advance(1)
+    assert await second == 1
+    for question in ("a", "b"):
+        task = asyncio.create_task(responses.of(question, ask))
         await clock.advance(1)
-        assert await second == 1
-        for question in ("a", "b"):
-            task = asyncio.create_task(responses.of(question, ask))
-            await clock.advance(1)
-            await task
-        assert responses.known("q") is None
-        assert responses.known("b") == 3
-        await clock.advance(61)
-        assert responses.known("b") is None
-
-    asyncio.run(main())
+        await task
+    assert responses.known("q") is None
+    assert responses.known("b") == 3
+    await clock.advance(61)
+    assert responses.known("b") is None
 
 
-def test_a_server_without_a_path_gets_its_reviews_at_the_root(tmp_path: Path) -> None:
-    async def main() -> None:
-        async with server((200, b"{}")) as (port, seen):
-            file = kubeconfig(tmp_path, port)
-            file.write_text(file.read_text().replace("/review", ""))
-            caller = ReviewCaller(file, Quick())
-            await caller.post({})
-            await caller.close()
-            assert seen[0].startswith(b"POST / HTTP/1.1\r\n")
-
-    asyncio.run(main())
+async def test_a_server_without_a_path_gets_its_reviews_at_the_root(tmp_path: Path) -> None:
+    async with server((200, b"{}")) as (port, seen):
+        file = kubeconfig(tmp_path, port)
+        file.write_text(file.read_text().replace("/review", ""))
+        caller = ReviewCaller(file, Quick())
+        await caller.post({})
+        await caller.close()
+        assert seen[0].startswith(b"POST / HTTP/1.1\r\n")

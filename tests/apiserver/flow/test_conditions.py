@@ -1,7 +1,5 @@
 import asyncio
 
-import pytest
-
 from kajitori.api.kinds.flowcontrol import FLOW_SCHEMA, PRIORITY_LEVEL_CONFIGURATION
 from kajitori.apiserver.flow.conditions import DanglingConditions
 from kajitori.kit.clock import VirtualClock
@@ -10,25 +8,22 @@ from kajitori.testing.objects import FakeObjects
 SPEC = {"priorityLevelConfiguration": {"name": "mine"}, "rules": []}
 
 
-def test_flow_schema_condition_reports_a_missing_priority_level():
-    async def main():
-        objects, clock = FakeObjects(), VirtualClock()
-        objects.put(FLOW_SCHEMA, {"metadata": {"name": "a"}, "spec": SPEC})
-        task = asyncio.create_task(DanglingConditions(objects, clock).run())
-        await clock.advance(1)
-        dangling = objects.cached(FLOW_SCHEMA, "a")["status"]["conditions"]
-        objects.put(PRIORITY_LEVEL_CONFIGURATION, {"metadata": {"name": "mine"}, "spec": {}})
-        await clock.advance(10)
-        found = objects.cached(FLOW_SCHEMA, "a")["status"]["conditions"]
-        writes = objects.writes
-        objects.put(PRIORITY_LEVEL_CONFIGURATION, {"metadata": {"name": "other"}, "spec": {}})
-        await clock.advance(1)
-        assert objects.writes == writes
-        task.cancel()
-        await asyncio.gather(task, return_exceptions=True)
-        return dangling, found
-
-    [dangling], [found] = asyncio.run(main())
+async def test_flow_schema_condition_reports_a_missing_priority_level():
+    objects, clock = FakeObjects(), VirtualClock()
+    objects.put(FLOW_SCHEMA, {"metadata": {"name": "a"}, "spec": SPEC})
+    task = asyncio.create_task(DanglingConditions(objects, clock).run())
+    await clock.advance(1)
+    dangling = objects.cached(FLOW_SCHEMA, "a")["status"]["conditions"]
+    objects.put(PRIORITY_LEVEL_CONFIGURATION, {"metadata": {"name": "mine"}, "spec": {}})
+    await clock.advance(10)
+    found = objects.cached(FLOW_SCHEMA, "a")["status"]["conditions"]
+    writes = objects.writes
+    objects.put(PRIORITY_LEVEL_CONFIGURATION, {"metadata": {"name": "other"}, "spec": {}})
+    await clock.advance(1)
+    assert objects.writes == writes
+    task.cancel()
+    await asyncio.gather(task, return_exceptions=True)
+    [dangling], [found] = dangling, found
     assert (dangling["type"], dangling["status"], dangling["reason"]) == ("Dangling", "True", "NotFound")
     assert found["message"] == (
         'This FlowSchema references the PriorityLevelConfiguration object named "mine" and it exists'
@@ -37,7 +32,6 @@ def test_flow_schema_condition_reports_a_missing_priority_level():
     assert found["lastTransitionTime"] > dangling["lastTransitionTime"]
 
 
-@pytest.mark.anyio
 async def test_a_fight_with_another_writer_is_slowed_down_but_the_condition_returns():
     objects, clock = FakeObjects(), VirtualClock()
     task = asyncio.create_task(DanglingConditions(objects, clock).run())

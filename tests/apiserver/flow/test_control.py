@@ -2,6 +2,7 @@
 
 import asyncio
 from collections import Counter
+from contextlib import asynccontextmanager
 
 import pytest
 
@@ -33,7 +34,7 @@ def lease(user, namespace="kube-node-lease"):
     return Attributes(user, "update", "coordination.k8s.io", "v1", "leases", "", namespace)
 
 
-class World:
+class LoadedServer:
     def __init__(self, total=60, defaults=True):
         self.clock = VirtualClock()
         self.objects = FakeObjects()
@@ -71,152 +72,134 @@ class World:
             await self.clock.sleep(0.05)
 
 
-def run(scenario, **options):
-    async def main():
-        world = World(**options)
-        started = []
-        world.spawn = lambda coroutine: started.append(asyncio.create_task(coroutine))
-        try:
-            await scenario(world)
-        finally:
-            for task in started:
-                task.cancel()
-            await asyncio.gather(*started, return_exceptions=True)
-        levels = world.flow.configuration.levels.values()
-        assert all(level.in_use == 0 and level.queues.waiting == 0 for level in levels)
-        assert world.flow.mutating == 0
-
-    asyncio.run(main())
+@asynccontextmanager
+async def flow_controlled(**options):
+    server = LoadedServer(**options)
+    started = []
+    server.spawn = lambda coroutine: started.append(asyncio.create_task(coroutine))
+    try:
+        yield server
+    finally:
+        for task in started:
+            task.cancel()
+        await asyncio.gather(*started, return_exceptions=True)
+    levels = server.flow.configuration.levels.values()
+    assert all(level.in_use == 0 and level.queues.waiting == 0 for level in levels)
+    assert server.flow.mutating == 0
 
 
-def test_requests_do_not_wait_while_seats_are_free():
-    async def scenario(world):
-        flow = world.flow.flow_of(creating(tenant("a")))
+async def test_requests_do_not_wait_while_seats_are_free():
+    async with flow_controlled() as server:
+        flow = server.flow.flow_of(creating(tenant("a")))
         assert flow.headers[0][1] == "uid-global-default" and b"PriorityLevel-UID: uid-global-default\r\n" in flow.lines
-        assert world.flow.enter(flow, 1, True) and world.flow.mutating == 1
-        world.flow.leave(flow, 1, True, None)
-        assert world.flow.flow_of(creating(tenant("a"))) is flow
-
-    run(scenario)
+        assert server.flow.enter(flow, 1, True) and server.flow.mutating == 1
+        server.flow.leave(flow, 1, True, None)
+        assert server.flow.flow_of(creating(tenant("a"))) is flow
 
 
-def test_one_tenants_load_does_not_delay_nodes_leaders_or_administrators():
-    async def scenario(world):
+async def test_one_tenants_load_does_not_delay_nodes_leaders_or_administrators():
+    async with flow_controlled() as server:
         for _ in range(400):
-            world.spawn(world.client(creating(tenant("elephant"))))
-        await world.clock.advance(2)
+            server.spawn(server.client(creating(tenant("elephant"))))
+        await server.clock.advance(2)
         for _ in range(5):
             for asked in (lease(NODE), lease(SCHEDULER, "kube-system"), creating(ADMIN)):
-                world.spawn(world.request(asked))
-            await world.clock.advance(0.5)
+                server.spawn(server.request(asked))
+            await server.clock.advance(0.5)
         for user in (NODE, SCHEDULER, ADMIN):
-            assert world.done[user.name] == 5 and not world.rejected[user.name]
-            assert world.latest_s[user.name] <= 0.2 + 1e-6
-        assert world.done["elephant"] > 200
-
-    run(scenario)
+            assert server.done[user.name] == 5 and not server.rejected[user.name]
+            assert server.latest_s[user.name] <= 0.2 + 1e-6
+        assert server.done["elephant"] > 200
 
 
-def test_another_tenant_gets_its_share_of_an_overloaded_level():
-    async def scenario(world):
+async def test_another_tenant_gets_its_share_of_an_overloaded_level():
+    async with flow_controlled() as server:
         for _ in range(300):
-            world.spawn(world.client(creating(tenant("elephant"))))
-        await world.clock.advance(2)
-        world.done.clear()
+            server.spawn(server.client(creating(tenant("elephant"))))
+        await server.clock.advance(2)
+        server.done.clear()
         for _ in range(20):
-            world.spawn(world.client(creating(tenant("mouse"))))
-        await world.clock.advance(8)
+            server.spawn(server.client(creating(tenant("mouse"))))
+        await server.clock.advance(8)
         # In proportion to the number of clients it would be a sixteenth.
-        share = world.done["mouse"] / (world.done["mouse"] + world.done["elephant"])
-        assert share > 0.25 and not world.rejected["mouse"]
-
-    run(scenario)
+        share = server.done["mouse"] / (server.done["mouse"] + server.done["elephant"])
+        assert share > 0.25 and not server.rejected["mouse"]
 
 
-def test_idle_levels_lend_seats_and_get_them_back():
-    async def scenario(world):
-        level = world.flow.configuration.levels["workload-low"]
+async def test_idle_levels_lend_seats_and_get_them_back():
+    async with flow_controlled() as server:
+        level = server.flow.configuration.levels["workload-low"]
         account = User("system:serviceaccount:shop:web", ("system:serviceaccounts", AUTHENTICATED))
         for _ in range(200):
-            world.spawn(world.client(creating(tenant("elephant"))))
-        await world.clock.advance(3)
-        busy = world.flow.configuration.levels["global-default"]
+            server.spawn(server.client(creating(tenant("elephant"))))
+        await server.clock.advance(3)
+        busy = server.flow.configuration.levels["global-default"]
         assert busy.in_use > 2 * busy.seats.nominal and level.limit < level.seats.nominal
         for _ in range(60):
-            world.spawn(world.client(creating(account)))
-        await world.clock.advance(3)
+            server.spawn(server.client(creating(account)))
+        await server.clock.advance(3)
         assert level.in_use >= level.seats.nominal
 
-    run(scenario)
 
-
-def test_request_that_waits_too_long_is_rejected():
-    async def scenario(world):
+async def test_request_that_waits_too_long_is_rejected():
+    async with flow_controlled() as server:
         for _ in range(60):
-            world.spawn(world.request(creating(tenant("slow")), takes_s=60))
-        await world.clock.advance(1)
-        world.spawn(world.request(creating(tenant("mouse"))))
-        await world.clock.advance(WAIT_S_MAX - 0.1)
-        assert not world.rejected["mouse"]
-        await world.clock.advance(0.2)
-        assert world.rejected["mouse"] == 1
-        counters = world.flow.schema_counters["global-default", "global-default"]
+            server.spawn(server.request(creating(tenant("slow")), takes_s=60))
+        await server.clock.advance(1)
+        server.spawn(server.request(creating(tenant("mouse"))))
+        await server.clock.advance(WAIT_S_MAX - 0.1)
+        assert not server.rejected["mouse"]
+        await server.clock.advance(0.2)
+        assert server.rejected["mouse"] == 1
+        counters = server.flow.schema_counters["global-default", "global-default"]
         assert (
             counters.rejected["time-out"] >= 1
-            and counters.waiting == world.flow.configuration.levels["global-default"].queues.waiting
+            and counters.waiting == server.flow.configuration.levels["global-default"].queues.waiting
         )
-        await world.clock.advance(60)
-
-    run(scenario)
+        await server.clock.advance(60)
 
 
-def test_full_queue_rejects_immediately_with_retry_after():
-    async def scenario(world):
+async def test_full_queue_rejects_immediately_with_retry_after():
+    async with flow_controlled() as server:
         for _ in range(400):
-            world.spawn(world.request(creating(tenant("flood")), takes_s=1))
-        await world.clock.advance(0)
-        flow = world.flow.flow_of(creating(tenant("flood")))
-        assert flow.level.queues.waiting == 6 * 50 and flow.level.in_use == 400 - 300 - world.rejected["flood"]
-        assert flow.counters.rejected == {"queue-full": world.rejected["flood"]}
+            server.spawn(server.request(creating(tenant("flood")), takes_s=1))
+        await server.clock.advance(0)
+        flow = server.flow.flow_of(creating(tenant("flood")))
+        assert flow.level.queues.waiting == 6 * 50 and flow.level.in_use == 400 - 300 - server.rejected["flood"]
+        assert flow.counters.rejected == {"queue-full": server.rejected["flood"]}
         with pytest.raises(TooManyRequests) as caught:
-            await world.flow.wait(flow, 1, True)
+            await server.flow.wait(flow, 1, True)
         assert caught.value.message == "Too many requests, please try again later."
         assert caught.value.details == {"retryAfterSeconds": 1}
-        await world.clock.advance(60)
-
-    run(scenario)
+        await server.clock.advance(60)
 
 
-def test_level_without_queues_rejects_excess_requests():
-    async def scenario(world):
+async def test_level_without_queues_rejects_excess_requests():
+    async with flow_controlled() as server:
         stranger = Attributes(User("odd"), "create", "", "v1", "configmaps", "", "default")
-        limit = world.flow.configuration.levels["catch-all"].seats.nominal
+        limit = server.flow.configuration.levels["catch-all"].seats.nominal
         for _ in range(70):
-            world.spawn(world.request(stranger, takes_s=1))
-        await world.clock.advance(5)
-        assert world.flow.flow_of(stranger).level.name == "catch-all"
-        assert limit <= world.done["odd"] < 70 and world.done["odd"] + world.rejected["odd"] == 70
-        assert world.flow.flow_of(stranger).counters.rejected == {"concurrency-limit": world.rejected["odd"]}
-
-    run(scenario)
+            server.spawn(server.request(stranger, takes_s=1))
+        await server.clock.advance(5)
+        assert server.flow.flow_of(stranger).level.name == "catch-all"
+        assert limit <= server.done["odd"] < 70 and server.done["odd"] + server.rejected["odd"] == 70
+        assert server.flow.flow_of(stranger).counters.rejected == {"concurrency-limit": server.rejected["odd"]}
 
 
-def test_disconnected_client_is_removed_from_the_queue():
-    async def scenario(world):
+async def test_disconnected_client_is_removed_from_the_queue():
+    async with flow_controlled() as server:
         for _ in range(60):
-            world.spawn(world.request(creating(tenant("slow")), takes_s=5))
-        task = asyncio.create_task(world.request(creating(tenant("gone"))))
-        await world.clock.advance(0.1)
+            server.spawn(server.request(creating(tenant("slow")), takes_s=5))
+        task = asyncio.create_task(server.request(creating(tenant("gone"))))
+        await server.clock.advance(0.1)
         task.cancel()
-        await world.clock.advance(12)
-        assert world.done["gone"] == 0 and world.done["slow"] == 60
-
-    run(scenario)
+        await server.clock.advance(12)
+        assert server.done["gone"] == 0 and server.done["slow"] == 60
 
 
-def test_continued_rejections_double_retry_after():
-    async def scenario(world):
-        world.objects.put(
+async def test_continued_rejections_double_retry_after():
+    async with flow_controlled() as server:
+        server.objects.put(
             PRIORITY_LEVEL_CONFIGURATION,
             {
                 "metadata": {"name": "none"},
@@ -230,27 +213,25 @@ def test_continued_rejections_double_retry_after():
             ],
         }
         spec = {"matchingPrecedence": 5, "priorityLevelConfiguration": {"name": "none"}, "rules": [rule]}
-        world.objects.put(FLOW_SCHEMA, {"metadata": {"name": "x", "uid": "x"}, "spec": spec})
+        server.objects.put(FLOW_SCHEMA, {"metadata": {"name": "x", "uid": "x"}, "spec": spec})
         asked, waits = creating(tenant("x")), []
-        world.spawn(world.request(asked, takes_s=100))  # alone, it may run, so none is rejected for ever
-        await world.clock.advance(0.5)
-        flow = world.flow.flow_of(asked)
+        server.spawn(server.request(asked, takes_s=100))  # alone, it may run, so none is rejected for ever
+        await server.clock.advance(0.5)
+        flow = server.flow.flow_of(asked)
         for _ in range(20):
             for _ in range(10):
                 with pytest.raises(TooManyRequests) as caught:
-                    await world.flow.wait(flow, 1, True)
+                    await server.flow.wait(flow, 1, True)
             waits.append(caught.value.details["retryAfterSeconds"])
-            await world.clock.advance(1)
+            await server.clock.advance(1)
         assert waits[:4] == [1, 2, 2, 4] and max(waits) == 16
-        await world.clock.advance(100)
-
-    run(scenario)
+        await server.clock.advance(100)
 
 
-def test_changed_objects_take_effect_at_once():
-    async def scenario(world):
+async def test_changed_objects_take_effect_at_once():
+    async with flow_controlled() as server:
         asked = creating(tenant("a"))
-        assert world.flow.flow_of(asked).level.name == "global-default"
+        assert server.flow.flow_of(asked).level.name == "global-default"
         spec = {
             "matchingPrecedence": 10,
             "priorityLevelConfiguration": {"name": "workload-high"},
@@ -259,22 +240,18 @@ def test_changed_objects_take_effect_at_once():
                 "resourceRules": [{"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"], "namespaces": ["*"]}],
             }],
         }  # fmt: skip
-        world.objects.put(FLOW_SCHEMA, {"metadata": {"name": "mine", "uid": "1"}, "spec": spec})
-        assert world.flow.flow_of(asked).level.name == "workload-high"
+        server.objects.put(FLOW_SCHEMA, {"metadata": {"name": "mine", "uid": "1"}, "spec": spec})
+        assert server.flow.flow_of(asked).level.name == "workload-high"
         dangling = {**spec, "priorityLevelConfiguration": {"name": "nowhere"}}
-        world.objects.put(FLOW_SCHEMA, {"metadata": {"name": "mine", "uid": "1"}, "spec": dangling})
-        assert world.flow.flow_of(asked).level.name == "global-default"
-
-    run(scenario)
+        server.objects.put(FLOW_SCHEMA, {"metadata": {"name": "mine", "uid": "1"}, "spec": dangling})
+        assert server.flow.flow_of(asked).level.name == "global-default"
 
 
-def test_without_any_objects_the_mandatory_ones_hold():
-    async def scenario(world):
-        assert world.flow.flow_of(creating(ADMIN)).level.exempt
-        level = world.flow.flow_of(creating(tenant("a"))).level
+async def test_without_any_objects_the_mandatory_ones_hold():
+    async with flow_controlled(defaults=False) as server:
+        assert server.flow.flow_of(creating(ADMIN)).level.exempt
+        level = server.flow.flow_of(creating(tenant("a"))).level
         assert (level.name, level.limit) == ("catch-all", 60)
-
-    run(scenario, defaults=False)
 
 
 @pytest.mark.parametrize(

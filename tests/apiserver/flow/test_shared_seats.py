@@ -135,19 +135,16 @@ def test_full_table_reuses_only_rows_of_idle_levels(monkeypatch):
     assert [server.take(1, 1, NODE), server.take(0, 1, TENANT)] == [1, 0]
 
 
-def test_a_worker_that_stops_with_the_lock_leaves_the_others_their_reserved_seats(monkeypatch):
+async def test_a_worker_that_stops_with_the_lock_leaves_the_others_their_reserved_seats(monkeypatch):
     monkeypatch.setattr(shared_numbers, "WAIT_S", 0.0)
 
-    async def main():
-        server = Server(2, 600, defaults=True)
-        worker = server.workers[0]
-        flow = worker.flow_of(NODE)
-        with server.worker_group[1].seats.lock:
-            assert server.take(0, 600, NODE) == flow.level.limit > 0
-            waiting = asyncio.create_task(worker.wait(flow, 1, False))
-            await server.clock.advance(2.0)
-            assert not waiting.done() and flow.level.current().limit == flow.level.limit
-        await server.clock.advance(POLL_S)
-        assert waiting.result().width == 1
-
-    asyncio.run(main())
+    server = Server(2, 600, defaults=True)
+    worker = server.workers[0]
+    flow = worker.flow_of(NODE)
+    with server.worker_group[1].seats.lock:
+        assert server.take(0, 600, NODE) == flow.level.limit > 0
+        waiting = asyncio.create_task(worker.wait(flow, 1, False))
+        await server.clock.advance(2.0)
+        assert not waiting.done() and flow.level.current().limit == flow.level.limit
+    await server.clock.advance(POLL_S)
+    assert waiting.result().width == 1

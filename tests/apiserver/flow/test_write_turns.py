@@ -6,7 +6,7 @@ from kajitori.apiserver.flow.write_turns import WRITES_A_TURN, WriteTurns
 from kajitori.testing.cluster import ControlPlane
 
 
-def begin_all(count, cancelled=()):
+async def begin_all(count, cancelled=()):
     """The turn of the event loop in which each write of a burst begins, by its number."""
     turns, begun, turn = WriteTurns(), {}, 0
 
@@ -15,41 +15,34 @@ def begin_all(count, cancelled=()):
             await waiting
         begun[number] = turn
 
-    async def scenario():
-        nonlocal turn
-        writes = [asyncio.ensure_future(write(number)) for number in range(count)]
-        while not all(each.done() for each in writes):
-            await asyncio.sleep(0)
-            turn += 1
-            for number in cancelled:
-                writes[number].cancel()
+    writes = [asyncio.ensure_future(write(number)) for number in range(count)]
+    while not all(each.done() for each in writes):
         await asyncio.sleep(0)
-        assert turns.wait() is None
-
-    asyncio.run(scenario())
+        turn += 1
+        for number in cancelled:
+            writes[number].cancel()
+    await asyncio.sleep(0)
+    assert turns.wait() is None
     return begun
 
 
-def test_a_burst_begins_in_order_and_in_slices():
-    begun = begin_all(3 * WRITES_A_TURN + 5)
+async def test_a_burst_begins_in_order_and_in_slices():
+    begun = await begin_all(3 * WRITES_A_TURN + 5)
     assert list(begun) == sorted(begun)
     assert list(Counter(begun.values()).values()) == [WRITES_A_TURN] * 3 + [5]
 
 
-def test_cancelled_writes_release_their_slots():
+async def test_cancelled_writes_release_their_slots():
     cancelled = range(WRITES_A_TURN, 3 * WRITES_A_TURN)
-    begun = begin_all(4 * WRITES_A_TURN, cancelled)
+    begun = await begin_all(4 * WRITES_A_TURN, cancelled)
     assert list(Counter(begun.values()).values()) == [WRITES_A_TURN] * 2
     assert begun.keys().isdisjoint(cancelled)
 
 
-def test_a_read_does_not_wait_behind_a_burst_of_writes():
-    async def scenario():
-        async with ControlPlane() as plane:
-            wanted = [{"metadata": {"name": f"c-{number}", "labels": {"in": "burst"}}} for number in range(100)]
-            writes = asyncio.gather(*(plane.client.create(CONFIG_MAP, each, "default") for each in wanted))
-            read = asyncio.ensure_future(plane.client.list(CONFIG_MAP, "default", label_selector="in=burst"))
-            assert len((await read).items) <= WRITES_A_TURN
-            assert len(await writes) == 100
-
-    asyncio.run(scenario())
+async def test_a_read_does_not_wait_behind_a_burst_of_writes():
+    async with ControlPlane() as plane:
+        wanted = [{"metadata": {"name": f"c-{number}", "labels": {"in": "burst"}}} for number in range(100)]
+        writes = asyncio.gather(*(plane.client.create(CONFIG_MAP, each, "default") for each in wanted))
+        read = asyncio.ensure_future(plane.client.list(CONFIG_MAP, "default", label_selector="in=burst"))
+        assert len((await read).items) <= WRITES_A_TURN
+        assert len(await writes) == 100

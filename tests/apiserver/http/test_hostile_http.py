@@ -200,36 +200,31 @@ def test_slow_client_gets_a_timeout_response(sent, after_s):
     assert [status for status, _ in responds(bytes(transport.written))] == [408] and transport.over
 
 
-def test_trickled_header_bytes_do_not_extend_the_timeout():
-    async def main():
-        server, transport = Server(), Transport()
-        connection = HttpConnection(server)
-        connection.connection_made(transport)
-        for byte in b"GET / HTTP/1.1\r\nHost: aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa":
-            connection.data_received(bytes((byte,)))
-            await server.clock.advance(1)
-            if transport.over:
-                return server.clock.monotonic(), bytes(transport.written)
+async def test_trickled_header_bytes_do_not_extend_the_timeout():
+    server, transport = Server(), Transport()
+    connection = HttpConnection(server)
+    connection.connection_made(transport)
+    for byte in b"GET / HTTP/1.1\r\nHost: aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa":
+        connection.data_received(bytes((byte,)))
+        await server.clock.advance(1)
+        if transport.over:
+            break
+    else:
         raise AssertionError("the header may take as long as it likes")
-
-    _, written = asyncio.run(main())
-    assert written.startswith(b"HTTP/1.1 408 ")
+    assert bytes(transport.written).startswith(b"HTTP/1.1 408 ")
 
 
-def test_a_flood_of_pipelined_requests_is_read_no_faster_than_it_is_served():
-    async def main():
-        server, transport = Server(), Transport()
-        connection = HttpConnection(server)
-        connection.connection_made(transport)
-        sent = 0
-        for _ in range(1000):
-            connection.data_received(b"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n" * 2)
-            sent += 2
-            if transport.paused:
-                break
-        assert sent <= LIMITS.pipelined_max + 3
-        for _ in range(sent * 5):
-            await asyncio.sleep(0)
-        assert len(server.requests) == sent and not transport.paused
-
-    asyncio.run(main())
+async def test_a_flood_of_pipelined_requests_is_read_no_faster_than_it_is_served():
+    server, transport = Server(), Transport()
+    connection = HttpConnection(server)
+    connection.connection_made(transport)
+    sent = 0
+    for _ in range(1000):
+        connection.data_received(b"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n" * 2)
+        sent += 2
+        if transport.paused:
+            break
+    assert sent <= LIMITS.pipelined_max + 3
+    for _ in range(sent * 5):
+        await asyncio.sleep(0)
+    assert len(server.requests) == sent and not transport.paused

@@ -2,10 +2,10 @@
 
 import asyncio
 import gzip
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 
 import pytest
-import uvloop
 
 from kajitori.apiserver.http import encoding
 from kajitori.apiserver.http.limits import Limits
@@ -15,6 +15,11 @@ from kajitori.apiserver.requests.types import Request
 from kajitori.kit.clock import SystemClock, VirtualClock
 
 LIMITS = Limits(header_bytes_max=2048, body_bytes_max=4096, pipelined_max=2, write_buffer_bytes=1024)
+
+
+@pytest.fixture
+def anyio_backend():
+    return "asyncio", {"use_uvloop": True}  # the event loop of production
 
 
 class Ticker:
@@ -79,18 +84,17 @@ class Site:
         raise RuntimeError("the source failed")
 
 
-def serve(scenario: Callable[[Site, HttpServer, int], Awaitable[None]], limits=LIMITS, clock=None) -> None:
-    async def main():
-        site = Site()
-        server = HttpServer(site, clock or SystemClock(), limits)
-        port = await server.start("127.0.0.1", 0)
-        try:
-            await asyncio.wait_for(scenario(site, server, port), 60)
-        finally:
-            site.release.set()
-            await server.drain(1)
-
-    uvloop.run(main())  # the event loop of production
+@asynccontextmanager
+async def serving_site(limits=LIMITS, clock=None) -> AsyncIterator[tuple[Site, HttpServer, int]]:
+    site = Site()
+    server = HttpServer(site, clock or SystemClock(), limits)
+    port = await server.start("127.0.0.1", 0)
+    try:
+        async with asyncio.timeout(60):
+            yield site, server, port
+    finally:
+        site.release.set()
+        await server.drain(1)
 
 
 async def respond(reader) -> tuple[int, dict[str, str], bytes]:
@@ -111,19 +115,17 @@ async def chunks(reader):
     await reader.readline()
 
 
-def test_many_requests_on_one_connection_are_served_in_order():
-    async def scenario(site, server, port):
+async def test_many_requests_on_one_connection_are_served_in_order():
+    async with serving_site() as (_site, _server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(b"".join(b"GET /%d HTTP/1.1\r\nHost: x\r\n\r\n" % i for i in range(40)))
         for index in range(40):
             assert (await respond(reader))[2] == b"/%d" % index
         writer.close()
 
-    serve(scenario)
 
-
-def test_a_pipelined_request_waits_for_the_one_before():
-    async def scenario(site, server, port):
+async def test_a_pipelined_request_waits_for_the_one_before():
+    async with serving_site() as (site, _server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(b"GET /slow HTTP/1.1\r\nHost: x\r\n\r\nGET /fast HTTP/1.1\r\nHost: x\r\n\r\n")
         while not site.requests:
@@ -133,11 +135,9 @@ def test_a_pipelined_request_waits_for_the_one_before():
         assert (await respond(reader))[2] == b"/fast"
         writer.close()
 
-    serve(scenario)
 
-
-def test_a_request_may_arrive_byte_by_byte():
-    async def scenario(site, server, port):
+async def test_a_request_may_arrive_byte_by_byte():
+    async with serving_site() as (site, _server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         for byte in b"POST /echo?a=b%20c HTTP/1.1\r\nHost: x\r\nX-Two: 1\r\nX-Two: 2\r\nContent-Length: 4\r\n\r\nbody":
             writer.write(bytes([byte]))
@@ -147,11 +147,9 @@ def test_a_request_may_arrive_byte_by_byte():
         assert request.query.get("a") == "b c" and request.headers["x-two"] == "1, 2"
         writer.close()
 
-    serve(scenario)
 
-
-def test_chunked_bodies_expectations_head_and_closing():
-    async def scenario(site, server, port):
+async def test_chunked_bodies_expectations_head_and_closing():
+    async with serving_site() as (_site, _server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(b"POST /echo HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\nExpect: 100-continue\r\n\r\n")
         assert await reader.readuntil(b"\r\n\r\n") == b"HTTP/1.1 100 Continue\r\n\r\n"
@@ -167,18 +165,14 @@ def test_chunked_bodies_expectations_head_and_closing():
         assert await reader.read() == b""
         writer.close()
 
-    serve(scenario)
 
-
-def test_percent_encoding_and_absolute_targets():
-    async def scenario(site, server, port):
+async def test_percent_encoding_and_absolute_targets():
+    async with serving_site() as (site, _server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(b"GET http://host/a%20b?q HTTP/1.1\r\nHost: x\r\n\r\n")
         assert (await respond(reader))[2] == b"/a b"
         assert site.requests[0].raw_path == "/a%20b"
         writer.close()
-
-    serve(scenario)
 
 
 @pytest.mark.parametrize(
@@ -193,8 +187,8 @@ def test_percent_encoding_and_absolute_targets():
         (b"POST /echo HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n1388\r\n" + b"x" * 5000 + b"\r\n", 413),
     ],
 )
-def test_malformed_request_is_rejected_and_the_connection_closed(sent, status):
-    async def scenario(site, server, port):
+async def test_malformed_request_is_rejected_and_the_connection_closed(sent, status):
+    async with serving_site() as (site, _server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(sent)
         assert (await respond(reader))[0] == status
@@ -202,13 +196,11 @@ def test_malformed_request_is_rejected_and_the_connection_closed(sent, status):
         assert site.requests == []
         writer.close()
 
-    serve(scenario)
 
-
-def test_unfinished_request_times_out():
+async def test_unfinished_request_times_out():
     clock = VirtualClock()
 
-    async def scenario(site, server, port):
+    async with serving_site(clock=clock) as (_site, server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(b"GET / HTTP/1.1\r\nHost: ")
         while not any(connection._incoming for connection in server._connections):
@@ -218,13 +210,11 @@ def test_unfinished_request_times_out():
         assert await reader.read() == b""
         writer.close()
 
-    serve(scenario, clock=clock)
 
-
-def test_an_idle_connection_is_closed_and_a_busy_one_is_not():
+async def test_an_idle_connection_is_closed_and_a_busy_one_is_not():
     clock = VirtualClock()
 
-    async def scenario(site, server, port):
+    async with serving_site(clock=clock) as (site, _server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(b"GET /slow HTTP/1.1\r\nHost: x\r\n\r\n")
         while not site.requests:
@@ -236,11 +226,9 @@ def test_an_idle_connection_is_closed_and_a_busy_one_is_not():
         assert await reader.read() == b""
         writer.close()
 
-    serve(scenario, clock=clock)
 
-
-def test_more_connections_than_allowed_are_closed():
-    async def scenario(site, server, port):
+async def test_more_connections_than_allowed_are_closed():
+    async with serving_site(limits=Limits(connections_max=1)) as (_site, _server, port):
         held = await asyncio.open_connection("127.0.0.1", port)
         held[1].write(b"GET /a HTTP/1.1\r\nHost: x\r\n\r\n")
         await respond(held[0])
@@ -251,11 +239,9 @@ def test_more_connections_than_allowed_are_closed():
         writer.close()
         held[1].close()
 
-    serve(scenario, limits=Limits(connections_max=1))
 
-
-def test_gzip_only_for_large_bodies_and_only_when_asked():
-    async def scenario(site, server, port):
+async def test_gzip_only_for_large_bodies_and_only_when_asked():
+    async with serving_site() as (_site, _server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(b"GET /large HTTP/1.1\r\nHost: x\r\n\r\n")
         _, headers, body = await respond(reader)
@@ -268,27 +254,24 @@ def test_gzip_only_for_large_bodies_and_only_when_asked():
         assert "content-encoding" not in headers
         writer.close()
 
-    serve(scenario)
 
-
-def test_a_large_document_is_compressed_as_it_is_streamed():
+async def test_a_large_document_is_compressed_as_it_is_streamed():
     async def pieces():
         for letter in b"abc":
             yield bytes([letter]) * 1000
 
-    async def main():
-        response = Response(stream=pieces(), document_bytes=1 << 30)
-        assert encoding.wants_gzip(response, "gzip") and not encoding.wants_gzip(response, "")
-        assert not encoding.wants_gzip(Response(stream=response.stream), "gzip")
-        packed = encoding.gzipped(response)
-        assert ("Content-Encoding", "gzip") in packed.headers
-        return gzip.decompress(b"".join([piece async for piece in packed.stream]))
+    response = Response(stream=pieces(), document_bytes=1 << 30)
+    assert encoding.wants_gzip(response, "gzip") and not encoding.wants_gzip(response, "")
+    assert not encoding.wants_gzip(Response(stream=response.stream), "gzip")
+    packed = encoding.gzipped(response)
+    assert ("Content-Encoding", "gzip") in packed.headers
+    assert (
+        gzip.decompress(b"".join([piece async for piece in packed.stream])) == b"a" * 1000 + b"b" * 1000 + b"c" * 1000
+    )
 
-    assert asyncio.run(main()) == b"a" * 1000 + b"b" * 1000 + b"c" * 1000
 
-
-def test_a_pushed_stream_and_the_next_request_on_its_connection():
-    async def scenario(site, server, port):
+async def test_a_pushed_stream_and_the_next_request_on_its_connection():
+    async with serving_site() as (site, _server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(b"GET /watch HTTP/1.1\r\nHost: x\r\n\r\n")
         await reader.readuntil(b"\r\n\r\n")
@@ -303,22 +286,18 @@ def test_a_pushed_stream_and_the_next_request_on_its_connection():
         assert (await respond(reader))[2] == b"/next"
         writer.close()
 
-    serve(scenario)
 
-
-def test_a_stream_stops_when_its_reader_has_gone():
-    async def scenario(site, server, port):
+async def test_a_stream_stops_when_its_reader_has_gone():
+    async with serving_site() as (site, _server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(b"GET /watch HTTP/1.1\r\nHost: x\r\n\r\n")
         await reader.readuntil(b"\r\n\r\n")
         writer.close()
         await site.ticker.stopped.wait()
 
-    serve(scenario)
 
-
-def test_slow_reader_causes_backpressure():
-    async def scenario(site, server, port):
+async def test_slow_reader_causes_backpressure():
+    async with serving_site() as (site, _server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port, limit=1024)
         writer.write(b"GET /watch HTTP/1.1\r\nHost: x\r\n\r\n")
         await reader.readuntil(b"\r\n\r\n")
@@ -331,11 +310,9 @@ def test_slow_reader_causes_backpressure():
         assert not sink.writable
         writer.transport.abort()
 
-    serve(scenario)
 
-
-def test_others_are_served_while_a_large_body_waits_for_its_reader():
-    async def scenario(site, server, port):
+async def test_others_are_served_while_a_large_body_waits_for_its_reader():
+    async with serving_site() as (_site, _server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port, limit=1024)
         writer.write(b"GET /huge HTTP/1.1\r\nHost: x\r\n\r\nGET /next HTTP/1.1\r\nHost: x\r\n\r\n")
         await reader.readuntil(b"\r\n\r\n")
@@ -347,11 +324,9 @@ def test_others_are_served_while_a_large_body_waits_for_its_reader():
         asking.close()
         writer.close()
 
-    serve(scenario)
 
-
-def test_pulled_stream_completes_or_aborts_visibly():
-    async def scenario(site, server, port):
+async def test_pulled_stream_completes_or_aborts_visibly():
+    async with serving_site() as (_site, _server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(b"GET /stream HTTP/1.1\r\nHost: x\r\n\r\n")
         assert (await respond(reader))[2] == b"012"
@@ -360,21 +335,17 @@ def test_pulled_stream_completes_or_aborts_visibly():
             await respond(reader)
         writer.close()
 
-    serve(scenario)
 
-
-def test_http_1_0_stream_ends_by_closing_the_connection():
-    async def scenario(site, server, port):
+async def test_http_1_0_stream_ends_by_closing_the_connection():
+    async with serving_site() as (_site, _server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(b"GET /stream HTTP/1.0\r\n\r\n")
         assert (await reader.read()).endswith(b"\r\n\r\n012")
         writer.close()
 
-    serve(scenario)
 
-
-def test_an_upgrade_hands_over_the_connection_with_what_was_read():
-    async def scenario(site, server, port):
+async def test_an_upgrade_hands_over_the_connection_with_what_was_read():
+    async with serving_site() as (_site, _server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(b"GET /upgrade HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: echo\r\n\r\nearly")
         assert (await reader.readuntil(b"\r\n\r\n")).startswith(b"HTTP/1.1 101")
@@ -385,11 +356,9 @@ def test_an_upgrade_hands_over_the_connection_with_what_was_read():
         assert await reader.read() == b""
         writer.close()
 
-    serve(scenario)
 
-
-def test_declined_upgrade_is_served_as_a_normal_request():
-    async def scenario(site, server, port):
+async def test_declined_upgrade_is_served_as_a_normal_request():
+    async with serving_site() as (_site, _server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         upgrade = b"GET /plain HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n"
         writer.write(upgrade + b"GET /next HTTP/1.1\r\nHost: x\r\n\r\n")
@@ -397,11 +366,9 @@ def test_declined_upgrade_is_served_as_a_normal_request():
         assert (await respond(reader))[2] == b"/next"
         writer.close()
 
-    serve(scenario)
 
-
-def test_drain_finishes_active_requests_and_accepts_no_new_ones():
-    async def scenario(site, server, port):
+async def test_drain_finishes_active_requests_and_accepts_no_new_ones():
+    async with serving_site() as (site, server, port):
         busy = await asyncio.open_connection("127.0.0.1", port)
         busy[1].write(b"GET /slow HTTP/1.1\r\nHost: x\r\n\r\n")
         watching = await asyncio.open_connection("127.0.0.1", port)
@@ -420,5 +387,3 @@ def test_drain_finishes_active_requests_and_accepts_no_new_ones():
             await asyncio.open_connection("127.0.0.1", port)
         for _, writer in (busy, watching, idle):
             writer.close()
-
-    serve(scenario)

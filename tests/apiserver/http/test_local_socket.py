@@ -2,10 +2,10 @@
 
 import asyncio
 import stat
+from contextlib import asynccontextmanager
 from dataclasses import replace
 
 import pytest
-import uvloop
 
 from kajitori.apiserver.authn import pki
 from kajitori.apiserver.authn.anchors import Anchors
@@ -19,25 +19,26 @@ from kajitori.kit.clock import SystemClock
 from kajitori.kit.greeting import Greeting
 
 
+@pytest.fixture
+def anyio_backend():
+    return "asyncio", {"use_uvloop": True}  # the event loop of production
+
+
 async def _site(request):
     assert request.connection is not None
     return Response(200, request.connection.peer.encode(), "text/plain")
 
 
-def test_socket_owner_is_served_as_a_local_client(tmp_path):
-    async def main():
-        server, path = HttpServer(_site, SystemClock()), tmp_path / "api.sock"
-        path.write_text("of an earlier process")
-        await server.start_locally(path)
-        reader, writer = await asyncio.open_unix_connection(path)
-        writer.write(b"GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
-        response = await reader.read()
-        writer.close()
-        mode = path.stat().st_mode  # from Python 3.13 on, closing the server deletes the file
-        await server.drain(1)
-        return mode, response
-
-    mode, response = uvloop.run(main())
+async def test_socket_owner_is_served_as_a_local_client(tmp_path):
+    server, path = HttpServer(_site, SystemClock()), tmp_path / "api.sock"
+    path.write_text("of an earlier process")
+    await server.start_locally(path)
+    reader, writer = await asyncio.open_unix_connection(path)
+    writer.write(b"GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
+    response = await reader.read()
+    writer.close()
+    mode = path.stat().st_mode  # from Python 3.13 on, closing the server deletes the file
+    await server.drain(1)
     assert stat.S_IMODE(mode) == 0o600
     assert response.endswith(b"\r\n\r\n127.0.0.1")
 
@@ -60,27 +61,25 @@ async def _who(request):
     )
 
 
-def _served(folder, client):
-    async def main():
-        serving = pki.issue_serving(CA, "server", ("127.0.0.1",), NOW_S)
-        for name, content in (("crt", serving.certificate), ("key", serving.key), ("ca", CA.certificate)):
-            (folder / name).write_bytes(content)
-        tls = ServingTls(TlsSettings(shown=KeyPair(folder / "crt", folder / "key"), cas=(folder / "ca",)))
-        server = HttpServer(_who, SystemClock())
-        await server.start_locally(folder / "api.sock", tls.cas)
-        try:
-            return await client(await server.start("127.0.0.1", 0, tls.front))
-        finally:
-            await server.drain(1)
-
-    return uvloop.run(main())
+@asynccontextmanager
+async def _serving(folder):
+    serving = pki.issue_serving(CA, "server", ("127.0.0.1",), NOW_S)
+    for name, content in (("crt", serving.certificate), ("key", serving.key), ("ca", CA.certificate)):
+        (folder / name).write_bytes(content)
+    tls = ServingTls(TlsSettings(shown=KeyPair(folder / "crt", folder / "key"), cas=(folder / "ca",)))
+    server = HttpServer(_who, SystemClock())
+    await server.start_locally(folder / "api.sock", tls.cas)
+    try:
+        yield await server.start("127.0.0.1", 0, tls.front)
+    finally:
+        await server.drain(1)
 
 
 @pytest.mark.parametrize(
     ("issue", "expected"), [(pki.issue_client, b"anna 127.0.0.1 socket"), (pki.issue_person, b"anna 127.0.0.1 TLS")]
 )
-def test_certificate_authenticates_on_the_socket_or_falls_back_to_tls(tmp_path, issue, expected):
-    async def client(port):
+async def test_certificate_authenticates_on_the_socket_or_falls_back_to_tls(tmp_path, issue, expected):
+    async with _serving(tmp_path) as port:
         pair = issue(CA, "anna", (), NOW_S)
         access = ClusterAccess(
             server=f"https://127.0.0.1:{port}",
@@ -92,9 +91,8 @@ def test_certificate_authenticates_on_the_socket_or_falls_back_to_tls(tmp_path, 
         transport = Transport(access, SystemClock(), "tests", TransportSettings())
         responses = [(await transport.request("GET", "/", b"", {})).body for _ in range(3)]
         await transport.close()
-        return responses
 
-    assert _served(tmp_path, client) == [expected] * 3
+    assert responses == [expected] * 3
 
 
 async def _send(path, greeting):
@@ -108,12 +106,12 @@ async def _send(path, greeting):
     return response
 
 
-def test_a_greeting_identifies_only_its_own_connection(tmp_path):
-    async def client(port):
+async def test_a_greeting_identifies_only_its_own_connection(tmp_path):
+    async with _serving(tmp_path):
         lines = (GREETING.encode(), b"", Greeting("::1", BEN.certificate, BEN.key).encode())
-        return [(await _send(tmp_path / "api.sock", line)).rpartition(b"\n")[2] for line in lines]
+        result = [(await _send(tmp_path / "api.sock", line)).rpartition(b"\n")[2] for line in lines]
 
-    assert _served(tmp_path, client) == [b"anna 127.0.0.2 socket", b"nobody 127.0.0.1 socket", b"ben ::1 socket"]
+    assert result == [b"anna 127.0.0.2 socket", b"nobody 127.0.0.1 socket", b"ben ::1 socket"]
 
 
 @pytest.mark.parametrize(
@@ -127,7 +125,8 @@ def test_a_greeting_identifies_only_its_own_connection(tmp_path):
     ],
     ids=["another key", "no key", "another CA", "no address", "endless"],
 )
-def test_a_bad_greeting_ends_the_connection(tmp_path, line, reason):
-    response = _served(tmp_path, lambda port: _send(tmp_path / "api.sock", line))
+async def test_a_bad_greeting_ends_the_connection(tmp_path, line, reason):
+    async with _serving(tmp_path):
+        response = await _send(tmp_path / "api.sock", line)
     assert response.startswith(b"HTTP/1.1 400 ")
     assert reason in response

@@ -1,7 +1,6 @@
 """Everything that is pushed in one turn of the event loop is written to the connection at once."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
 
 from kajitori.apiserver.http.sink import PENDING_BYTES_MAX, ResponseSink, SharedChunk
 from kajitori.apiserver.requests.response import Response
@@ -41,87 +40,62 @@ async def turn() -> None:
     await asyncio.sleep(0)
 
 
-def run(test: Callable[[], Awaitable[None]]) -> None:
-    async def main() -> None:
-        await test()
-
-    asyncio.run(main())
-
-
-def test_writes_of_one_loop_iteration_form_one_chunk() -> None:
-    async def test() -> None:
-        connection, _, to = sink()
-        to.write(b"one\n")
-        to.write(b"two\n")
-        assert connection.written == []
-        await turn()
-        to.write(b"three\n")
-        await turn()
-        assert connection.written == [b"8\r\none\ntwo\n\r\n", b"6\r\nthree\n\r\n"]
-
-    run(test)
+async def test_writes_of_one_loop_iteration_form_one_chunk() -> None:
+    connection, _, to = sink()
+    to.write(b"one\n")
+    to.write(b"two\n")
+    assert connection.written == []
+    await turn()
+    to.write(b"three\n")
+    await turn()
+    assert connection.written == [b"8\r\none\ntwo\n\r\n", b"6\r\nthree\n\r\n"]
 
 
-def test_broadcast_is_framed_once_and_written_immediately() -> None:
-    async def test() -> None:
-        shared = SharedChunk()
-        (a, _, to_a), (b, _, to_b), (c, _, to_c) = sink(shared), sink(shared), sink(shared)
-        lines = [b"1\n", b"2\n"]
-        for to in (to_a, to_b):
-            to.write_all(lines)
-        to_c.write_all([b"2\n"])
-        assert a.written[0] is b.written[0]
-        assert c.written == [b"2\r\n2\n\r\n"]
-
-    run(test)
+async def test_broadcast_is_framed_once_and_written_immediately() -> None:
+    shared = SharedChunk()
+    (a, _, to_a), (b, _, to_b), (c, _, to_c) = sink(shared), sink(shared), sink(shared)
+    lines = [b"1\n", b"2\n"]
+    for to in (to_a, to_b):
+        to.write_all(lines)
+    to_c.write_all([b"2\n"])
+    assert a.written[0] is b.written[0]
+    assert c.written == [b"2\r\n2\n\r\n"]
 
 
-def test_broadcast_is_written_after_pending_data() -> None:
-    async def test() -> None:
-        connection, _, to = sink()
-        to.write(b"backlog\n")
-        to.write_all([b"news\n", b"more\n"])
-        await turn()
-        assert connection.written == [b"12\r\nbacklog\nnews\nmore\n\r\n"]
-
-    run(test)
+async def test_broadcast_is_written_after_pending_data() -> None:
+    connection, _, to = sink()
+    to.write(b"backlog\n")
+    to.write_all([b"news\n", b"more\n"])
+    await turn()
+    assert connection.written == [b"12\r\nbacklog\nnews\nmore\n\r\n"]
 
 
-def test_end_flushes_pending_data_and_stop_discards_it() -> None:
-    async def test() -> None:
-        (ended, _, to_ended), (stopped, _, to_stopped) = sink(), sink()
-        to_ended.write(b"last\n")
-        to_stopped.write(b"never\n")
-        to_ended.end()
-        to_stopped.stop()
-        await turn()
-        assert ended.written == [b"5\r\nlast\n\r\n", b"END"] and stopped.written == []
-
-    run(test)
+async def test_end_flushes_pending_data_and_stop_discards_it() -> None:
+    (ended, _, to_ended), (stopped, _, to_stopped) = sink(), sink()
+    to_ended.write(b"last\n")
+    to_stopped.write(b"never\n")
+    to_ended.end()
+    to_stopped.stop()
+    await turn()
+    assert ended.written == [b"5\r\nlast\n\r\n", b"END"] and stopped.written == []
 
 
-def test_source_is_paused_and_resumed_by_backpressure() -> None:
-    async def test() -> None:
-        connection, source, to = sink()
-        to.write(b"x" * PENDING_BYTES_MAX)
-        assert not to.writable and source.asked == 0
-        await turn()
-        assert to.writable and source.asked == 1 and len(connection.written) == 1
-        to.write(b"x" * PENDING_BYTES_MAX)
-        connection.writable = False
-        await turn()
-        assert not to.writable and source.asked == 1  # the connection itself will ask for more
-
-    run(test)
+async def test_source_is_paused_and_resumed_by_backpressure() -> None:
+    connection, source, to = sink()
+    to.write(b"x" * PENDING_BYTES_MAX)
+    assert not to.writable and source.asked == 0
+    await turn()
+    assert to.writable and source.asked == 1 and len(connection.written) == 1
+    to.write(b"x" * PENDING_BYTES_MAX)
+    connection.writable = False
+    await turn()
+    assert not to.writable and source.asked == 1  # the connection itself will ask for more
 
 
-def test_failed_write_closes_only_its_own_connection() -> None:
-    async def test() -> None:
-        (broken, _, to_broken), (whole, _, to_whole) = sink(), sink()
-        broken.write = lambda data: 1 / 0  # type: ignore[assignment,method-assign,return-value]
-        for to in (to_broken, to_whole):
-            to.write(b"news\n")
-        await turn()
-        assert broken.written == [b"BROKEN OFF"] and len(whole.written) == 1
-
-    run(test)
+async def test_failed_write_closes_only_its_own_connection() -> None:
+    (broken, _, to_broken), (whole, _, to_whole) = sink(), sink()
+    broken.write = lambda data: 1 / 0  # type: ignore[assignment,method-assign,return-value]
+    for to in (to_broken, to_whole):
+        to.write(b"news\n")
+    await turn()
+    assert broken.written == [b"BROKEN OFF"] and len(whole.written) == 1

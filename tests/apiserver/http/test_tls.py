@@ -6,9 +6,9 @@ import ipaddress
 import shutil
 import socket
 import ssl
+from contextlib import asynccontextmanager
 
 import pytest
-import uvloop
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
@@ -23,6 +23,11 @@ from kajitori.client.trusted_cas import trusting
 from kajitori.kit.clock import SystemClock
 
 START, END = (datetime.datetime(year, 1, 1, tzinfo=datetime.UTC) for year in (2020, 2100))
+
+
+@pytest.fixture
+def anyio_backend():
+    return "asyncio", {"use_uvloop": True}  # the event loop of production
 
 
 def certificate(name, issuer=None, *, ca=False, end=END, purpose=None):
@@ -94,48 +99,41 @@ async def fetch(port, tls):
     return body.decode()
 
 
-def serve(folder, scenario, handshake_timeout_s=60.0):
+@asynccontextmanager
+async def serving_files(folder, handshake_timeout_s=60.0):
     async def application(request):
         found = x509.load_der_x509_certificate(request.certificate) if request.certificate else None
         return Response(200, (found.subject.rfc4514_string() if found else "nobody").encode())
 
-    async def main():
-        server = HttpServer(application, SystemClock(), Limits(handshake_timeout_s=handshake_timeout_s))
-        tls = server_context(folder / "server.crt", folder / "server.key", folder / "ca.crt")
-        port = await server.start("127.0.0.1", 0, tls)
-        await asyncio.wait_for(scenario(port), 60)
-        await server.drain(1)
-
-    uvloop.run(main())
+    server = HttpServer(application, SystemClock(), Limits(handshake_timeout_s=handshake_timeout_s))
+    tls = server_context(folder / "server.crt", folder / "server.key", folder / "ca.crt")
+    port = await server.start("127.0.0.1", 0, tls)
+    async with asyncio.timeout(60):
+        yield port
+    await server.drain(1)
 
 
-def test_the_peers_certificate_reaches_authentication(folder):
-    async def scenario(port):
+async def test_the_peers_certificate_reaches_authentication(folder):
+    async with serving_files(folder) as port:
         assert await fetch(port, client_context(folder)) == "nobody"
         assert await fetch(port, client_context(folder, "jane")) == "CN=jane"
 
-    serve(folder, scenario)
-
 
 @pytest.mark.filterwarnings("ignore:ssl.TLSVersion")
-def test_old_protocols_are_rejected(folder):
-    async def scenario(port):
+async def test_old_protocols_are_rejected(folder):
+    async with serving_files(folder) as port:
         old = client_context(folder)
         old.minimum_version = ssl.TLSVersion.TLSv1
         old.maximum_version = ssl.TLSVersion.TLSv1_1
         with pytest.raises((ssl.SSLError, ConnectionError)):
             await fetch(port, old)
 
-    serve(folder, scenario)
 
-
-def test_incomplete_handshake_times_out(folder):
-    async def scenario(port):
+async def test_incomplete_handshake_times_out(folder):
+    async with serving_files(folder, handshake_timeout_s=0.1) as port:
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         assert await reader.read() == b""
         writer.close()
-
-    serve(folder, scenario, handshake_timeout_s=0.1)
 
 
 def serving(folder, **more):
@@ -143,19 +141,18 @@ def serving(folder, **more):
     return ServingTls(TlsSettings(shown=pair, cas=(folder / "ca.crt",), **more))
 
 
-def serve_with(tls, scenario):
+@asynccontextmanager
+async def serving_with(tls):
     async def application(request):
         chain = request.connection.chain
         names = [x509.load_der_x509_certificate(der).subject.rfc4514_string() for der in chain]
         return Response(200, " ".join(names).encode() or b"nobody")
 
-    async def main():
-        server = HttpServer(application, SystemClock(), Limits(handshake_timeout_s=60))
-        port = await server.start("127.0.0.1", 0, tls.front)
-        await asyncio.wait_for(scenario(port), 60)
-        await server.drain(1)
-
-    uvloop.run(main())
+    server = HttpServer(application, SystemClock(), Limits(handshake_timeout_s=60))
+    port = await server.start("127.0.0.1", 0, tls.front)
+    async with asyncio.timeout(60):
+        yield port
+    await server.drain(1)
 
 
 async def shown(port, folder, name=None):
@@ -169,29 +166,25 @@ async def shown(port, folder, name=None):
     return x509.load_der_x509_certificate(der).subject.rfc4514_string()
 
 
-def test_verified_client_chain_is_available(folder):
-    async def scenario(port):
+async def test_verified_client_chain_is_available(folder):
+    async with serving_with(serving(folder)) as port:
         assert await fetch(port, client_context(folder, "jane")) == "CN=jane CN=ours"
         assert await fetch(port, client_context(folder, "deep")) == "CN=deep CN=between CN=ours"
         assert await fetch(port, client_context(folder)) == "nobody"
 
-    serve_with(serving(folder), scenario)
-
 
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
 @pytest.mark.parametrize("name", ["mallory", "namesake", "itself", "below", "serving"])
-def test_untrusted_client_connects_without_a_chain(folder, name, version):
-    async def scenario(port):
+async def test_untrusted_client_connects_without_a_chain(folder, name, version):
+    async with serving_with(serving(folder)) as port:
         context = client_context(folder, name)
         context.minimum_version = context.maximum_version = version
         assert await fetch(port, context) == "nobody"
         assert await fetch(port, client_context(folder, "jane")) == "CN=jane CN=ours"
 
-    serve_with(serving(folder), scenario)
-
 
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
-def test_reconnecting_client_is_verified_again(folder, version):
+async def test_reconnecting_client_is_verified_again(folder, version):
     """If an earlier session were resumed, OpenSSL would not know the client's chain any more."""
 
     def twice(port):
@@ -208,26 +201,22 @@ def test_reconnecting_client_is_verified_again(folder, version):
                 assert not tls.session_reused
                 session = tls.session
 
-    async def scenario(port):
+    async with serving_with(serving(folder)) as port:
         await asyncio.to_thread(twice, port)
 
-    serve_with(serving(folder), scenario)
 
-
-def test_expired_client_certificate_connects_and_gets_an_error_message(folder):
-    async def scenario(port):
+async def test_expired_client_certificate_connects_and_gets_an_error_message(folder):
+    async with serving_with(serving(folder)) as port:
         assert await fetch(port, client_context(folder, "late")) == "CN=late CN=ours"
 
-    serve_with(serving(folder), scenario)
 
-
-def test_changed_files_apply_to_new_connections(folder, tmp_path):
+async def test_changed_files_apply_to_new_connections(folder, tmp_path):
     for name in ("server", "ca"):
         shutil.copy(folder / f"{name}.crt", tmp_path)
     shutil.copy(folder / "server.key", tmp_path)
     tls = serving(tmp_path)
 
-    async def scenario(port):
+    async with serving_with(tls) as port:
         assert await fetch(port, client_context(folder, "jane")) == "CN=jane CN=ours"
         assert await shown(port, folder) == "CN=server"
         (tmp_path / "server.crt").write_bytes((folder / "other.crt").read_bytes())
@@ -241,22 +230,18 @@ def test_changed_files_apply_to_new_connections(folder, tmp_path):
         assert await fetch(port, client_context(folder, "mallory")) == "CN=mallory CN=theirs"
         assert await fetch(port, client_context(folder, "jane")) == "nobody"
 
-    serve_with(tls, scenario)
 
-
-def test_sni_names_get_their_own_certificate(folder):
+async def test_sni_names_get_their_own_certificate(folder):
     other = KeyPair(folder / "other.crt", folder / "other.key")
 
-    async def scenario(port):
+    async with serving_with(serving(folder, named=((other, ("a.example.com", "*.example.org")),))) as port:
         assert await shown(port, folder, "a.example.com") == "CN=other"
         assert await shown(port, folder, "b.EXAMPLE.org") == "CN=other"
         assert await shown(port, folder, "a.b.example.org") == "CN=server"
         assert await shown(port, folder) == "CN=server"
 
-    serve_with(serving(folder, named=((other, ("a.example.com", "*.example.org")),)), scenario)
 
-
-def test_only_configured_suites_and_versions_are_negotiated(folder):
+async def test_only_configured_suites_and_versions_are_negotiated(folder):
     async def agreed(port, version):
         context = client_context(folder)
         context.minimum_version = context.maximum_version = version
@@ -265,19 +250,18 @@ def test_only_configured_suites_and_versions_are_negotiated(folder):
         writer.close()
         return cipher
 
-    async def scenario(port):
+    async with serving_with(serving(folder, ciphers=("TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384",))) as port:
         assert await agreed(port, ssl.TLSVersion.TLSv1_2) == "ECDHE-ECDSA-AES256-GCM-SHA384"
         assert (await agreed(port, ssl.TLSVersion.TLSv1_3)).startswith("TLS_")
 
-    serve_with(serving(folder, ciphers=("TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384",)), scenario)
-
-    async def newer(port):
-        with pytest.raises((ssl.SSLError, ConnectionError)):
-            await agreed(port, ssl.TLSVersion.TLSv1_2)
-        assert (await agreed(port, ssl.TLSVersion.TLSv1_3)).startswith("TLS_")
-
-    serve_with(serving(folder, ciphers=("TLS_AES_128_GCM_SHA256",)), newer)
-    serve_with(serving(folder, minimum=ssl.TLSVersion.TLSv1_3), newer)
+    for newer in (
+        serving(folder, ciphers=("TLS_AES_128_GCM_SHA256",)),
+        serving(folder, minimum=ssl.TLSVersion.TLSv1_3),
+    ):
+        async with serving_with(newer) as port:
+            with pytest.raises((ssl.SSLError, ConnectionError)):
+                await agreed(port, ssl.TLSVersion.TLSv1_2)
+            assert (await agreed(port, ssl.TLSVersion.TLSv1_3)).startswith("TLS_")
 
 
 def test_every_configurable_suite_exists_in_openssl():

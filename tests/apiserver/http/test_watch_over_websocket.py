@@ -3,7 +3,7 @@
 import asyncio
 import base64
 import struct
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from typing import Any
 
 import orjson
@@ -12,7 +12,6 @@ import pytest
 from kajitori.api.kinds import core
 from kajitori.testing.cluster import ControlPlane
 
-Scenario = Callable[[ControlPlane], Awaitable[None]]
 PATH = "/api/v1/namespaces/default/configmaps"
 TEXT, BINARY, CLOSE = 1, 2, 8
 
@@ -74,96 +73,75 @@ def watchers(plane: ControlPlane) -> int:
     return plane.server.cache.kind(core.CONFIG_MAP).watcher_count
 
 
-def test_each_event_is_a_text_message(in_cluster: Callable[[Scenario], None]) -> None:
-    async def scenario(plane: ControlPlane) -> None:
-        await plane.add(config_map("a"))
-        browser = await Browser.open(plane, protocols="base64url.bearer.authorization.k8s.io.c2VjcmV0, any.example")
-        assert browser.head.startswith("HTTP/1.1 101 ")
-        assert "Sec-WebSocket-Protocol: any.example\r\n" in browser.head
-        assert await browser.event() == ("ADDED", "a")
-        await plane.add(config_map("b", "x" * 70_000))
-        assert await browser.event() == ("ADDED", "b")
-        browser.writer.close()
-
-    in_cluster(scenario)
+async def test_each_event_is_a_text_message(plane) -> None:
+    await plane.add(config_map("a"))
+    browser = await Browser.open(plane, protocols="base64url.bearer.authorization.k8s.io.c2VjcmV0, any.example")
+    assert browser.head.startswith("HTTP/1.1 101 ")
+    assert "Sec-WebSocket-Protocol: any.example\r\n" in browser.head
+    assert await browser.event() == ("ADDED", "a")
+    await plane.add(config_map("b", "x" * 70_000))
+    assert await browser.event() == ("ADDED", "b")
+    browser.writer.close()
 
 
 @pytest.mark.parametrize(
     ("protocol", "opcode", "decode"),
     [("binary.k8s.io", BINARY, bytes), ("base64.binary.k8s.io", TEXT, base64.b64decode)],
 )
-def test_binary_subprotocol_sends_binary_messages(
-    in_cluster: Callable[[Scenario], None], protocol: str, opcode: int, decode: Callable[[bytes], bytes]
+async def test_binary_subprotocol_sends_binary_messages(
+    plane, protocol: str, opcode: int, decode: Callable[[bytes], bytes]
 ) -> None:
-    async def scenario(plane: ControlPlane) -> None:
-        await plane.add(config_map("a"))
-        browser = await Browser.open(plane, protocols=protocol)
-        kind, payload = await browser.message()
-        assert kind == opcode
-        assert orjson.loads(decode(payload))["object"]["metadata"]["name"] == "a"
-        browser.writer.close()
-
-    in_cluster(scenario)
+    await plane.add(config_map("a"))
+    browser = await Browser.open(plane, protocols=protocol)
+    kind, payload = await browser.message()
+    assert kind == opcode
+    assert orjson.loads(decode(payload))["object"]["metadata"]["name"] == "a"
+    browser.writer.close()
 
 
-def test_watch_timeout_sends_a_close_frame(in_cluster: Callable[[Scenario], None]) -> None:
-    async def scenario(plane: ControlPlane) -> None:
-        browser = await Browser.open(plane, "&timeoutSeconds=5")
-        assert watchers(plane) == 1
-        await plane.virtual.advance(5)
-        assert await browser.message() == (CLOSE, b"\x03\xe8")
-        assert await browser.reader.read() == b""
-        assert watchers(plane) == 0
-        browser.writer.close()
-
-    in_cluster(scenario)
+async def test_watch_timeout_sends_a_close_frame(plane) -> None:
+    browser = await Browser.open(plane, "&timeoutSeconds=5")
+    assert watchers(plane) == 1
+    await plane.virtual.advance(5)
+    assert await browser.message() == (CLOSE, b"\x03\xe8")
+    assert await browser.reader.read() == b""
+    assert watchers(plane) == 0
+    browser.writer.close()
 
 
 @pytest.mark.parametrize("polite", [True, False])
-def test_watch_stops_when_the_client_disconnects(in_cluster: Callable[[Scenario], None], polite: bool) -> None:
-    async def scenario(plane: ControlPlane) -> None:
-        browser = await Browser.open(plane)
-        if polite:
-            browser.say(CLOSE)
-            assert await browser.message() == (CLOSE, b"")
-            assert await browser.reader.read() == b""
-        browser.writer.close()
-        for _ in range(1000):
-            if not watchers(plane):
-                break
-            await asyncio.sleep(0.001)
-        assert watchers(plane) == 0
-
-    in_cluster(scenario)
+async def test_watch_stops_when_the_client_disconnects(plane, polite: bool) -> None:
+    browser = await Browser.open(plane)
+    if polite:
+        browser.say(CLOSE)
+        assert await browser.message() == (CLOSE, b"")
+        assert await browser.reader.read() == b""
+    browser.writer.close()
+    for _ in range(1000):
+        if not watchers(plane):
+            break
+        await asyncio.sleep(0.001)
+    assert watchers(plane) == 0
 
 
-def test_unread_events_are_kept_for_a_slow_client(in_cluster: Callable[[Scenario], None]) -> None:
-    async def scenario(plane: ControlPlane) -> None:
-        for number in range(12):
-            await plane.add(config_map(f"c{number:02}", "x" * 1_000_000))
-        browser = await Browser.open(plane)
-        await plane.add(config_map("last"))
-        names = [(await browser.event())[1] for _ in range(13)]
-        assert names == [*(f"c{number:02}" for number in range(12)), "last"]
-        browser.writer.close()
-
-    in_cluster(scenario)
+async def test_unread_events_are_kept_for_a_slow_client(plane) -> None:
+    for number in range(12):
+        await plane.add(config_map(f"c{number:02}", "x" * 1_000_000))
+    browser = await Browser.open(plane)
+    await plane.add(config_map("last"))
+    names = [(await browser.event())[1] for _ in range(13)]
+    assert names == [*(f"c{number:02}" for number in range(12)), "last"]
+    browser.writer.close()
 
 
-def test_invalid_handshake_gets_a_status_and_starts_no_watch(in_cluster: Callable[[Scenario], None]) -> None:
-    async def scenario(plane: ControlPlane) -> None:
-        browser = await Browser.open(plane, sec_websocket_version="8")
-        assert browser.head.startswith("HTTP/1.1 400 ")
-        assert watchers(plane) == 0
-        browser.writer.close()
-
-    in_cluster(scenario)
+async def test_invalid_handshake_gets_a_status_and_starts_no_watch(plane) -> None:
+    browser = await Browser.open(plane, sec_websocket_version="8")
+    assert browser.head.startswith("HTTP/1.1 400 ")
+    assert watchers(plane) == 0
+    browser.writer.close()
 
 
-def test_another_upgrade_is_declined_and_the_watch_streams(in_cluster: Callable[[Scenario], None]) -> None:
-    async def scenario(plane: ControlPlane) -> None:
-        browser = await Browser.open(plane, upgrade="h2c")
-        assert browser.head.startswith("HTTP/1.1 200 ") and "chunked" in browser.head
-        browser.writer.close()
-
-    in_cluster(scenario)
+async def test_another_upgrade_is_declined_and_the_watch_streams(plane) -> None:
+    browser = await Browser.open(plane, upgrade="h2c")
+    assert browser.head.startswith("HTTP/1.1 200 ") and "chunked" in browser.head
+    browser.writer.close()

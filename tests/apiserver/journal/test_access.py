@@ -15,7 +15,7 @@ from kajitori.apiserver.requests.interfaces import ANONYMOUS, User, Verdict
 from kajitori.apiserver.requests.types import Request
 from kajitori.history.reading import NoJournal, changes, snapshot
 from kajitori.testing.simulated import simulated_cluster
-from tests.support.apiserver.journal import asynchronous, config_map, journaled, reasons, revision_of, set_data
+from tests.support.apiserver.journal import config_map, journaled, reasons, revision_of, set_data
 from tests.support.why import grant, pod
 
 
@@ -38,7 +38,6 @@ async def rejected(question, message):
         await question
 
 
-@asynchronous
 async def test_list_shows_a_kind_in_its_namespace_since_that_was_created():
     async with two_teams() as cluster:
         admin, ann = cluster.client, cluster.client_of("ann")
@@ -65,7 +64,6 @@ async def test_list_shows_a_kind_in_its_namespace_since_that_was_created():
         assert ("configmaps", "a", "closed") in objects(await changes(admin, "a"))
 
 
-@asynchronous
 async def test_get_shows_one_named_object_since_it_was_created():
     async with two_teams() as cluster:
         admin, ann = cluster.client, cluster.client_of("ann")
@@ -88,7 +86,6 @@ async def test_get_shows_one_named_object_since_it_was_created():
         await rejected(changes(ann, "a", "configmaps", "open"), "cannot get")
 
 
-@asynchronous
 async def test_nodes_and_anonymous_users_read_nothing_and_impersonation_applies():
     async with two_teams() as cluster:
         user = pod("p", "a", nodeName="sim-1", volumes=[{"name": "v", "configMap": {"name": "open"}}])
@@ -122,7 +119,6 @@ async def test_nodes_and_anonymous_users_read_nothing_and_impersonation_applies(
         assert {each["resource"] for each in (await as_ann("GET", path))["items"]} == {"pods"}
 
 
-@asynchronous
 async def test_a_webhook_authorizer_is_asked_for_each_kind_and_not_for_each_change():
     class Webhook:
         def __init__(self):

@@ -16,7 +16,7 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.storage.copying import copy_to_sqlite
 from kajitori.storage.memory import MemoryStorage
 from kajitori.storage.sqlite import SqliteStorage
-from tests.support.apiserver.journal import asynchronous, config_map, journaled, reasons, revision_of, set_data
+from tests.support.apiserver.journal import config_map, journaled, reasons, revision_of, set_data
 
 
 @pytest.fixture
@@ -41,7 +41,6 @@ async def history(config, storage, cipher=None):
 BEGUN = [("alice", "first"), ("alice", "second")]
 
 
-@asynchronous
 async def test_a_restart_loses_nothing(config):
     await begin(config, storage := MemoryStorage())
     assert await history(config, storage) == (BEGUN, [])
@@ -49,7 +48,6 @@ async def test_a_restart_loses_nothing(config):
 
 
 @pytest.mark.parametrize("page_bytes", [None, 4096, 16384], ids=["new", "earlier and small", "earlier"])
-@asynchronous
 async def test_a_small_update_writes_less_to_the_journal_than_to_the_datastore(config, page_bytes):
     def logged_bytes():
         return [config.path.with_name(f"{name}-wal").stat().st_size for name in ("journal", "store.db")]
@@ -77,7 +75,6 @@ async def test_a_small_update_writes_less_to_the_journal_than_to_the_datastore(c
         (True, ([BEGUN[0], ("alice", None), ("", "fourth")], ["unrecorded", "unattributed"])),
     ],
 )
-@asynchronous
 async def test_writes_lost_in_a_crash_are_recovered_or_reported(config, is_compacted, expected):
     store, saved = config.path.with_name("store.db"), config.path.with_name("saved")
     await begin(config, storage := await SqliteStorage.open(store))
@@ -94,7 +91,6 @@ async def test_writes_lost_in_a_crash_are_recovered_or_reported(config, is_compa
     await storage.close()
 
 
-@asynchronous
 async def test_a_migration_to_another_store_keeps_the_journal_and_leaves_a_gap(config):
     await begin(config, source := MemoryStorage())
     await copy_to_sqlite(source, store := config.path.with_name("store.db"))
@@ -105,7 +101,6 @@ async def test_a_migration_to_another_store_keeps_the_journal_and_leaves_a_gap(c
     await storage.close()
 
 
-@asynchronous
 async def test_the_journal_of_another_cluster_is_discarded(config):
     await begin(config, MemoryStorage())
     async with journaled(None, other := MemoryStorage()) as (_, alice):
@@ -114,14 +109,12 @@ async def test_the_journal_of_another_cluster_is_discarded(config):
     assert await history(config, other) == ([], ["unrecorded"])
 
 
-@asynchronous
 async def test_damaged_journal_is_recreated(config):
     await begin(config, storage := MemoryStorage())
     config.path.write_bytes(b"rubbish" * 1000)
     assert await history(config, storage) == ([], ["unrecorded"])
 
 
-@asynchronous
 async def test_a_full_disk_fails_no_write_or_query_and_leaves_a_gap(config, monkeypatch):
     def full(*_):
         raise apsw.FullError("disk is full")
@@ -149,7 +142,6 @@ async def encrypted(storage, folder, *keys):
     return (await encrypted_storage(storage, file, VirtualClock())).storage
 
 
-@asynchronous
 async def test_an_encrypted_resource_is_encrypted_in_the_journal_too(config, tmp_path):
     await begin(config, plain := MemoryStorage())
     assert b'"k":"first"' in config.path.read_bytes()

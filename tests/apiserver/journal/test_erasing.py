@@ -11,7 +11,7 @@ from kajitori.apiserver.journal.config import JournalConfig
 from kajitori.history.reading import changes, erase, snapshot
 from kajitori.storage.memory import MemoryStorage
 from kajitori.testing.simulated import simulated_cluster
-from tests.support.apiserver.journal import asynchronous, config_map, journaled, reasons, revision_of, set_data
+from tests.support.apiserver.journal import config_map, journaled, reasons, revision_of, set_data
 from tests.support.why import grant
 
 PASSWORD = "hunter2-hunter2"
@@ -44,7 +44,6 @@ def has_password(path):
 
 
 @pytest.mark.parametrize("cipher", [None, Reversing()])
-@asynchronous
 async def test_only_the_history_of_the_named_object_is_erased(tmp_path, cipher):
     config = JournalConfig(path=tmp_path / "journal")
     async with journaled(config, cipher=cipher) as (_, alice):
@@ -68,7 +67,6 @@ async def test_only_the_history_of_the_named_object_is_erased(tmp_path, cipher):
 
 
 @pytest.mark.parametrize("is_forgotten", [False, True])
-@asynchronous
 async def test_other_servers_erase_it_too_even_if_they_were_down(tmp_path, monkeypatch, is_forgotten):
     monkeypatch.setattr(erasures, "ERASURES_MAX", 2)
     storage, (up, down) = MemoryStorage(), (JournalConfig(path=tmp_path / name) for name in ("up", "down"))
@@ -87,7 +85,6 @@ async def test_other_servers_erase_it_too_even_if_they_were_down(tmp_path, monke
     assert not has_password(up.path) and not has_password(down.path)
 
 
-@asynchronous
 async def test_erasing_needs_a_permission_of_its_own():
     async with simulated_cluster(1, journal=True) as cluster:
         eraser = grant("eve", ["create"], "erasures", "default")

@@ -15,11 +15,10 @@ from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.history.reading import NoJournal, changes, snapshot
 from kajitori.testing.cluster import ControlPlane
-from tests.support.apiserver.journal import asynchronous, config_map, journaled, reasons, revision_of, set_data
+from tests.support.apiserver.journal import config_map, journaled, reasons, revision_of, set_data
 from tests.support.why import workload
 
 
-@asynchronous
 async def test_a_change_has_its_user_verb_time_and_difference():
     async with journaled() as (server, alice):
         await alice.create(apps.DEPLOYMENT, workload("Deployment", "web", 1), "default")
@@ -41,7 +40,6 @@ async def test_a_change_has_its_user_verb_time_and_difference():
     assert "managedFields" not in created["after"]["metadata"]
 
 
-@asynchronous
 async def test_the_journal_uses_no_revisions_and_omits_writes_that_change_nothing():
     async with journaled() as (server, alice):
         created = await alice.create(core.CONFIG_MAP, config_map("a", k="1"))
@@ -53,7 +51,6 @@ async def test_the_journal_uses_no_revisions_and_omits_writes_that_change_nothin
 
 
 @pytest.mark.parametrize("size_bytes", [16 << 20, 96 << 10])
-@asynchronous
 async def test_every_state_is_the_one_that_was_stored_or_is_reported_as_lost(size_bytes):
     rng, stored, moments = random.Random(1), {}, {}
     async with journaled(JournalConfig(size_bytes=size_bytes)) as (server, alice):
@@ -98,7 +95,6 @@ async def test_every_state_is_the_one_that_was_stored_or_is_reported_as_lost(siz
                 assert await snapshot(alice, "default", time=time) == then
 
 
-@asynchronous
 async def test_heartbeats_and_events_are_not_recorded_but_real_changes_of_their_objects_are():
     async with journaled() as (server, alice):
         await alice.create(LEASE, {"metadata": {"name": "l"}, "spec": {"holderIdentity": "a"}}, "default")
@@ -120,7 +116,6 @@ async def test_heartbeats_and_events_are_not_recorded_but_real_changes_of_their_
         assert reasons(await changes(alice, "default", "events")) == ["excluded"]
 
 
-@asynchronous
 async def test_the_data_of_secrets_is_neither_stored_nor_shown(tmp_path):
     def secret(value):
         data = {"password": base64.b64encode(value.encode()).decode(), "same": "c2FtZXNhbWU="}
@@ -143,7 +138,6 @@ async def test_the_data_of_secrets_is_neither_stored_nor_shown(tmp_path):
 
 
 @pytest.mark.parametrize("noise", ["object", "kind", "namespace", "deleted namespaces"])
-@asynchronous
 async def test_noisy_writer_evicts_only_its_own_entries(noise, tmp_path):
     config = JournalConfig(tmp_path / "journal", size_bytes=2 << 20)
     async with journaled(config) as (_, alice):
@@ -169,7 +163,6 @@ async def test_noisy_writer_evicts_only_its_own_entries(noise, tmp_path):
     assert (1 << 20) < config.path.stat().st_size < config.size_bytes * 1.1
 
 
-@asynchronous
 async def test_entries_expire_while_nothing_is_written():
     async with journaled(JournalConfig(age_s=3600)) as (server, alice):
         await alice.create(core.CONFIG_MAP, config_map("a", k="1"))
@@ -181,7 +174,6 @@ async def test_entries_expire_while_nothing_is_written():
         assert [(gap["reason"], gap["toRevision"]) for gap in page["gaps"]] == [("expired", revision_of(updated) - 1)]
 
 
-@asynchronous
 async def test_writes_beyond_the_buffer_become_a_gap(monkeypatch):
     monkeypatch.setattr(recorder, "PENDING_BYTES_MAX", 100)
     async with journaled() as (server, alice):
@@ -192,7 +184,6 @@ async def test_writes_beyond_the_buffer_become_a_gap(monkeypatch):
     assert [(gap["reason"], gap["fromRevision"], gap["toRevision"]) for gap in page["gaps"]] == [("dropped", *made[1:])]
 
 
-@asynchronous
 async def test_response_is_bounded_and_marked_as_truncated(monkeypatch):
     monkeypatch.setattr(reader, "RESPONSE_BYTES_MAX", 25_000)
     async with journaled() as (_, alice):
@@ -202,7 +193,6 @@ async def test_response_is_bounded_and_marked_as_truncated(monkeypatch):
     assert (len(page["items"]), page["more"], len(then["items"]), then["truncated"]) == (2, True, 2, True)
 
 
-@asynchronous
 async def test_bad_queries_are_rejected():
     queries = "changes?limit=0 changes?limit=1001 changes?after=-1 changes?before=99999999999999999999 changes?name=a"
     queries += " changes?resource=Pods/x changes?resource=pods&name=a/b changes?detail=all changes?labelSelector=a"
@@ -215,7 +205,6 @@ async def test_bad_queries_are_rejected():
         assert (await changes(alice, "default", "nothings.example.com", "x'\"\0"))["items"] == []
 
 
-@asynchronous
 async def test_server_without_a_journal_reports_that():
     async with ControlPlane() as plane:
         with pytest.raises(NoJournal, match="--journal-size"):

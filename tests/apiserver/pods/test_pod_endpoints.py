@@ -41,7 +41,7 @@ def pod(name: str = "web", *, node: str = "", ready: bool = True, phase: str = "
     }
 
 
-class World:
+class PodEndpoints:
     def __init__(self) -> None:
         self.clock = VirtualClock()
         self.objects = FakeObjects(self.clock.now())
@@ -81,14 +81,14 @@ class World:
 
 
 def test_binding_assigns_the_node_once() -> None:
-    world = World()
+    endpoints = PodEndpoints()
     waiting = pod()
     waiting["metadata"]["labels"] = {"topology.kubernetes.io/zone": "mine"}
     waiting["status"] = {"nominatedNodeName": "n0"}
-    world.objects.put(core.POD, waiting)
-    world.objects.put(core.NODE, {"metadata": {"name": "n1", "labels": {"topology.kubernetes.io/zone": "z"}}})
-    assert world.bind("n1")["status"] == "Success"
-    bound = world.objects.cached(core.POD, "web", "default")
+    endpoints.objects.put(core.POD, waiting)
+    endpoints.objects.put(core.NODE, {"metadata": {"name": "n1", "labels": {"topology.kubernetes.io/zone": "z"}}})
+    assert endpoints.bind("n1")["status"] == "Success"
+    bound = endpoints.objects.cached(core.POD, "web", "default")
     assert bound is not None
     assert bound["spec"]["nodeName"] == "n1"
     assert bound["metadata"]["labels"]["topology.kubernetes.io/zone"] == "z"
@@ -96,76 +96,76 @@ def test_binding_assigns_the_node_once() -> None:
     assert {"PodScheduled": "True"}.items() <= {c["type"]: c["status"] for c in bound["status"]["conditions"]}.items()
     assert [c["lastProbeTime"] for c in bound["status"]["conditions"] if c["type"] == "PodScheduled"] == [None]
     with pytest.raises(Conflict, match='pod web is already assigned to node "n1"'):
-        world.bind("n2")
+        endpoints.bind("n2")
 
 
 def test_binding_rejects_a_wrong_uid_or_a_terminating_pod() -> None:
-    world = World()
-    world.objects.put(core.POD, pod())
+    endpoints = PodEndpoints()
+    endpoints.objects.put(core.POD, pod())
     with pytest.raises(Conflict, match="Precondition failed"):
-        world.bind("n1", uid="another")
+        endpoints.bind("n1", uid="another")
     with pytest.raises(Conflict, match="ResourceVersion in precondition: 99999"):
-        world.bind("n1", resourceVersion="99999")
+        endpoints.bind("n1", resourceVersion="99999")
     with pytest.raises(StatusError, match=r"target\.name: Required value"):
-        world.bind("")
+        endpoints.bind("")
     gone = pod("gone")
     gone["metadata"] |= {"name": "web", "deletionTimestamp": "2026-01-01T00:00:00Z"}
-    world.objects.put(core.POD, gone)
+    endpoints.objects.put(core.POD, gone)
     with pytest.raises(Conflict, match="is being deleted, cannot be assigned to a host"):
-        world.bind("n1")
+        endpoints.bind("n1")
 
 
 def test_labels_of_a_binding_become_the_pods() -> None:
     """A binding that is posted to /bindings has no preconditions: its UID is ignored."""
-    world = World()
-    world.objects.put(core.POD, pod())
+    endpoints = PodEndpoints()
+    endpoints.objects.put(core.POD, pod())
     metadata = {"name": "web", "uid": "another", "labels": {"rack": "7"}}
-    world.post("bindings", "", {"metadata": metadata, "target": {"name": "n1"}})
-    bound = world.objects.cached(core.POD, "web", "default")
+    endpoints.post("bindings", "", {"metadata": metadata, "target": {"name": "n1"}})
+    bound = endpoints.objects.cached(core.POD, "web", "default")
     assert bound is not None
     assert bound["metadata"]["labels"]["rack"] == "7"
 
 
 @pytest.mark.parametrize(("kind", "zone"), [("Node", "z"), ("", None)])
 def test_binding_with_target_kind_node_copies_topology_labels(kind: str, zone: str | None) -> None:
-    world = World()
-    world.objects.put(core.POD, pod())
-    world.objects.put(core.NODE, {"metadata": {"name": "n1", "labels": {"topology.kubernetes.io/zone": "z"}}})
-    world.post("pods", "binding", {"metadata": {"name": "web"}, "target": {"kind": kind, "name": "n1"}})
-    bound = world.objects.cached(core.POD, "web", "default")
+    endpoints = PodEndpoints()
+    endpoints.objects.put(core.POD, pod())
+    endpoints.objects.put(core.NODE, {"metadata": {"name": "n1", "labels": {"topology.kubernetes.io/zone": "z"}}})
+    endpoints.post("pods", "binding", {"metadata": {"name": "web"}, "target": {"kind": kind, "name": "n1"}})
+    bound = endpoints.objects.cached(core.POD, "web", "default")
     assert bound is not None
     assert bound["metadata"]["labels"].get("topology.kubernetes.io/zone") == zone
 
 
 def test_eviction_without_a_budget_deletes() -> None:
-    world = World()
-    world.objects.put(core.POD, pod())
-    world.evict()
+    endpoints = PodEndpoints()
+    endpoints.objects.put(core.POD, pod())
+    endpoints.evict()
     with pytest.raises(NotFound):
-        asyncio.run(world.objects.get(core.POD, "web", "default"))
+        asyncio.run(endpoints.objects.get(core.POD, "web", "default"))
 
 
 def test_evicted_pod_gets_the_disruption_target_condition() -> None:
-    world, seen = World(), list[Any]()
-    world.objects.put(core.POD, pod())
-    world.objects.subscribe(core.POD, lambda _, each: seen.append(condition_of(each, "DisruptionTarget")))
-    world.evict()
+    endpoints, seen = PodEndpoints(), list[Any]()
+    endpoints.objects.put(core.POD, pod())
+    endpoints.objects.subscribe(core.POD, lambda _, each: seen.append(condition_of(each, "DisruptionTarget")))
+    endpoints.evict()
     said = next(condition for condition in seen if condition is not None)
     assert (said["status"], said["reason"], said["lastProbeTime"]) == ("True", "EvictionByEvictionAPI", None)
 
 
 def test_eviction_spends_the_budget_and_stops_when_it_is_spent() -> None:
-    world = World()
-    world.objects.put(core.POD, pod())
-    world.budget(disruptionsAllowed=1, desiredHealthy=2, currentHealthy=3)
-    world.evict()
-    budget = world.objects.cached(policy.POD_DISRUPTION_BUDGET, "pdb", "default")
+    endpoints = PodEndpoints()
+    endpoints.objects.put(core.POD, pod())
+    endpoints.budget(disruptionsAllowed=1, desiredHealthy=2, currentHealthy=3)
+    endpoints.evict()
+    budget = endpoints.objects.cached(policy.POD_DISRUPTION_BUDGET, "pdb", "default")
     assert budget is not None
     assert budget["status"]["disruptionsAllowed"] == 0
     assert "web" in budget["status"]["disruptedPods"]
-    world.objects.put(core.POD, pod())
+    endpoints.objects.put(core.POD, pod())
     with pytest.raises(TooManyRequests) as rejected:
-        world.evict()
+        endpoints.evict()
     assert rejected.value.message == "Cannot evict pod as it would violate the pod's disruption budget."
     assert rejected.value.details == {
         "causes": [
@@ -178,59 +178,59 @@ def test_eviction_spends_the_budget_and_stops_when_it_is_spent() -> None:
 
 
 def test_unobserved_budget_returns_retry_after() -> None:
-    world = World()
-    world.objects.put(core.POD, pod())
-    world.budget(observedGeneration=0, disruptionsAllowed=1)
+    endpoints = PodEndpoints()
+    endpoints.objects.put(core.POD, pod())
+    endpoints.budget(observedGeneration=0, disruptionsAllowed=1)
     with pytest.raises(TooManyRequests) as rejected:
-        world.evict()
+        endpoints.evict()
     assert rejected.value.details is not None
     assert rejected.value.details["retryAfterSeconds"] == 10
 
 
 def test_unhealthy_or_pending_pod_can_be_evicted() -> None:
-    world = World()
-    world.budget(desiredHealthy=2, currentHealthy=2)
-    world.objects.put(core.POD, pod(ready=False))
-    world.evict()
-    world.objects.put(core.POD, pod(phase="Pending"))
-    world.evict()
+    endpoints = PodEndpoints()
+    endpoints.budget(desiredHealthy=2, currentHealthy=2)
+    endpoints.objects.put(core.POD, pod(ready=False))
+    endpoints.evict()
+    endpoints.objects.put(core.POD, pod(phase="Pending"))
+    endpoints.evict()
 
 
 def test_two_budgets_for_a_pod_are_an_error() -> None:
-    world = World()
-    world.objects.put(core.POD, pod())
-    world.budget("a", disruptionsAllowed=1)
-    world.budget("b", disruptionsAllowed=1)
+    endpoints = PodEndpoints()
+    endpoints.objects.put(core.POD, pod())
+    endpoints.budget("a", disruptionsAllowed=1)
+    endpoints.budget("b", disruptionsAllowed=1)
     with pytest.raises(InternalError, match="more than one PodDisruptionBudget"):
-        world.evict()
+        endpoints.evict()
 
 
 def test_evictions_follow_changed_and_deleted_budgets() -> None:
-    world = World()
-    world.objects.put(core.POD, pod())
-    world.budget("a")
+    endpoints = PodEndpoints()
+    endpoints.objects.put(core.POD, pod())
+    endpoints.budget("a")
     with pytest.raises(TooManyRequests):
-        world.evict()
-    world.budget("b")
+        endpoints.evict()
+    endpoints.budget("b")
     with pytest.raises(InternalError):
-        world.evict()
-    changed = asyncio.run(world.objects.get(policy.POD_DISRUPTION_BUDGET, "a", "default"))
+        endpoints.evict()
+    changed = asyncio.run(endpoints.objects.get(policy.POD_DISRUPTION_BUDGET, "a", "default"))
     changed["spec"]["selector"] = {"matchExpressions": [{"key": "app", "operator": "In", "values": ["not a value"]}]}
-    world.objects.put(policy.POD_DISRUPTION_BUDGET, changed)
+    endpoints.objects.put(policy.POD_DISRUPTION_BUDGET, changed)
     with pytest.raises(TooManyRequests):
-        world.evict()
-    asyncio.run(world.objects.delete(policy.POD_DISRUPTION_BUDGET, "b", "default"))
-    assert world.evict()["status"] == "Success"
+        endpoints.evict()
+    asyncio.run(endpoints.objects.delete(policy.POD_DISRUPTION_BUDGET, "b", "default"))
+    assert endpoints.evict()["status"] == "Success"
 
 
 def test_token_request_binds_to_the_pod() -> None:
-    world = World()
-    account = world.objects.put(core.SERVICE_ACCOUNT, {"metadata": {"name": "app", "namespace": "default"}})
-    world.objects.put(core.NODE, {"metadata": {"name": "n1"}})
-    stored = world.objects.put(core.POD, pod(node="n1"))
+    endpoints = PodEndpoints()
+    account = endpoints.objects.put(core.SERVICE_ACCOUNT, {"metadata": {"name": "app", "namespace": "default"}})
+    endpoints.objects.put(core.NODE, {"metadata": {"name": "n1"}})
+    stored = endpoints.objects.put(core.POD, pod(node="n1"))
     reference = {"apiVersion": "v1", "kind": "Pod", "name": "web", "uid": stored["metadata"]["uid"]}
     spec = {"audiences": ["vault"], "expirationSeconds": 600, "boundObjectRef": reference}
-    responded = world.post("serviceaccounts", "token", {"spec": spec}, name="app")
+    responded = endpoints.post("serviceaccounts", "token", {"spec": spec}, name="app")
     assert responded["status"]["expirationTimestamp"] == "2027-01-15T08:10:00Z"
     claims = jwt.decode(responded["status"]["token"], options={"verify_signature": False})
     assert claims["aud"] == ["vault"]
@@ -241,13 +241,13 @@ def test_token_request_binds_to_the_pod() -> None:
 
 
 def test_invalid_token_request_is_rejected() -> None:
-    world = World()
-    world.objects.put(core.SERVICE_ACCOUNT, {"metadata": {"name": "app", "namespace": "default"}})
-    world.objects.put(core.SERVICE_ACCOUNT, {"metadata": {"name": "other", "namespace": "default"}})
-    world.objects.put(core.POD, pod())
+    endpoints = PodEndpoints()
+    endpoints.objects.put(core.SERVICE_ACCOUNT, {"metadata": {"name": "app", "namespace": "default"}})
+    endpoints.objects.put(core.SERVICE_ACCOUNT, {"metadata": {"name": "other", "namespace": "default"}})
+    endpoints.objects.put(core.POD, pod())
 
     def ask(name: str = "app", **spec: Any) -> None:
-        world.post("serviceaccounts", "token", {"spec": spec}, name=name)
+        endpoints.post("serviceaccounts", "token", {"spec": spec}, name=name)
 
     with pytest.raises(Invalid, match="may not specify a duration less than 10 minutes"):
         ask(expirationSeconds=300)
@@ -260,18 +260,18 @@ def test_invalid_token_request_is_rejected() -> None:
 
 
 def test_a_node_acts_only_for_its_own_pods() -> None:
-    world = World()
+    endpoints = PodEndpoints()
     node = User("system:node:n1", ("system:nodes",))
-    world.objects.put(core.SERVICE_ACCOUNT, {"metadata": {"name": "app", "namespace": "default"}})
-    uid = world.objects.put(core.POD, pod(node="n2"))["metadata"]["uid"]
+    endpoints.objects.put(core.SERVICE_ACCOUNT, {"metadata": {"name": "app", "namespace": "default"}})
+    uid = endpoints.objects.put(core.POD, pod(node="n2"))["metadata"]["uid"]
     with pytest.raises(Forbidden, match="can only evict pods"):
-        world.post("pods", "eviction", {"metadata": {"name": "web"}}, user=node)
+        endpoints.post("pods", "eviction", {"metadata": {"name": "web"}}, user=node)
     with pytest.raises(Forbidden, match="not bound to a pod"):
-        world.post("serviceaccounts", "token", {"spec": {}}, name="app", user=node)
+        endpoints.post("serviceaccounts", "token", {"spec": {}}, name="app", user=node)
     reference = {"apiVersion": "v1", "kind": "Pod", "name": "web"}
 
     def ask(**spec: Any) -> dict[str, Any]:
-        return world.post("serviceaccounts", "token", {"spec": spec}, name="app", user=node)
+        return endpoints.post("serviceaccounts", "token", {"spec": spec}, name="app", user=node)
 
     with pytest.raises(Forbidden, match="without a uid"):
         ask(boundObjectRef=reference)
@@ -280,9 +280,9 @@ def test_a_node_acts_only_for_its_own_pods() -> None:
     here = pod(node="n1")
     sources = [{"serviceAccountToken": {"path": "token"}}, {"serviceAccountToken": {"audience": "vault"}}]
     driver = {"metadata": {"name": "d.example"}, "spec": {"tokenRequests": [{"audience": "csi"}]}}
-    world.objects.put(storage.CSI_DRIVER, driver)
+    endpoints.objects.put(storage.CSI_DRIVER, driver)
     here["spec"]["volumes"] = [{"projected": {"sources": sources}}, {"csi": {"driver": "d.example"}}]
-    uid = world.objects.put(core.POD, here)["metadata"]["uid"]
+    uid = endpoints.objects.put(core.POD, here)["metadata"]["uid"]
     bound = {"boundObjectRef": {**reference, "uid": uid}}
     for audiences in ([], ["vault"], ["csi"]):
         assert ask(**bound, audiences=audiences)["status"]["token"]
@@ -293,11 +293,11 @@ def test_a_node_acts_only_for_its_own_pods() -> None:
 
 
 def test_a_token_request_is_for_the_account_it_names() -> None:
-    world = World()
-    account = world.objects.put(core.SERVICE_ACCOUNT, {"metadata": {"name": "app", "namespace": "default"}})
+    endpoints = PodEndpoints()
+    account = endpoints.objects.put(core.SERVICE_ACCOUNT, {"metadata": {"name": "app", "namespace": "default"}})
 
     def ask(metadata: dict[str, Any], **spec: Any) -> dict[str, Any]:
-        return world.post("serviceaccounts", "token", {"metadata": metadata, "spec": spec}, name="app")
+        return endpoints.post("serviceaccounts", "token", {"metadata": metadata, "spec": spec}, name="app")
 
     responded = ask({"uid": account["metadata"]["uid"], "namespace": "default", "name": "app"})
     assert responded["metadata"]["uid"] == account["metadata"]["uid"]
@@ -316,18 +316,18 @@ def test_a_token_request_is_for_the_account_it_names() -> None:
 @pytest.mark.parametrize("metadata", [{}, {"name": ""}, {"name": "other"}])
 @pytest.mark.parametrize("subresource", ["binding", "eviction"])
 def test_subresource_body_must_name_its_pod(subresource: str, metadata: dict[str, str]) -> None:
-    world = World()
-    world.objects.put(core.POD, pod())
+    endpoints = PodEndpoints()
+    endpoints.objects.put(core.POD, pod())
     with pytest.raises(BadRequest, match=r"name in URL does not match name in (Binding|Eviction) object"):
-        world.post("pods", subresource, {"metadata": metadata, "target": {"name": "n1"}})
+        endpoints.post("pods", subresource, {"metadata": metadata, "target": {"name": "n1"}})
 
 
 @pytest.mark.parametrize("subresource", ["binding", "eviction"])
 def test_missing_namespace_is_reported_before_the_missing_pod(subresource: str) -> None:
-    world = World()
-    asyncio.run(world.objects.delete(core.NAMESPACE, "default"))
+    endpoints = PodEndpoints()
+    asyncio.run(endpoints.objects.delete(core.NAMESPACE, "default"))
     with pytest.raises(NotFound, match='namespaces "default" not found'):
-        world.post("pods", subresource, {"metadata": {"name": "web"}})
+        endpoints.post("pods", subresource, {"metadata": {"name": "web"}})
 
 
 @pytest.mark.parametrize("dry_run", [[], ["All"]])
@@ -335,31 +335,31 @@ def test_missing_namespace_is_reported_before_the_missing_pod(subresource: str) 
 def test_eviction_with_a_failed_precondition_changes_neither_pod_nor_budget(field, dry_run) -> None:
     def evict(value):
         options = {"preconditions": {field: value}, "dryRun": dry_run}
-        world.post("pods", "eviction", {"metadata": {"name": "web"}, "deleteOptions": options})
+        endpoints.post("pods", "eviction", {"metadata": {"name": "web"}, "deleteOptions": options})
 
-    world = World()
-    stored = world.objects.put(core.POD, pod())
-    world.budget(disruptionsAllowed=1, desiredHealthy=2, currentHealthy=3)
-    writes = world.objects.writes
+    endpoints = PodEndpoints()
+    stored = endpoints.objects.put(core.POD, pod())
+    endpoints.budget(disruptionsAllowed=1, desiredHealthy=2, currentHealthy=3)
+    writes = endpoints.objects.writes
     with pytest.raises(Conflict, match=r"in the precondition \(999\)"):
         evict("999")
-    assert world.objects.writes == writes
+    assert endpoints.objects.writes == writes
     evict(stored["metadata"][field])
-    assert (world.objects.cached(core.POD, "web", "default") is not None) == bool(dry_run)
+    assert (endpoints.objects.cached(core.POD, "web", "default") is not None) == bool(dry_run)
 
 
 def test_a_pending_pod_that_starts_during_its_eviction_is_protected_by_its_budget(monkeypatch) -> None:
-    world = World()
-    pending = world.objects.put(core.POD, pod() | {"status": {"phase": "Pending"}})
-    world.budget(disruptionsAllowed=0, desiredHealthy=2, currentHealthy=2)
+    endpoints = PodEndpoints()
+    pending = endpoints.objects.put(core.POD, pod() | {"status": {"phase": "Pending"}})
+    endpoints.budget(disruptionsAllowed=0, desiredHealthy=2, currentHealthy=2)
 
     async def get_and_start(*_):
         monkeypatch.undo()
-        world.objects.put(core.POD, pod())
+        endpoints.objects.put(core.POD, pod())
         return pending
 
-    monkeypatch.setattr(world.objects, "get", get_and_start)
+    monkeypatch.setattr(endpoints.objects, "get", get_and_start)
     with pytest.raises(TooManyRequests) as rejected:
-        world.evict()
+        endpoints.evict()
     assert "needs 2 healthy pods and has 2" in str(rejected.value.details)
-    assert condition_of(world.objects.cached(core.POD, "web", "default"), "DisruptionTarget") is None
+    assert condition_of(endpoints.objects.cached(core.POD, "web", "default"), "DisruptionTarget") is None

@@ -21,20 +21,14 @@ MAP = "/api/v1/namespaces/default/configmaps/a"
         ("/apis", "curl/7.88.1", True),
     ],
 )
-def test_pretty_output_is_indented(in_cluster, path, agent, legible):
-    async def scenario(plane):
-        await plane.client.create(CONFIG_MAP, {"metadata": {"name": "a", "namespace": "default"}})
-        _, _, body = await plane.client.raw("GET", path, headers={"user-agent": agent})
-        assert orjson.loads(body)
-        assert (b"\n" in body) is legible
-
-    in_cluster(scenario)
+async def test_pretty_output_is_indented(plane, path, agent, legible):
+    await plane.client.create(CONFIG_MAP, {"metadata": {"name": "a", "namespace": "default"}})
+    _, _, body = await plane.client.raw("GET", path, headers={"user-agent": agent})
+    assert orjson.loads(body)
+    assert (b"\n" in body) is legible
 
 
-def test_non_json_body_is_unchanged(in_cluster):
-    async def scenario(plane):
-        _, _, plain = await plane.client.raw("GET", "/readyz")
-        _, _, seen = await plane.client.raw("GET", "/readyz", headers={"user-agent": "curl/7.88.1"})
-        assert seen == plain == b"ok"
-
-    in_cluster(scenario)
+async def test_non_json_body_is_unchanged(plane):
+    _, _, plain = await plane.client.raw("GET", "/readyz")
+    _, _, seen = await plane.client.raw("GET", "/readyz", headers={"user-agent": "curl/7.88.1"})
+    assert seen == plain == b"ok"

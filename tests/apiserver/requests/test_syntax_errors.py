@@ -95,12 +95,9 @@ def test_yaml_syntax_error_messages(text: str, why: str) -> None:
     ],
 )
 @pytest.mark.parametrize("headers", [{}, {"content-type": "application/json"}])
-def test_create_reports_a_malformed_body(in_cluster, headers, body, message):  # type: ignore[no-untyped-def]
-    async def scenario(plane):  # type: ignore[no-untyped-def]
-        _, _, response = await plane.client.raw("POST", NAMESPACES, headers=headers, body=body)
-        assert orjson.loads(response)["message"] == message
-
-    in_cluster(scenario)
+async def test_create_reports_a_malformed_body(plane, headers, body, message):
+    _, _, response = await plane.client.raw("POST", NAMESPACES, headers=headers, body=body)
+    assert orjson.loads(response)["message"] == message
 
 
 @pytest.mark.parametrize(
@@ -110,13 +107,10 @@ def test_create_reports_a_malformed_body(in_cluster, headers, body, message):  #
         (b"null", 'namespaces "none" not found'),
     ],
 )
-def test_delete_reports_a_malformed_body(in_cluster, body, message):  # type: ignore[no-untyped-def]
-    async def scenario(plane):  # type: ignore[no-untyped-def]
-        headers = {"content-type": "application/json"}
-        _, _, response = await plane.client.raw("DELETE", f"{NAMESPACES}/none", headers=headers, body=body)
-        assert orjson.loads(response)["message"] == message
-
-    in_cluster(scenario)
+async def test_delete_reports_a_malformed_body(plane, body, message):
+    headers = {"content-type": "application/json"}
+    _, _, response = await plane.client.raw("DELETE", f"{NAMESPACES}/none", headers=headers, body=body)
+    assert orjson.loads(response)["message"] == message
 
 
 def test_syntax_error_search_is_bounded() -> None:

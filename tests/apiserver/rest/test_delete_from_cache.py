@@ -1,6 +1,7 @@
 """A delete begins with the cached object. If that is outdated, everything is checked again with the stored one."""
 
 import asyncio
+from contextlib import asynccontextmanager
 
 import orjson
 import pytest
@@ -46,28 +47,22 @@ class SharedStorage(MemoryStorage):
         return await self.commit(Put(KEY, orjson.dumps(obj)), record.modified)
 
 
-@pytest.fixture
-def with_shared_store():
-    def run(scenario):
-        async def main():
-            storage = SharedStorage()
-            async with ControlPlane(storage=storage) as plane:
-                await plane.settle()
-                created = await plane.client.create(CONFIG_MAP, {"metadata": {"name": "a", "namespace": "default"}})
-                await plane.settle()
-                storage.reads = 0
-                try:
-                    await scenario(plane, storage, created["metadata"])
-                finally:
-                    storage.open.set()
-
-        asyncio.run(main())
-
-    return run
+@asynccontextmanager
+async def shared_store():
+    storage = SharedStorage()
+    async with ControlPlane(storage=storage) as plane:
+        await plane.settle()
+        created = await plane.client.create(CONFIG_MAP, {"metadata": {"name": "a", "namespace": "default"}})
+        await plane.settle()
+        storage.reads = 0
+        try:
+            yield plane, storage, created["metadata"]
+        finally:
+            storage.open.set()
 
 
-def test_cached_object_is_deleted_without_a_read(with_shared_store):
-    async def scenario(plane, storage, metadata):
+async def test_cached_object_is_deleted_without_a_read():
+    async with shared_store() as (plane, storage, metadata):
         await plane.client.delete(CONFIG_MAP, "a", "default", uid=metadata["uid"])
         assert storage.reads == 0
         await plane.settle()
@@ -75,22 +70,18 @@ def test_cached_object_is_deleted_without_a_read(with_shared_store):
             await plane.client.delete(CONFIG_MAP, "a", "default")
         assert storage.reads == 0
 
-    with_shared_store(scenario)
 
-
-def test_a_finalizer_added_elsewhere_is_never_lost(with_shared_store):
-    async def scenario(plane, storage, metadata):
+async def test_a_finalizer_added_elsewhere_is_never_lost():
+    async with shared_store() as (plane, storage, _metadata):
         storage.hold()
         await storage.elsewhere(finalizers=["a.example.com/x"])
         marked = await plane.client.delete(CONFIG_MAP, "a", "default")
         assert marked["metadata"]["deletionTimestamp"] and marked["metadata"]["finalizers"] == ["a.example.com/x"]
         assert b"a.example.com/x" in (await storage.read(KEY)).value
 
-    with_shared_store(scenario)
 
-
-def test_preconditions_use_the_newest_state(with_shared_store):
-    async def scenario(plane, storage, metadata):
+async def test_preconditions_use_the_newest_state():
+    async with shared_store() as (plane, storage, metadata):
         storage.hold()
         changed = str(await storage.elsewhere(labels={"new": "1"}))
         with pytest.raises(Conflict, match=f"does not match the ResourceVersion in record \\({changed}\\)"):
@@ -98,32 +89,26 @@ def test_preconditions_use_the_newest_state(with_shared_store):
         await plane.client.delete(CONFIG_MAP, "a", "default", resource_version=changed)
         assert await storage.read(KEY) is None
 
-    with_shared_store(scenario)
 
-
-def test_object_recreated_on_another_server_is_a_different_object(with_shared_store):
-    async def scenario(plane, storage, metadata):
+async def test_object_recreated_on_another_server_is_a_different_object():
+    async with shared_store() as (plane, storage, metadata):
         storage.hold()
         await storage.elsewhere(uid="another")
         with pytest.raises(Conflict, match=r"does not match the UID in record \(another\)"):
             await plane.client.delete(CONFIG_MAP, "a", "default", uid=metadata["uid"])
         await plane.client.delete(CONFIG_MAP, "a", "default", uid="another")
 
-    with_shared_store(scenario)
-
 
 @pytest.mark.parametrize("query", ["", "?dryRun=All"])
-def test_object_deleted_on_another_server_is_not_found(with_shared_store, query):
-    async def scenario(plane, storage, metadata):
+async def test_object_deleted_on_another_server_is_not_found(query):
+    async with shared_store() as (plane, storage, _metadata):
         storage.hold()
         await storage.commit(Delete(KEY))
         assert (await plane.client.raw("DELETE", PATH + query))[0] == 404
 
-    with_shared_store(scenario)
 
-
-def test_object_not_yet_in_the_cache_is_deleted(with_shared_store):
-    async def scenario(plane, storage, metadata):
+async def test_object_not_yet_in_the_cache_is_deleted():
+    async with shared_store() as (plane, storage, _metadata):
         await plane.client.delete(CONFIG_MAP, "a", "default")
         await plane.settle()
         storage.hold()
@@ -132,12 +117,10 @@ def test_object_not_yet_in_the_cache_is_deleted(with_shared_store):
         await plane.client.delete(CONFIG_MAP, "a", "default")
         assert await storage.read(KEY) is None
 
-    with_shared_store(scenario)
-
 
 @pytest.mark.parametrize("verb", ["DELETE", "PATCH"])
-def test_no_op_delete_is_checked_against_the_newest_state(with_shared_store, verb):
-    async def scenario(plane, storage, metadata):
+async def test_no_op_delete_is_checked_against_the_newest_state(verb):
+    async with shared_store() as (plane, storage, _metadata):
         await storage.elsewhere(finalizers=["a.example.com/x"])
         await plane.client.delete(CONFIG_MAP, "a", "default")
         await plane.settle()
@@ -145,8 +128,6 @@ def test_no_op_delete_is_checked_against_the_newest_state(with_shared_store, ver
         await storage.commit(Delete(KEY))
         media = {"content-type": "application/merge-patch+json"}
         assert (await plane.client.raw(verb, PATH, b"{}" if verb == "PATCH" else b"", media))[0] == 404
-
-    with_shared_store(scenario)
 
 
 class Guard:
@@ -172,8 +153,8 @@ class Guard:
         ("no", "yes", ["no", "yes"], False),
     ],
 )
-def test_admission_sees_the_newest_state(with_shared_store, before, elsewhere, asked, goes):
-    async def scenario(plane, storage, metadata):
+async def test_admission_sees_the_newest_state(before, elsewhere, asked, goes):
+    async with shared_store() as (plane, storage, _metadata):
         guard = Guard()
         plane.server.install(Extension(admission=[guard]))
         await storage.elsewhere(labels={"guarded": before})
@@ -188,11 +169,10 @@ def test_admission_sees_the_newest_state(with_shared_store, before, elsewhere, a
         assert guard.asked == asked
         assert (await storage.read(KEY) is None) == goes
 
-    with_shared_store(scenario)
 
+async def test_concurrent_deletes_and_updates_lose_no_finalizer():
+    async with shared_store() as (plane, storage, _metadata):
 
-def test_concurrent_deletes_and_updates_lose_no_finalizer(with_shared_store):
-    async def scenario(plane, storage, metadata):
         def with_finalizer(obj):
             obj["metadata"]["finalizers"] = ["a.example.com/x"]
             return obj
@@ -203,11 +183,9 @@ def test_concurrent_deletes_and_updates_lose_no_finalizer(with_shared_store):
         )
         assert isinstance(added, NotFound) == (await storage.read(KEY) is None)
 
-    with_shared_store(scenario)
 
-
-def test_delete_collection_works_with_a_stale_cache(with_shared_store):
-    async def scenario(plane, storage, metadata):
+async def test_delete_collection_works_with_a_stale_cache():
+    async with shared_store() as (plane, storage, _metadata):
         storage.hold()
         await storage.elsewhere(finalizers=["a.example.com/x"])
         path = "/api/v1/namespaces/default/configmaps?resourceVersion=0"
@@ -215,13 +193,9 @@ def test_delete_collection_works_with_a_stale_cache(with_shared_store):
         assert (await plane.client.raw("DELETE", path, b"{}"))[0] == 200
         assert b"deletionTimestamp" in (await storage.read(KEY)).value
 
-    with_shared_store(scenario)
 
-
-def test_update_of_a_version_that_the_cache_lacks_is_no_conflict(with_shared_store):
-    async def scenario(plane, storage, metadata):
+async def test_update_of_a_version_that_the_cache_lacks_is_no_conflict():
+    async with shared_store() as (plane, storage, metadata):
         storage.hold()
         newest = metadata | {"resourceVersion": str(await storage.elsewhere(labels={"new": "1"}))}
         assert (await plane.client.update(CONFIG_MAP, {"metadata": newest, "data": {"a": "b"}}))["data"] == {"a": "b"}
-
-    with_shared_store(scenario)

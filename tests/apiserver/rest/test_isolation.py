@@ -15,9 +15,8 @@ from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.response import Sink
 from tests.support.apiserver.every_kind import DOCUMENTS, NAMES, WIDGETS
 from tests.support.apiserver.new_objects import VERBS
-from tests.support.apiserver.secured_server import Identity, binding, world
+from tests.support.apiserver.secured_server import Identity, binding, secured_cluster
 
-pytestmark = pytest.mark.anyio
 OWN, OTHER = "team", "team-2"
 """One name begins with the other, as their keys in the datastore do."""
 MARK = "confidential"
@@ -43,7 +42,7 @@ class Received(Sink):
 
 @pytest.fixture(scope="module")
 async def cluster(tmp_path_factory):
-    async with world(tmp_path_factory.mktemp("server")) as made:
+    async with secured_cluster(tmp_path_factory.mktemp("server")) as made:
         await made.make("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", WIDGETS)
         await made.make(core.NAMESPACE.path(), {"metadata": {"name": OTHER}})
         await made.make(core.SERVICE_ACCOUNT.path(OTHER), {"metadata": {"name": "default"}})

@@ -21,18 +21,15 @@ def nested(depth, value=1, key="a"):
     return value
 
 
-def test_the_deepest_object_that_can_be_stored_can_be_listed_and_shown_in_a_table(in_cluster):
-    async def scenario(plane):
-        for depth in range(256, 240, -1):
-            body = json.dumps({"metadata": {"name": "r"}, "revision": 1, "data": nested(depth)}).encode()
-            if (await plane.client.raw("POST", REVISIONS, body, {}))[0] == 201:
-                break
-        for path in (REVISIONS, f"{REVISIONS}/r"):
-            status, _, table = await plane.client.raw("GET", f"{path}?includeObject=Object&pretty=true", b"", TABLE)
-            assert status == 200
-            assert orjson.loads(table)["rows"][0]["object"]["data"] == nested(depth)
-
-    in_cluster(scenario)
+async def test_the_deepest_object_that_can_be_stored_can_be_listed_and_shown_in_a_table(plane):
+    for depth in range(256, 240, -1):
+        body = json.dumps({"metadata": {"name": "r"}, "revision": 1, "data": nested(depth)}).encode()
+        if (await plane.client.raw("POST", REVISIONS, body, {}))[0] == 201:
+            break
+    for path in (REVISIONS, f"{REVISIONS}/r"):
+        status, _, table = await plane.client.raw("GET", f"{path}?includeObject=Object&pretty=true", b"", TABLE)
+        assert status == 200
+        assert orjson.loads(table)["rows"][0]["object"]["data"] == nested(depth)
 
 
 def test_aliases_count_towards_the_objects_in_lists(monkeypatch):

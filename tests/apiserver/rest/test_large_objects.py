@@ -1,6 +1,5 @@
 """The cost of large or numerous objects grows in proportion to their size, and none is larger than a store can hold."""
 
-import asyncio
 import time
 from typing import Any
 
@@ -78,30 +77,24 @@ def test_an_object_keeps_its_managed_fields_as_long_as_they_fit() -> None:
 
 @pytest.mark.parametrize("options", [{"preconditions": []}, {"preconditions": {"uid": 1}}, {"dryRun": "All"},
     {"propagationPolicy": {}}, {"orphanDependents": 1}, {"gracePeriodSeconds": "1"}])  # fmt: skip
-def test_options_of_a_deletion_have_types(options: Any) -> None:
-    async def scenario() -> int:
-        async with ControlPlane() as plane:
-            path = "/api/v1/namespaces/default/configmaps/a"
-            request = Request("DELETE", path, Query(), {"content-type": "application/json"}, orjson.dumps(options))
-            return (await plane.server._pipeline(request)).status
-
-    assert asyncio.run(scenario()) == 400
+async def test_options_of_a_deletion_have_types(options: Any) -> None:
+    async with ControlPlane() as plane:
+        path = "/api/v1/namespaces/default/configmaps/a"
+        request = Request("DELETE", path, Query(), {"content-type": "application/json"}, orjson.dumps(options))
+        result = (await plane.server._pipeline(request)).status
+    assert result == 400
 
 
 @pytest.mark.parametrize(
     "query", ["resourceVersion=%C2%B2", "resourceVersion=" + "9" * 5000, "limit=%D9%A3", "limit=1_0"]
 )
-def test_non_standard_json_numbers_are_rejected(query: str) -> None:
-    async def scenario() -> int:
-        async with ControlPlane() as plane:
-            return (await plane.server._pipeline(Request("GET", "/api/v1/configmaps", Query(query)))).status
-
-    assert asyncio.run(scenario()) == 400
+async def test_non_standard_json_numbers_are_rejected(query: str) -> None:
+    async with ControlPlane() as plane:
+        result = (await plane.server._pipeline(Request("GET", "/api/v1/configmaps", Query(query)))).status
+    assert result == 400
 
 
-def test_negative_limit_means_no_limit() -> None:
-    async def scenario() -> int:
-        async with ControlPlane() as plane:
-            return (await plane.server._pipeline(Request("GET", "/api/v1/namespaces", Query("limit=-1")))).status
-
-    assert asyncio.run(scenario()) == 200
+async def test_negative_limit_means_no_limit() -> None:
+    async with ControlPlane() as plane:
+        result = (await plane.server._pipeline(Request("GET", "/api/v1/namespaces", Query("limit=-1")))).status
+    assert result == 200

@@ -29,25 +29,19 @@ async def respond(plane, path):
     return status, orjson.loads(body)
 
 
-def test_lists_are_per_namespace_and_sorted_across_namespaces(in_cluster):
-    async def scenario(plane):
-        await fill(plane, 2, "kube-system")
-        await fill(plane, 1, "default")
-        assert names(await plane.client.list(CONFIG_MAP, "default")) == ["c00"]
-        found = await plane.client.list(CONFIG_MAP)
-        assert [obj["metadata"]["namespace"] for obj in found.items] == ["default", "kube-system", "kube-system"]
-        assert found.items[0]["kind"] == "ConfigMap"
-
-    in_cluster(scenario)
+async def test_lists_are_per_namespace_and_sorted_across_namespaces(plane):
+    await fill(plane, 2, "kube-system")
+    await fill(plane, 1, "default")
+    assert names(await plane.client.list(CONFIG_MAP, "default")) == ["c00"]
+    found = await plane.client.list(CONFIG_MAP)
+    assert [obj["metadata"]["namespace"] for obj in found.items] == ["default", "kube-system", "kube-system"]
+    assert found.items[0]["kind"] == "ConfigMap"
 
 
-def test_a_namespace_is_not_found_by_its_prefix(in_cluster):
-    async def scenario(plane):
-        await fill(plane, 1, "default")
-        await fill(plane, 2, "default-more")
-        assert names(await plane.client.list(CONFIG_MAP, "default")) == ["c00"]
-
-    in_cluster(scenario)
+async def test_a_namespace_is_not_found_by_its_prefix(plane):
+    await fill(plane, 1, "default")
+    await fill(plane, 2, "default-more")
+    assert names(await plane.client.list(CONFIG_MAP, "default")) == ["c00"]
 
 
 @pytest.mark.parametrize(
@@ -61,160 +55,127 @@ def test_a_namespace_is_not_found_by_its_prefix(in_cluster):
         ("app=a1", "metadata.name=c02", []),
     ],
 )
-def test_selectors(in_cluster, labels, fields, expected):
-    async def scenario(plane):
-        await fill(plane, 4)
-        found = await plane.client.list(CONFIG_MAP, "default", label_selector=labels, field_selector=fields)
-        assert names(found) == expected
-
-    in_cluster(scenario)
+async def test_selectors(plane, labels, fields, expected):
+    await fill(plane, 4)
+    found = await plane.client.list(CONFIG_MAP, "default", label_selector=labels, field_selector=fields)
+    assert names(found) == expected
 
 
-def test_events_are_selected_by_the_names_of_the_version_that_is_asked(in_cluster):
-    async def scenario(plane):
-        about = {"kind": "Pod", "namespace": "default", "name": "p"}
-        event = {
-            "metadata": {"name": "e", "namespace": "default"},
-            "involvedObject": about,
-            "source": {"component": "c"},
-        }
-        await plane.client.create(core.EVENT, event)
-        for kind, by_name in ((core.EVENT, "involvedObject.name"), (events.EVENT, "regarding.name")):
-            for name, expected in (("p", ["e"]), ("q", [])):
-                found = await plane.client.list(kind, "default", field_selector=f"{by_name}={name}")
-                assert names(found) == expected
-        with pytest.raises(BadRequest, match="field label not supported: involvedObject"):
-            await plane.client.list(events.EVENT, "default", field_selector="involvedObject.name=p")
-
-    in_cluster(scenario)
+async def test_events_are_selected_by_the_names_of_the_version_that_is_asked(plane):
+    about = {"kind": "Pod", "namespace": "default", "name": "p"}
+    event = {
+        "metadata": {"name": "e", "namespace": "default"},
+        "involvedObject": about,
+        "source": {"component": "c"},
+    }
+    await plane.client.create(core.EVENT, event)
+    for kind, by_name in ((core.EVENT, "involvedObject.name"), (events.EVENT, "regarding.name")):
+        for name, expected in (("p", ["e"]), ("q", [])):
+            found = await plane.client.list(kind, "default", field_selector=f"{by_name}={name}")
+            assert names(found) == expected
+    with pytest.raises(BadRequest, match="field label not supported: involvedObject"):
+        await plane.client.list(events.EVENT, "default", field_selector="involvedObject.name=p")
 
 
-def test_bad_selectors(in_cluster):
-    async def scenario(plane):
-        with pytest.raises(BadRequest, match="unable to parse requirement"):
-            await plane.client.list(CONFIG_MAP, "default", label_selector="a in (")
-        with pytest.raises(BadRequest, match='"data" is not a known field selector'):
-            await plane.client.list(CONFIG_MAP, "default", field_selector="data=x")
-
-    in_cluster(scenario)
+async def test_bad_selectors(plane):
+    with pytest.raises(BadRequest, match="unable to parse requirement"):
+        await plane.client.list(CONFIG_MAP, "default", label_selector="a in (")
+    with pytest.raises(BadRequest, match='"data" is not a known field selector'):
+        await plane.client.list(CONFIG_MAP, "default", field_selector="data=x")
 
 
 @pytest.mark.parametrize("selector", ["", "app"])
-def test_pages_are_a_consistent_snapshot(in_cluster, selector):
-    async def scenario(plane):
-        await fill(plane, 7)
-        first = await plane.client.list(CONFIG_MAP, "default", limit=3, label_selector=selector)
-        await plane.client.delete(CONFIG_MAP, "c04", "default")
-        await plane.client.create(CONFIG_MAP, {"metadata": {"name": "c045", "namespace": "default"}})
-        seen, page = names(first), first
-        while page.continue_token:
-            page = await plane.client.list(
-                CONFIG_MAP, "default", limit=3, label_selector=selector, continue_token=page.continue_token
-            )
-            assert page.resource_version == first.resource_version
-            seen += names(page)
-        assert seen == [f"c{index:02d}" for index in range(7)]
-
-    in_cluster(scenario)
+async def test_pages_are_a_consistent_snapshot(plane, selector):
+    await fill(plane, 7)
+    first = await plane.client.list(CONFIG_MAP, "default", limit=3, label_selector=selector)
+    await plane.client.delete(CONFIG_MAP, "c04", "default")
+    await plane.client.create(CONFIG_MAP, {"metadata": {"name": "c045", "namespace": "default"}})
+    seen, page = names(first), first
+    while page.continue_token:
+        page = await plane.client.list(
+            CONFIG_MAP, "default", limit=3, label_selector=selector, continue_token=page.continue_token
+        )
+        assert page.resource_version == first.resource_version
+        seen += names(page)
+    assert seen == [f"c{index:02d}" for index in range(7)]
 
 
-def test_the_remaining_items_are_counted_when_that_is_known(in_cluster):
-    async def scenario(plane):
-        await fill(plane, 5)
-        path = "/api/v1/namespaces/default/configmaps?limit=2"
-        _, document = await respond(plane, path)
-        assert document["metadata"]["remainingItemCount"] == 3
-        await plane.client.delete(CONFIG_MAP, "c04", "default")
-        _, document = await respond(plane, f"{path}&continue={document['metadata']['continue']}")
-        assert document["metadata"]["remainingItemCount"] == 1
-        _, document = await respond(plane, f"{path}&labelSelector=app")
-        assert "remainingItemCount" not in document["metadata"] and document["metadata"]["continue"]
-
-    in_cluster(scenario)
+async def test_the_remaining_items_are_counted_when_that_is_known(plane):
+    await fill(plane, 5)
+    path = "/api/v1/namespaces/default/configmaps?limit=2"
+    _, document = await respond(plane, path)
+    assert document["metadata"]["remainingItemCount"] == 3
+    await plane.client.delete(CONFIG_MAP, "c04", "default")
+    _, document = await respond(plane, f"{path}&continue={document['metadata']['continue']}")
+    assert document["metadata"]["remainingItemCount"] == 1
+    _, document = await respond(plane, f"{path}&labelSelector=app")
+    assert "remainingItemCount" not in document["metadata"] and document["metadata"]["continue"]
 
 
-def test_expired_continue_token_returns_an_inconsistent_token(in_cluster):
-    async def scenario(plane):
-        await fill(plane, 5)
-        first = await plane.client.list(CONFIG_MAP, "default", limit=2)
-        await fill(plane, 1, "kube-system")
-        await plane.storage.compact(await plane.storage.revision())
-        with pytest.raises(Expired):
-            await plane.client.list(CONFIG_MAP, "default", limit=2, continue_token=first.continue_token)
-        path = f"/api/v1/namespaces/default/configmaps?continue={first.continue_token}"
-        status, document = await respond(plane, path)
-        assert status == 410 and document["reason"] == "Expired"
-        rest = await plane.client.list(CONFIG_MAP, "default", continue_token=document["metadata"]["continue"])
-        assert names(rest) == ["c02", "c03", "c04"]
-
-    in_cluster(scenario)
+async def test_expired_continue_token_returns_an_inconsistent_token(plane):
+    await fill(plane, 5)
+    first = await plane.client.list(CONFIG_MAP, "default", limit=2)
+    await fill(plane, 1, "kube-system")
+    await plane.storage.compact(await plane.storage.revision())
+    with pytest.raises(Expired):
+        await plane.client.list(CONFIG_MAP, "default", limit=2, continue_token=first.continue_token)
+    path = f"/api/v1/namespaces/default/configmaps?continue={first.continue_token}"
+    status, document = await respond(plane, path)
+    assert status == 410 and document["reason"] == "Expired"
+    rest = await plane.client.list(CONFIG_MAP, "default", continue_token=document["metadata"]["continue"])
+    assert names(rest) == ["c02", "c03", "c04"]
 
 
-def test_invalid_continue_tokens_are_rejected(in_cluster):
-    async def scenario(plane):
-        for token in ("x", "e30", "AAAA"):
-            with pytest.raises(BadRequest, match="continue key is not valid"):
-                await plane.client.list(CONFIG_MAP, "default", continue_token=token)
-
-    in_cluster(scenario)
+async def test_invalid_continue_tokens_are_rejected(plane):
+    for token in ("x", "e30", "AAAA"):
+        with pytest.raises(BadRequest, match="continue key is not valid"):
+            await plane.client.list(CONFIG_MAP, "default", continue_token=token)
 
 
-def test_read_sees_every_acknowledged_write(in_cluster):
-    async def scenario(plane):
-        for index in range(50):
-            created = await plane.client.create(CONFIG_MAP, {"metadata": {"name": f"x{index}", "namespace": "default"}})
-            found = await plane.client.list(CONFIG_MAP, "default")
-            assert len(found.items) == index + 1
-            assert int(found.resource_version) >= int(created["metadata"]["resourceVersion"])
-
-    in_cluster(scenario)
+async def test_read_sees_every_acknowledged_write(plane):
+    for index in range(50):
+        created = await plane.client.create(CONFIG_MAP, {"metadata": {"name": f"x{index}", "namespace": "default"}})
+        found = await plane.client.list(CONFIG_MAP, "default")
+        assert len(found.items) == index + 1
+        assert int(found.resource_version) >= int(created["metadata"]["resourceVersion"])
 
 
-def test_list_at_an_exact_past_revision(in_cluster):
-    async def scenario(plane):
-        await fill(plane, 2)
-        before = await plane.client.list(CONFIG_MAP, "default")
-        await plane.client.delete(CONFIG_MAP, "c00", "default")
-        path = f"/api/v1/namespaces/default/configmaps?resourceVersion={before.resource_version}"
-        _, document = await respond(plane, f"{path}&resourceVersionMatch=Exact")
-        assert len(document["items"]) == 2 and document["metadata"]["resourceVersion"] == before.resource_version
-        await plane.settle()
-        _, document = await respond(plane, f"{path}&resourceVersionMatch=NotOlderThan")
-        assert len(document["items"]) == 1
-
-    in_cluster(scenario)
+async def test_list_at_an_exact_past_revision(plane):
+    await fill(plane, 2)
+    before = await plane.client.list(CONFIG_MAP, "default")
+    await plane.client.delete(CONFIG_MAP, "c00", "default")
+    path = f"/api/v1/namespaces/default/configmaps?resourceVersion={before.resource_version}"
+    _, document = await respond(plane, f"{path}&resourceVersionMatch=Exact")
+    assert len(document["items"]) == 2 and document["metadata"]["resourceVersion"] == before.resource_version
+    await plane.settle()
+    _, document = await respond(plane, f"{path}&resourceVersionMatch=NotOlderThan")
+    assert len(document["items"]) == 1
 
 
-def test_options_that_contradict_each_other(in_cluster):
-    async def scenario(plane):
-        path = "/api/v1/namespaces/default/configmaps"
-        status, document = await respond(plane, f"{path}?resourceVersionMatch=Exact")
-        assert status == 422 and "forbidden unless resourceVersion is provided" in document["message"]
-        status, document = await respond(plane, f"{path}?resourceVersion=x")
-        assert status == 400
-        status, document = await respond(plane, f"{path}?limit=many")
-        assert status == 400
-
-    in_cluster(scenario)
+async def test_options_that_contradict_each_other(plane):
+    path = "/api/v1/namespaces/default/configmaps"
+    status, document = await respond(plane, f"{path}?resourceVersionMatch=Exact")
+    assert status == 422 and "forbidden unless resourceVersion is provided" in document["message"]
+    status, document = await respond(plane, f"{path}?resourceVersion=x")
+    assert status == 400
+    status, document = await respond(plane, f"{path}?limit=many")
+    assert status == 400
 
 
-def test_future_revision_waits_and_then_times_out(in_cluster):
-    async def scenario(plane):
-        import asyncio
+async def test_future_revision_waits_and_then_times_out(plane):
+    import asyncio
 
-        revision = await plane.storage.revision()
-        reading = asyncio.create_task(plane.client.list(CONFIG_MAP, "default", resource_version=str(revision + 1)))
-        await plane.settle()
-        assert not reading.done()
-        await fill(plane, 1)
-        assert names(await reading) == ["c00"]
-        rejected = asyncio.create_task(plane.client.list(CONFIG_MAP, "default", resource_version="999999"))
-        await plane.clock.advance(4)
-        with pytest.raises(StatusError, match="Too large resource version: 999999") as caught:
-            await rejected
-        assert caught.value.status_code == 504
-
-    in_cluster(scenario)
+    revision = await plane.storage.revision()
+    reading = asyncio.create_task(plane.client.list(CONFIG_MAP, "default", resource_version=str(revision + 1)))
+    await plane.settle()
+    assert not reading.done()
+    await fill(plane, 1)
+    assert names(await reading) == ["c00"]
+    rejected = asyncio.create_task(plane.client.list(CONFIG_MAP, "default", resource_version="999999"))
+    await plane.clock.advance(4)
+    with pytest.raises(StatusError, match="Too large resource version: 999999") as caught:
+        await rejected
+    assert caught.value.status_code == 504
 
 
 @pytest.mark.parametrize(
@@ -248,13 +209,10 @@ def test_future_revision_waits_and_then_times_out(in_cluster):
         ),
     ],
 )
-def test_options_are_rejected_in_upstreams_words(in_cluster, query, why):
-    async def scenario(plane):
-        path = f"/api/v1/namespaces/default/configmaps?{query}"
-        _, _, body = await plane.client.raw("GET", path, b"", {})
-        assert orjson.loads(body)["message"] == why
-
-    in_cluster(scenario)
+async def test_options_are_rejected_in_upstreams_words(plane, query, why):
+    path = f"/api/v1/namespaces/default/configmaps?{query}"
+    _, _, body = await plane.client.raw("GET", path, b"", {})
+    assert orjson.loads(body)["message"] == why
 
 
 @pytest.mark.parametrize(
@@ -274,12 +232,9 @@ def test_options_are_rejected_in_upstreams_words(in_cluster, query, why):
         ("/apis/storage.k8s.io/v1/storageclasses?fieldSelector=metadata.namespace%3Dy", None),
     ],
 )
-def test_unsupported_field_selector_has_the_kinds_own_message(in_cluster, path, why):
-    async def scenario(plane):
-        _, _, body = await plane.client.raw("GET", path, b"", {})
-        assert orjson.loads(body).get("message") == why
-
-    in_cluster(scenario)
+async def test_unsupported_field_selector_has_the_kinds_own_message(plane, path, why):
+    _, _, body = await plane.client.raw("GET", path, b"", {})
+    assert orjson.loads(body).get("message") == why
 
 
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
@@ -304,13 +259,10 @@ CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
         ("PATCH", f"{CONFIG_MAPS}/c00", 415),
     ],
 )
-def test_odd_options_get_upstreams_responses(in_cluster, method, path, status):
-    async def scenario(plane):
-        await fill(plane, 1)
-        body = b"{}" if method in ("POST", "PUT", "PATCH") else b""
-        assert (await plane.client.raw(method, path, body, {"content-type": "text/plain"}))[0] == status
-
-    in_cluster(scenario)
+async def test_odd_options_get_upstreams_responses(plane, method, path, status):
+    await fill(plane, 1)
+    body = b"{}" if method in ("POST", "PUT", "PATCH") else b""
+    assert (await plane.client.raw(method, path, body, {"content-type": "text/plain"}))[0] == status
 
 
 @pytest.mark.parametrize(
@@ -324,12 +276,9 @@ def test_odd_options_get_upstreams_responses(in_cluster, method, path, status):
         ),
     ],
 )
-def test_options_of_deletion_are_rejected_in_upstreams_words(in_cluster, query, why):
-    async def scenario(plane):
-        _, _, body = await plane.client.raw("DELETE", f"{CONFIG_MAPS}/a?{query}")
-        assert orjson.loads(body)["message"] == why
-
-    in_cluster(scenario)
+async def test_options_of_deletion_are_rejected_in_upstreams_words(plane, query, why):
+    _, _, body = await plane.client.raw("DELETE", f"{CONFIG_MAPS}/a?{query}")
+    assert orjson.loads(body)["message"] == why
 
 
 @pytest.mark.parametrize(
@@ -345,14 +294,11 @@ def test_options_of_deletion_are_rejected_in_upstreams_words(in_cluster, query, 
         ("fieldSelector=metadata.name%3Dc09", 0, False),
     ],
 )
-def test_full_page_has_a_continue_token_if_any_object_follows(in_cluster, query, found, goes_on):
-    async def scenario(plane):
-        await fill(plane, 4)
-        await plane.settle()
-        _, document = await respond(plane, f"{CONFIG_MAPS}?{query}")
-        assert len(document["items"]) == found and ("continue" in document["metadata"]) is goes_on
-
-    in_cluster(scenario)
+async def test_full_page_has_a_continue_token_if_any_object_follows(plane, query, found, goes_on):
+    await fill(plane, 4)
+    await plane.settle()
+    _, document = await respond(plane, f"{CONFIG_MAPS}?{query}")
+    assert len(document["items"]) == found and ("continue" in document["metadata"]) is goes_on
 
 
 @pytest.mark.parametrize(
@@ -377,58 +323,49 @@ def test_continue_token_is_decoded_like_a_go_struct(document, why):
 
 
 @pytest.mark.parametrize("namespace", [None, "default"])
-def test_pages_show_their_revision_without_a_scan_of_the_store(in_cluster, monkeypatch, namespace):
-    async def scenario(plane):
-        await fill(plane, 2, "kube-system")
-        await fill(plane, 9)
-        whole = (await plane.client.list(CONFIG_MAP, namespace)).items
-        path = f"{CONFIG_MAP.path(namespace)}?limit=4"
-        _, page = await respond(plane, path)
-        for name in ("c01", "c05", "c08"):
-            await plane.client.delete(CONFIG_MAP, name, "default")
-        for name in ("c05", "c055", "c99"):
-            await plane.client.create(CONFIG_MAP, {"metadata": {"name": name}}, "default")
-        await plane.client.patch(CONFIG_MAP, "c06", {"data": {"new": "yes"}}, "default")
-        await plane.client.delete(CONFIG_MAP, "c00", "kube-system")
-        monkeypatch.setattr(plane.storage, "scan", None)
-        monkeypatch.setattr(reading, "LISTED_A_TURN", 3)
-        seen = page["items"]
-        while token := page["metadata"].get("continue"):
-            assert page["metadata"]["remainingItemCount"] == len(whole) - len(seen)
-            _, page = await respond(plane, f"{path}&continue={token}")
-            seen += page["items"]
-        assert [each["metadata"] for each in seen] == [each["metadata"] for each in whole]
-
-    in_cluster(scenario)
+async def test_pages_show_their_revision_without_a_scan_of_the_store(plane, monkeypatch, namespace):
+    await fill(plane, 2, "kube-system")
+    await fill(plane, 9)
+    whole = (await plane.client.list(CONFIG_MAP, namespace)).items
+    path = f"{CONFIG_MAP.path(namespace)}?limit=4"
+    _, page = await respond(plane, path)
+    for name in ("c01", "c05", "c08"):
+        await plane.client.delete(CONFIG_MAP, name, "default")
+    for name in ("c05", "c055", "c99"):
+        await plane.client.create(CONFIG_MAP, {"metadata": {"name": name}}, "default")
+    await plane.client.patch(CONFIG_MAP, "c06", {"data": {"new": "yes"}}, "default")
+    await plane.client.delete(CONFIG_MAP, "c00", "kube-system")
+    monkeypatch.setattr(plane.storage, "scan", None)
+    monkeypatch.setattr(reading, "LISTED_A_TURN", 3)
+    seen = page["items"]
+    while token := page["metadata"].get("continue"):
+        assert page["metadata"]["remainingItemCount"] == len(whole) - len(seen)
+        _, page = await respond(plane, f"{path}&continue={token}")
+        seen += page["items"]
+    assert [each["metadata"] for each in seen] == [each["metadata"] for each in whole]
 
 
-def test_a_long_list_lets_a_write_through_and_does_not_show_it(in_cluster, monkeypatch):
-    async def scenario(plane):
-        await fill(plane, 60)
-        monkeypatch.setattr(reading, "LISTED_A_TURN", 1)
-        listing = asyncio.ensure_future(plane.client.list(CONFIG_MAP, "default"))
-        await asyncio.sleep(0)
-        await plane.client.delete(CONFIG_MAP, "c59", "default")
-        assert not listing.done()
-        assert names(await listing) == [f"c{index:02d}" for index in range(60)]
-
-    in_cluster(scenario)
+async def test_a_long_list_lets_a_write_through_and_does_not_show_it(plane, monkeypatch):
+    await fill(plane, 60)
+    monkeypatch.setattr(reading, "LISTED_A_TURN", 1)
+    listing = asyncio.ensure_future(plane.client.list(CONFIG_MAP, "default"))
+    await asyncio.sleep(0)
+    await plane.client.delete(CONFIG_MAP, "c59", "default")
+    assert not listing.done()
+    assert names(await listing) == [f"c{index:02d}" for index in range(60)]
 
 
 @pytest.mark.parametrize("resource", [CONFIG_MAP, core.EVENT, events.EVENT])
 @pytest.mark.parametrize("form", ["", "Table", "PartialObjectMetadataList"])
-def test_a_large_list_is_streamed_with_the_same_bytes(in_cluster, monkeypatch, resource, form):
+async def test_a_large_list_is_streamed_with_the_same_bytes(plane, monkeypatch, resource, form):
     headers = {"Accept": f"application/json;as={form};g=meta.k8s.io;v=v1"} if form else {}
 
-    async def scenario(plane):
-        await fill(plane, 5)
-        about = {"involvedObject": {"kind": "Pod", "name": "p", "namespace": "default"}}
-        await plane.client.create(core.EVENT, {"metadata": {"name": "e"}, **about}, "default")
-        whole = (await plane.client.raw("GET", resource.path(None), b"", headers))[2]
-        monkeypatch.setattr(reading, "STREAMED_FROM_BYTES", 10)
-        monkeypatch.setattr(list_stream, "_COPIED_BYTES", 500)
-        monkeypatch.setattr(list_stream, "_DECODED_BYTES", 500)
-        monkeypatch.setattr(reading, "list_response", None)
-        assert (await plane.client.raw("GET", resource.path(None), b"", headers))[2] == whole
-
-    in_cluster(scenario)
+    await fill(plane, 5)
+    about = {"involvedObject": {"kind": "Pod", "name": "p", "namespace": "default"}}
+    await plane.client.create(core.EVENT, {"metadata": {"name": "e"}, **about}, "default")
+    whole = (await plane.client.raw("GET", resource.path(None), b"", headers))[2]
+    monkeypatch.setattr(reading, "STREAMED_FROM_BYTES", 10)
+    monkeypatch.setattr(list_stream, "_COPIED_BYTES", 500)
+    monkeypatch.setattr(list_stream, "_DECODED_BYTES", 500)
+    monkeypatch.setattr(reading, "list_response", None)
+    assert (await plane.client.raw("GET", resource.path(None), b"", headers))[2] == whole

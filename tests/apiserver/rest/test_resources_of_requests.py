@@ -15,15 +15,14 @@ from kajitori.apiserver.rest import reading
 from kajitori.apiserver.rest.conversion_watch import ConvertingWatch
 from kajitori.apiserver.rest.rendering import bytes_to_render
 from kajitori.kit.clock import VirtualClock
-from tests.support.apiserver.secured_server import world
+from tests.support.apiserver.secured_server import secured_cluster
 
-pytestmark = pytest.mark.anyio
 PATH = CONFIG_MAP.path("team")
 
 
 @pytest.mark.parametrize("method", ["POST", "PUT", "PATCH", "DELETE"])
 async def test_admission_sees_the_timeout(tmp_path, monkeypatch, method):
-    async with world(tmp_path) as cluster:
+    async with secured_cluster(tmp_path) as cluster:
         monkeypatch.setattr(Chain, "validate", validate := AsyncMock())
         path, name = (PATH, "new") if method == "POST" else (f"{PATH}/c", "c")
         body = None if method == "DELETE" else {"metadata": {"name": name}, "data": {"a": "b"}}
@@ -37,7 +36,7 @@ async def test_admission_sees_the_timeout(tmp_path, monkeypatch, method):
 async def test_only_a_remote_read_of_a_large_list_waits_for_memory(
     tmp_path, monkeypatch, method, peer_is_local, status
 ):
-    async with world(tmp_path) as cluster:
+    async with secured_cluster(tmp_path) as cluster:
         monkeypatch.setattr(reading, "STREAMED_FROM_BYTES", 0)
         monkeypatch.setattr(
             "kajitori.apiserver.memory_budget.MemoryBudget.admit", Mock(side_effect=TooManyRequests("full"))

@@ -13,10 +13,9 @@ import pytest
 
 from kajitori.api.difference import difference
 from kajitori.api.patch.merge import apply as merge_patch
-from tests.support.apiserver.secured_server import world
+from tests.support.apiserver.secured_server import secured_cluster
 from tests.support.transcripts import check_transcript, format_json
 
-pytestmark = pytest.mark.anyio
 VERSION = {
     "name": "v1",
     "served": True,
@@ -222,7 +221,7 @@ async def test_responses_are_as_recorded(kind, tmp_path):
         warnings = [f"warning {value}" for key, value in response.headers if key.lower() == "warning"]
         return response.status, warnings, decode(response.body), await read_stored(), before
 
-    async with world(tmp_path) as cluster:
+    async with secured_cluster(tmp_path) as cluster:
         crd = {"metadata": {"name": "widgets.a.test"}, "spec": CRD}
         await cluster.make("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", crd)
         await cluster.clock.advance(10)

@@ -1,8 +1,5 @@
 """Which fields each endpoint may change."""
 
-from collections.abc import Callable
-from typing import Any
-
 from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION
 from kajitori.api.kinds.autoscaling import HORIZONTAL_POD_AUTOSCALER
 from kajitori.api.kinds.certificates import CERTIFICATE_SIGNING_REQUEST
@@ -80,32 +77,27 @@ def test_a_resize_that_adds_a_container_is_left_to_validation() -> None:
     assert merge(more, {"metadata": {}, "spec": {"containers": [{"name": "a"}]}}) == more
 
 
-def test_crd_status_endpoint_writes_and_owns_metadata(
-    in_cluster: Callable[..., None],
-) -> None:
+async def test_crd_status_endpoint_writes_and_owns_metadata(plane) -> None:
     version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
     names = {"plural": "sites", "kind": "Site"}
     spec = {"group": "e.x", "scope": "Namespaced", "names": names, "versions": [version]}
     metadata = {"name": "sites.e.x", "labels": {"a": "1"}, "annotations": {"n": "1"}, "finalizers": ["e.x/f"]}
 
-    async def scenario(plane: Any) -> None:
-        made = await plane.client.create(CUSTOM_RESOURCE_DEFINITION, {"metadata": metadata, "spec": spec})
-        sent = {"labels": {"a": "2", "b": "1"}, "annotations": {"n": "2"}, "finalizers": ["e.x/g"]}
-        wanted = {**made, "metadata": {**made["metadata"], **sent}, "spec": {**spec, "scope": "Cluster"}}
-        await plane.client.update(CUSTOM_RESOURCE_DEFINITION, wanted, subresource="status")
-        stored = await plane.client.get(CUSTOM_RESOURCE_DEFINITION, "sites.e.x")
-        assert {field: stored["metadata"][field] for field in sent} == sent
-        assert stored["spec"]["scope"] == "Namespaced"
-        (entry,) = (e for e in stored["metadata"]["managedFields"] if e.get("subresource") == "status")
-        assert entry["fieldsV1"] == {
-            "f:metadata": {
-                "f:annotations": {"f:n": {}},
-                "f:finalizers": {'v:"e.x/g"': {}},
-                "f:labels": {"f:a": {}, "f:b": {}},
-            }
+    made = await plane.client.create(CUSTOM_RESOURCE_DEFINITION, {"metadata": metadata, "spec": spec})
+    sent = {"labels": {"a": "2", "b": "1"}, "annotations": {"n": "2"}, "finalizers": ["e.x/g"]}
+    wanted = {**made, "metadata": {**made["metadata"], **sent}, "spec": {**spec, "scope": "Cluster"}}
+    await plane.client.update(CUSTOM_RESOURCE_DEFINITION, wanted, subresource="status")
+    stored = await plane.client.get(CUSTOM_RESOURCE_DEFINITION, "sites.e.x")
+    assert {field: stored["metadata"][field] for field in sent} == sent
+    assert stored["spec"]["scope"] == "Namespaced"
+    (entry,) = (e for e in stored["metadata"]["managedFields"] if e.get("subresource") == "status")
+    assert entry["fieldsV1"] == {
+        "f:metadata": {
+            "f:annotations": {"f:n": {}},
+            "f:finalizers": {'v:"e.x/g"': {}},
+            "f:labels": {"f:a": {}, "f:b": {}},
         }
-
-    in_cluster(scenario)
+    }
 
 
 def test_first_change_of_an_object_without_a_generation_makes_it_1():

@@ -19,10 +19,9 @@ from kajitori.apiserver.rest.protobuf_watch import ProtobufWatch
 from kajitori.client.interface import PatchType
 from kajitori.storage import interface as stores
 from kajitori.testing.cluster import ControlPlane
-from tests.support.apiserver.secured_server import DEPLOYMENT, world
+from tests.support.apiserver.secured_server import DEPLOYMENT, secured_cluster
 from tests.support.transcripts import check_transcript, describe_fields
 
-pytestmark = pytest.mark.anyio
 PATH = "/apis/apps/v1/namespaces/team/deployments"
 HELD = {"metadata": {"finalizers": ["a.test/b"]}}
 SCALE = {"metadata": {"name": "x"}, "spec": {"replicas": 3}}
@@ -77,7 +76,7 @@ class Recorder(RestHooks):
 
 async def test_steps_are_as_recorded(tmp_path):
     lines = []
-    async with world(tmp_path) as cluster:
+    async with secured_cluster(tmp_path) as cluster:
         backend, recorder = cluster.server.backend, Recorder(lines)
         backend.admission, backend.hooks = [recorder], {("apps", "deployments"): [recorder]}
         for method, target, body in REQUESTS:
@@ -208,7 +207,7 @@ async def test_apply_that_loses_the_race_to_create_changes_the_winners_object(mo
 
 @pytest.mark.parametrize("spec", [{}, {"replicas": 0}])
 async def test_scale_to_zero_is_stored(tmp_path, spec):
-    async with world(tmp_path) as cluster:
+    async with secured_cluster(tmp_path) as cluster:
         await cluster.make(PATH, NEW)
         assert (await cluster.ask("root", "PUT", f"{PATH}/x/scale", SCALE | {"spec": spec})).status == 200
         assert (await cluster.server.objects.get(apps.DEPLOYMENT, "x", "team"))["spec"]["replicas"] == 0

@@ -9,9 +9,8 @@ from kajitori.api.resource import Resource
 from kajitori.api.times import timestamp
 from kajitori.testing.cluster import ControlPlane
 from tests.support.apiserver.every_kind import DOCUMENTS, NAMES, WIDGETS
-from tests.support.apiserver.secured_server import world
+from tests.support.apiserver.secured_server import secured_cluster
 
-pytestmark = pytest.mark.anyio
 METADATA = {"name": "x", "namespace": "default", "labels": {"a": "1", "b": "2"}}
 OBJECTS = [(CONFIG_MAP, {"data": {"a": "1", "b": "2"}}), (POD, {"spec": {"containers": [{"name": "c", "image": "i"}]}})]
 
@@ -42,7 +41,7 @@ async def test_a_repeated_write_of_any_kind_changes_nothing_seconds_later(tmp_pa
         await cluster.clock.advance(2)
         return orjson.loads(response.body)
 
-    async with world(tmp_path) as cluster:
+    async with secured_cluster(tmp_path) as cluster:
         await cluster.make("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", WIDGETS)
         documents = DOCUMENTS | {("certificates.k8s.io", "certificatesigningrequests"): cluster.signing_request()}
         documents["", "secrets"] = {"stringData": {"a": "b"}}

@@ -4,9 +4,8 @@ import orjson
 import pytest
 
 from tests.support.apiserver.every_kind import WIDGETS
-from tests.support.apiserver.secured_server import world
+from tests.support.apiserver.secured_server import secured_cluster
 
-pytestmark = pytest.mark.anyio
 TEAM, CRDS = "/api/v1/namespaces/team", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 CUSTOM, WIDGET = "/apis/example.com/v1/namespaces/team/widgets", {"apiVersion": "example.com/v1", "kind": "Widget"}
 APPLY, MERGE = "application/apply-patch+yaml", "application/merge-patch+json"
@@ -23,7 +22,7 @@ async def send(tmp_path):
         await cluster.clock.advance(2)
         return orjson.loads(response.body) if response.content_type == "application/json" else response.body
 
-    async with world(tmp_path) as cluster:
+    async with secured_cluster(tmp_path) as cluster:
         yield send
 
 

@@ -10,7 +10,7 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.testing.objects import FakeObjects
 
 
-def test_token_secret_is_populated_and_deleted_with_its_account() -> None:
+async def test_token_secret_is_populated_and_deleted_with_its_account() -> None:
     clock = VirtualClock()
     objects = FakeObjects(clock.now())
     issuer = TokenIssuer(SigningKey(pki.create_signing_key()), "https://issuer")
@@ -19,17 +19,14 @@ def test_token_secret_is_populated_and_deleted_with_its_account() -> None:
     meta = {"name": "app-token", "namespace": "default", "annotations": annotations}
     objects.put(core.SECRET, {"metadata": meta, "type": SECRET_SERVICE_ACCOUNT_TOKEN})
 
-    async def scenario() -> None:
-        task = asyncio.ensure_future(LegacyTokens(objects, issuer, lambda: b"CA").run())
-        await clock.settle()
-        secret = objects.cached(core.SECRET, "app-token", "default")
-        assert secret is not None
-        assert set(secret["data"]) == {"token", "ca.crt", "namespace"}
-        assert secret["metadata"]["annotations"]["kubernetes.io/service-account.uid"] == account["metadata"]["uid"]
-        assert objects.writes == 1
-        await objects.delete(core.SERVICE_ACCOUNT, "app", "default")
-        await clock.settle()
-        assert objects.cached(core.SECRET, "app-token", "default") is None
-        task.cancel()
-
-    asyncio.run(scenario())
+    task = asyncio.ensure_future(LegacyTokens(objects, issuer, lambda: b"CA").run())
+    await clock.settle()
+    secret = objects.cached(core.SECRET, "app-token", "default")
+    assert secret is not None
+    assert set(secret["data"]) == {"token", "ca.crt", "namespace"}
+    assert secret["metadata"]["annotations"]["kubernetes.io/service-account.uid"] == account["metadata"]["uid"]
+    assert objects.writes == 1
+    await objects.delete(core.SERVICE_ACCOUNT, "app", "default")
+    await clock.settle()
+    assert objects.cached(core.SECRET, "app-token", "default") is None
+    task.cancel()

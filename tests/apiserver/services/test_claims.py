@@ -3,7 +3,7 @@
 import asyncio
 import copy
 import random
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from typing import Any
 
 import pytest
@@ -67,11 +67,14 @@ def claimed(store: FakeObjects) -> set[str]:
     return {obj["metadata"]["name"] for kind in kinds for obj in store.cached_list(kind)}
 
 
-def play(scenario: Callable[[Store, VirtualClock], Awaitable[None]]) -> None:
-    async def main() -> None:
-        await scenario(Store(NOW_S), VirtualClock(NOW_S))
+@pytest.fixture
+def store():
+    return Store(NOW_S)
 
-    asyncio.run(main())
+
+@pytest.fixture
+def clock():
+    return VirtualClock(NOW_S)
 
 
 async def settled(times: int = 20) -> None:
@@ -79,142 +82,114 @@ async def settled(times: int = 20) -> None:
         await asyncio.sleep(0)
 
 
-def test_a_service_has_an_ip_address_object_as_upstream_makes_it() -> None:
-    async def scenario(store: Store, clock: VirtualClock) -> None:
-        await Server(store, clock).create("web", clusterIP="10.96.0.20", type="NodePort")
-        (address,) = store.cached_list(networking.IP_ADDRESS)
-        assert address["metadata"]["name"] == "10.96.0.20"
-        assert address["metadata"]["labels"] == {
-            "ipaddress.kubernetes.io/ip-family": "IPv4",
-            "ipaddress.kubernetes.io/managed-by": "ipallocator.k8s.io",
-        }
-        parent = {"resource": "services", "namespace": "default", "name": "web"}
-        assert address["spec"] == {"parentRef": parent}
-        assert len(claimed(store)) == 2
-
-    play(scenario)
+async def test_a_service_has_an_ip_address_object_as_upstream_makes_it(store, clock) -> None:
+    await Server(store, clock).create("web", clusterIP="10.96.0.20", type="NodePort")
+    (address,) = store.cached_list(networking.IP_ADDRESS)
+    assert address["metadata"]["name"] == "10.96.0.20"
+    assert address["metadata"]["labels"] == {
+        "ipaddress.kubernetes.io/ip-family": "IPv4",
+        "ipaddress.kubernetes.io/managed-by": "ipallocator.k8s.io",
+    }
+    parent = {"resource": "services", "namespace": "default", "name": "web"}
+    assert address["spec"] == {"parentRef": parent}
+    assert len(claimed(store)) == 2
 
 
-def test_servers_with_stale_caches_allocate_different_values() -> None:
-    async def scenario(store: Store, clock: VirtualClock) -> None:
-        # With the same seed, both would choose the same random numbers.
-        servers = [Server(store.deaf(), clock), Server(store.deaf(), clock)]
-        made = await asyncio.gather(
-            *(servers[n % 2].create(f"s{n}", type="NodePort") for n in range(40)),
-        )
-        assert len({obj["spec"]["clusterIP"] for obj in made}) == 40
-        assert len({obj["spec"]["ports"][0]["nodePort"] for obj in made}) == 40
-        await settled()
-        assert claimed(store) == {claim.name for obj in made for claim in numbers_of(obj).claims()}
-
-    play(scenario)
+async def test_servers_with_stale_caches_allocate_different_values(store, clock) -> None:
+    # With the same seed, both would choose the same random numbers.
+    servers = [Server(store.deaf(), clock), Server(store.deaf(), clock)]
+    made = await asyncio.gather(
+        *(servers[n % 2].create(f"s{n}", type="NodePort") for n in range(40)),
+    )
+    assert len({obj["spec"]["clusterIP"] for obj in made}) == 40
+    assert len({obj["spec"]["ports"][0]["nodePort"] for obj in made}) == 40
+    await settled()
+    assert claimed(store) == {claim.name for obj in made for claim in numbers_of(obj).claims()}
 
 
-def test_value_requested_at_two_servers_is_allocated_once() -> None:
-    async def scenario(store: Store, clock: VirtualClock) -> None:
-        a, b = Server(store.deaf(), clock), Server(store.deaf(), clock)
-        await a.create("a", clusterIP="10.96.0.20")
-        with pytest.raises(Invalid, match=r"failed to allocate IP 10\.96\.0\.20: provided IP is already allocated"):
-            await b.create("b", clusterIP="10.96.0.20")
-        ports = [{"port": 80, "protocol": "TCP", "nodePort": 30100}]
-        await a.create("c", type="NodePort", ports=ports)
-        with pytest.raises(Invalid, match=r"spec.ports\[0\].nodePort: Invalid value: 30100: provided port is already"):
-            await b.create("d", type="NodePort", ports=ports)
-        await settled()
-        assert {"10.96.0.20", "30100"} <= claimed(store)
-        assert len(claimed(store)) == 3  # no claim is left of the rejected Service
-
-    play(scenario)
+async def test_value_requested_at_two_servers_is_allocated_once(store, clock) -> None:
+    a, b = Server(store.deaf(), clock), Server(store.deaf(), clock)
+    await a.create("a", clusterIP="10.96.0.20")
+    with pytest.raises(Invalid, match=r"failed to allocate IP 10\.96\.0\.20: provided IP is already allocated"):
+        await b.create("b", clusterIP="10.96.0.20")
+    ports = [{"port": 80, "protocol": "TCP", "nodePort": 30100}]
+    await a.create("c", type="NodePort", ports=ports)
+    with pytest.raises(Invalid, match=r"spec.ports\[0\].nodePort: Invalid value: 30100: provided port is already"):
+        await b.create("d", type="NodePort", ports=ports)
+    await settled()
+    assert {"10.96.0.20", "30100"} <= claimed(store)
+    assert len(claimed(store)) == 3  # no claim is left of the rejected Service
 
 
-def test_allocation_is_released_with_its_service() -> None:
-    async def scenario(store: Store, clock: VirtualClock) -> None:
-        server = Server(store, clock)
-        await server.create("a", clusterIP="10.96.0.20")
-        await server.delete("a")
-        await server.create("b", clusterIP="10.96.0.20")
-        await server.delete("b")
-        await settled()
-        assert claimed(store) == set()
-
-    play(scenario)
+async def test_allocation_is_released_with_its_service(store, clock) -> None:
+    server = Server(store, clock)
+    await server.create("a", clusterIP="10.96.0.20")
+    await server.delete("a")
+    await server.create("b", clusterIP="10.96.0.20")
+    await server.delete("b")
+    await settled()
+    assert claimed(store) == set()
 
 
-def test_allocation_dropped_by_an_update_is_released() -> None:
-    async def scenario(store: Store, clock: VirtualClock) -> None:
-        server = Server(store, clock)
-        old = await server.create("a", type="NodePort")
-        new = copy.deepcopy(old)
-        new["spec"]["type"] = "ClusterIP"
-        assert core.SERVICE.prepare_update is not None
-        core.SERVICE.prepare_update(new, old)
-        await server.hooks.before_update(new, old, WRITE)
-        server.hooks.after_update(store.put(core.SERVICE, new), old)
-        await settled()
-        assert claimed(store) == {old["spec"]["clusterIP"]}
-
-    play(scenario)
+async def test_allocation_dropped_by_an_update_is_released(store, clock) -> None:
+    server = Server(store, clock)
+    old = await server.create("a", type="NodePort")
+    new = copy.deepcopy(old)
+    new["spec"]["type"] = "ClusterIP"
+    assert core.SERVICE.prepare_update is not None
+    core.SERVICE.prepare_update(new, old)
+    await server.hooks.before_update(new, old, WRITE)
+    server.hooks.after_update(store.put(core.SERVICE, new), old)
+    await settled()
+    assert claimed(store) == {old["spec"]["clusterIP"]}
 
 
-def test_failed_write_releases_its_claims() -> None:
-    async def scenario(store: Store, clock: VirtualClock) -> None:
-        server = Server(store, clock)
-        obj = service("a", type="NodePort")
-        await server.hooks.before_create(obj, WRITE)
-        assert len(claimed(store)) == 2
-        server.hooks.rollback(obj)
-        await settled()
-        assert claimed(store) == set()
-
-    play(scenario)
+async def test_failed_write_releases_its_claims(store, clock) -> None:
+    server = Server(store, clock)
+    obj = service("a", type="NodePort")
+    await server.hooks.before_create(obj, WRITE)
+    assert len(claimed(store)) == 2
+    server.hooks.rollback(obj)
+    await settled()
+    assert claimed(store) == set()
 
 
-def test_rejected_duplicate_create_does_not_release_the_claim() -> None:
+async def test_rejected_duplicate_create_does_not_release_the_claim(store, clock) -> None:
     """Two servers create the same Service with the same address; one of them is too late."""
-
-    async def scenario(store: Store, clock: VirtualClock) -> None:
-        a, b = Server(store.deaf(), clock), Server(store.deaf(), clock)
-        await a.create("same", clusterIP="10.96.0.20")
-        late = service("same", clusterIP="10.96.0.20")
-        late["metadata"]["uid"] = "other"
-        await b.hooks.before_create(late, WRITE)
-        b.hooks.rollback(late)
-        await settled()
-        assert claimed(store) == {"10.96.0.20"}
-
-    play(scenario)
+    a, b = Server(store.deaf(), clock), Server(store.deaf(), clock)
+    await a.create("same", clusterIP="10.96.0.20")
+    late = service("same", clusterIP="10.96.0.20")
+    late["metadata"]["uid"] = "other"
+    await b.hooks.before_create(late, WRITE)
+    b.hooks.rollback(late)
+    await settled()
+    assert claimed(store) == {"10.96.0.20"}
 
 
-def test_claims_are_repaired() -> None:
-    async def scenario(store: Store, clock: VirtualClock) -> None:
-        # This Service is from a version without claims.
-        store.put(core.SERVICE, service("old", clusterIP="10.96.0.30", clusterIPs=["10.96.0.30"]))
-        # This address has the label of ours, but no Service.
-        labels = {"ipaddress.kubernetes.io/managed-by": "ipallocator.k8s.io"}
-        store.put(networking.IP_ADDRESS, {"metadata": {"name": "2001:db8::1", "labels": labels}, "spec": {}})
-        server = Server(store, clock)
-        await server.claims.take(service("never"), numbers_of(service("never", clusterIP="10.96.0.31")))
-        task = asyncio.create_task(server.claims.run())
-        await settled()
-        assert claimed(store) == {"2001:db8::1", "10.96.0.30", "10.96.0.31"}  # its Service may be about to be written
-        await clock.advance(SETTLED_S + 1)
-        assert claimed(store) == {"10.96.0.30"}
-        await store.delete(networking.IP_ADDRESS, "10.96.0.30")
-        await clock.advance(SETTLED_S + 1)
-        assert claimed(store) == {"10.96.0.30"}
-        task.cancel()
-        await asyncio.gather(task, return_exceptions=True)
-
-    play(scenario)
+async def test_claims_are_repaired(store, clock) -> None:
+    # This Service is from a version without claims.
+    store.put(core.SERVICE, service("old", clusterIP="10.96.0.30", clusterIPs=["10.96.0.30"]))
+    # This address has the label of ours, but no Service.
+    labels = {"ipaddress.kubernetes.io/managed-by": "ipallocator.k8s.io"}
+    store.put(networking.IP_ADDRESS, {"metadata": {"name": "2001:db8::1", "labels": labels}, "spec": {}})
+    server = Server(store, clock)
+    await server.claims.take(service("never"), numbers_of(service("never", clusterIP="10.96.0.31")))
+    task = asyncio.create_task(server.claims.run())
+    await settled()
+    assert claimed(store) == {"2001:db8::1", "10.96.0.30", "10.96.0.31"}  # its Service may be about to be written
+    await clock.advance(SETTLED_S + 1)
+    assert claimed(store) == {"10.96.0.30"}
+    await store.delete(networking.IP_ADDRESS, "10.96.0.30")
+    await clock.advance(SETTLED_S + 1)
+    assert claimed(store) == {"10.96.0.30"}
+    task.cancel()
+    await asyncio.gather(task, return_exceptions=True)
 
 
-def test_leaked_claim_can_be_taken_over() -> None:
-    async def scenario(store: Store, clock: VirtualClock) -> None:
-        server = Server(store, clock)
-        await server.claims.take(service("never"), numbers_of(service("never", clusterIP="10.96.0.31")))
-        with pytest.raises(Invalid):
-            await server.create("web", clusterIP="10.96.0.31")
-        await clock.advance(SETTLED_S + 1)
+async def test_leaked_claim_can_be_taken_over(store, clock) -> None:
+    server = Server(store, clock)
+    await server.claims.take(service("never"), numbers_of(service("never", clusterIP="10.96.0.31")))
+    with pytest.raises(Invalid):
         await server.create("web", clusterIP="10.96.0.31")
-
-    play(scenario)
+    await clock.advance(SETTLED_S + 1)
+    await server.create("web", clusterIP="10.96.0.31")

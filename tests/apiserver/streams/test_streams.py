@@ -10,7 +10,6 @@ import pytest
 from kajitori.api.errors import BadRequest, Forbidden, StatusError
 from kajitori.api.kinds import core
 from kajitori.apiserver.requests.interfaces import Attributes, User
-from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Request, RequestContext
 from kajitori.apiserver.streams.kubelets import Kubelets
 from kajitori.apiserver.streams.pods import check_log_options, container_of
@@ -18,19 +17,17 @@ from kajitori.apiserver.streams.resource_metrics import ResourceMetrics
 from kajitori.apiserver.streams.spdy import SpdySession
 from kajitori.kit.clock import SystemClock
 from kajitori.testing.requests import ADMIN
-from tests.support.apiserver.fake_node import POD, WEBSOCKET, World, body_of, responding, upgrade_to
+from tests.support.apiserver.fake_node import POD, WEBSOCKET, ProxiedKubelet, body_of, responding, upgrade_to
 
 
-def test_logs_stream_from_the_kubelet(tmp_path: Path) -> None:
-    world = World(tmp_path)
+async def test_logs_stream_from_the_kubelet(tmp_path: Path) -> None:
+    node = ProxiedKubelet(tmp_path)
     head = b"HTTP/1.1 200 OK\r\ncontent-type: text/plain\r\ntransfer-encoding: chunked\r\n\r\n"
 
-    async def scenario() -> bytes:
-        async with world.kubelet(responding(head + b"4\r\none\n\r\n4\r\ntwo\n\r\n0\r\n\r\n")):
-            return await body_of(await world.ask("log", "follow=true&tailLines=5&unknown=1"))
-
-    assert asyncio.run(scenario()) == b"one\ntwo\n"
-    assert world.heads[0].startswith("GET /containerLogs/default/web/app?follow=true&tailLines=5 HTTP/1.1\r\n")
+    async with node.kubelet(responding(head + b"4\r\none\n\r\n4\r\ntwo\n\r\n0\r\n\r\n")):
+        result = await body_of(await node.ask("log", "follow=true&tailLines=5&unknown=1"))
+    assert result == b"one\ntwo\n"
+    assert node.heads[0].startswith("GET /containerLogs/default/web/app?follow=true&tailLines=5 HTTP/1.1\r\n")
 
 
 @pytest.mark.parametrize(
@@ -40,8 +37,8 @@ def test_logs_stream_from_the_kubelet(tmp_path: Path) -> None:
         ("v4.channel.k8s.io, base64.binary.k8s.io", b"\x81\x00\x81\x08b25lCg==\x81\x08dHdvCg==\x88\x02\x03\xe8"),
     ],
 )
-def test_a_browser_reads_logs_over_a_websocket(tmp_path: Path, protocols: str, frames: bytes) -> None:
-    world = World(tmp_path)
+async def test_a_browser_reads_logs_over_a_websocket(tmp_path: Path, protocols: str, frames: bytes) -> None:
+    node = ProxiedKubelet(tmp_path)
 
     async def serve(head: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         writer.write(b"HTTP/1.1 200 OK\r\ncontent-type: text/plain\r\ntransfer-encoding: chunked\r\n\r\n4\r\none\n\r\n")
@@ -50,22 +47,20 @@ def test_a_browser_reads_logs_over_a_websocket(tmp_path: Path, protocols: str, f
         writer.write(b"4\r\ntwo\n\r\n0\r\n\r\n")
         await writer.drain()
 
-    async def scenario() -> bytes:
-        headers = upgrade_to(protocols) if protocols else WEBSOCKET
-        async with world.session(serve, "log", "", headers) as (reader, _):
-            head = await reader.readuntil(b"\r\n\r\n")
-            assert (b"Sec-WebSocket-Protocol: base64.binary.k8s.io" in head) is bool(protocols)
-            first = await reader.readexactly(12 if protocols else 8)
-            go_on.set()
-            return first + await reader.read()
-
     go_on = asyncio.Event()
-    assert asyncio.run(scenario()) == frames
-    assert world.heads[0].startswith("GET /containerLogs/default/web/app HTTP/1.1\r\n")
+    headers = upgrade_to(protocols) if protocols else WEBSOCKET
+    async with node.session(serve, "log", "", headers) as (reader, _):
+        head = await reader.readuntil(b"\r\n\r\n")
+        assert (b"Sec-WebSocket-Protocol: base64.binary.k8s.io" in head) is bool(protocols)
+        first = await reader.readexactly(12 if protocols else 8)
+        go_on.set()
+        result = first + await reader.read()
+    assert result == frames
+    assert node.heads[0].startswith("GET /containerLogs/default/web/app HTTP/1.1\r\n")
 
 
-def test_followed_log_ends_when_the_client_disconnects(tmp_path: Path) -> None:
-    world = World(tmp_path)
+async def test_followed_log_ends_when_the_client_disconnects(tmp_path: Path) -> None:
+    node = ProxiedKubelet(tmp_path)
     left = asyncio.Event()
 
     async def serve(head: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -73,45 +68,39 @@ def test_followed_log_ends_when_the_client_disconnects(tmp_path: Path) -> None:
         assert await reader.read() == b""
         left.set()
 
-    async def scenario() -> None:
-        async with world.session(serve, "log", "follow=1", WEBSOCKET) as (reader, writer):
-            await reader.readuntil(b"\r\n\r\n\x82\x00")
-            writer.write(b"\x88\x80\x00\x00\x00\x00")
-            assert await reader.read() == b"\x88\x00"
-            await left.wait()
-
-    asyncio.run(scenario())
+    async with node.session(serve, "log", "follow=1", WEBSOCKET) as (reader, writer):
+        await reader.readuntil(b"\r\n\r\n\x82\x00")
+        writer.write(b"\x88\x80\x00\x00\x00\x00")
+        assert await reader.read() == b"\x88\x00"
+        await left.wait()
 
 
-def test_a_websocket_of_an_unknown_protocol_is_rejected_before_the_kubelet_is_asked(tmp_path: Path) -> None:
+async def test_a_websocket_of_an_unknown_protocol_is_rejected_before_the_kubelet_is_asked(tmp_path: Path) -> None:
     headers = upgrade_to("v4.channel.k8s.io")
     with pytest.raises(BadRequest, match=r"use binary\.k8s\.io, base64\.binary\.k8s\.io"):
-        asyncio.run(World(tmp_path).ask("log", headers=headers))
+        await ProxiedKubelet(tmp_path).ask("log", headers=headers)
 
 
-def test_a_rejected_log_becomes_a_status(tmp_path: Path) -> None:
-    world = World(tmp_path)
+async def test_a_rejected_log_becomes_a_status(tmp_path: Path) -> None:
+    node = ProxiedKubelet(tmp_path)
     message = b'container "app" in pod "web" is waiting to start: ContainerCreating'
     head = b"HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\ncontent-length: %d\r\n\r\n" % len(message)
 
-    async def scenario() -> None:
-        async with world.kubelet(responding(head + message)):
-            with pytest.raises(BadRequest) as rejected:
-                await world.ask("log")
-            assert rejected.value.message == message.decode()
-
-    asyncio.run(scenario())
+    async with node.kubelet(responding(head + message)):
+        with pytest.raises(BadRequest) as rejected:
+            await node.ask("log")
+        assert rejected.value.message == message.decode()
 
 
-def test_unscheduled_pod_has_an_empty_log(tmp_path: Path) -> None:
-    world = World(tmp_path)
-    world.objects.put(core.POD, {**POD, "spec": {**POD["spec"], "nodeName": ""}})
-    response = asyncio.run(world.ask("log"))
+async def test_unscheduled_pod_has_an_empty_log(tmp_path: Path) -> None:
+    node = ProxiedKubelet(tmp_path)
+    node.objects.put(core.POD, {**POD, "spec": {**POD["spec"], "nodeName": ""}})
+    response = await node.ask("log")
     assert (response.status, response.body, response.content_type) == (204, b"", "")
 
 
-def test_an_upgrade_is_joined_both_ways_and_keeps_no_credentials(tmp_path: Path) -> None:
-    world = World(tmp_path)
+async def test_an_upgrade_is_joined_both_ways_and_keeps_no_credentials(tmp_path: Path) -> None:
+    node = ProxiedKubelet(tmp_path)
 
     async def serve(head: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         writer.write(b"HTTP/1.1 101 Switching Protocols\r\nupgrade: SPDY/3.1\r\n\r\n")
@@ -119,23 +108,20 @@ def test_an_upgrade_is_joined_both_ways_and_keeps_no_credentials(tmp_path: Path)
         writer.write(piece.upper())
         await writer.drain()
 
-    async def scenario() -> bytes:
-        headers = {
-            "connection": "Upgrade, X-Of-This-Hop",
-            "upgrade": "SPDY/3.1",
-            "authorization": "Bearer secret",
-            "sec-websocket-protocol": "v4.channel.k8s.io, base64url.bearer.authorization.k8s.io.c2VjcmV0",
-            "x-of-this-hop": "1",
-        }
-        query = "command=ls&command=-l&stdin=1&stdout=true&tty=0"
-        async with world.session(serve, "exec", query, headers) as (reader, writer):
-            writer.write(b"hello")
-            return await reader.read()
-
-    received = asyncio.run(scenario())
+    headers = {
+        "connection": "Upgrade, X-Of-This-Hop",
+        "upgrade": "SPDY/3.1",
+        "authorization": "Bearer secret",
+        "sec-websocket-protocol": "v4.channel.k8s.io, base64url.bearer.authorization.k8s.io.c2VjcmV0",
+        "x-of-this-hop": "1",
+    }
+    query = "command=ls&command=-l&stdin=1&stdout=true&tty=0"
+    async with node.session(serve, "exec", query, headers) as (reader, writer):
+        writer.write(b"hello")
+        received = await reader.read()
     assert received.startswith(b"HTTP/1.1 101 Switching Protocols\r\n")
     assert received.endswith(b"HELLO")
-    head = world.heads[0]
+    head = node.heads[0]
     assert head.startswith("GET /exec/default/web/app?command=ls&command=-l&input=1&output=1 HTTP/1.1\r\n")
     assert "secret" not in head
     assert "c2VjcmV0" not in head
@@ -146,31 +132,25 @@ def test_an_upgrade_is_joined_both_ways_and_keeps_no_credentials(tmp_path: Path)
 @pytest.mark.parametrize(
     ("query", "asked"), [("ports=80", "?port=80 "), ("ports=80&ports=443", "?port=80%2C443 "), ("ports=80,443", "443 ")]
 )
-def test_each_forwarded_port_is_named_once(tmp_path: Path, query: str, asked: str) -> None:
-    world = World(tmp_path)
+async def test_each_forwarded_port_is_named_once(tmp_path: Path, query: str, asked: str) -> None:
+    node = ProxiedKubelet(tmp_path)
 
-    async def scenario() -> None:
-        async with world.kubelet(responding(b"HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n")):
-            await world.ask("portforward", query, headers=WEBSOCKET)
-            with pytest.raises(BadRequest, match="cannot convert"):
-                await world.ask("portforward", "ports=http", headers=WEBSOCKET)
-
-    asyncio.run(scenario())
-    line = world.heads[0].partition("\r\n")[0]
+    async with node.kubelet(responding(b"HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n")):
+        await node.ask("portforward", query, headers=WEBSOCKET)
+        with pytest.raises(BadRequest, match="cannot convert"):
+            await node.ask("portforward", "ports=http", headers=WEBSOCKET)
+    line = node.heads[0].partition("\r\n")[0]
     assert asked in line
     assert line.count("80") == 1
 
 
-def test_rejected_upgrade_is_relayed(tmp_path: Path) -> None:
-    world = World(tmp_path)
+async def test_rejected_upgrade_is_relayed(tmp_path: Path) -> None:
+    node = ProxiedKubelet(tmp_path)
     lines = "set-cookie: a=1, b\r\nset-cookie: c=2\r\nconnection: close\r\nx-why: it went\r\ncontent-type: text/x"
 
-    async def scenario() -> Response:
-        reply = f"HTTP/1.1 404 Not Found\r\ncontent-length: 4\r\n{lines}\r\n\r\ngone"
-        async with world.kubelet(responding(reply.encode())):
-            return await world.ask("portforward", "ports=80", headers=WEBSOCKET)
-
-    response = asyncio.run(scenario())
+    reply = f"HTTP/1.1 404 Not Found\r\ncontent-length: 4\r\n{lines}\r\n\r\ngone"
+    async with node.kubelet(responding(reply.encode())):
+        response = await node.ask("portforward", "ports=80", headers=WEBSOCKET)
     assert (response.status, response.body, response.content_type) == (404, b"gone", "text/x")
     assert response.headers == (("set-cookie", "a=1, b"), ("set-cookie", "c=2"), ("x-why", "it went"))
 
@@ -185,24 +165,21 @@ def test_rejected_upgrade_is_relayed(tmp_path: Path) -> None:
         b"no HTTP",
     ],
 )
-def test_unparsable_rejection_becomes_a_status(tmp_path: Path, response: bytes) -> None:
-    world = World(tmp_path)
+async def test_unparsable_rejection_becomes_a_status(tmp_path: Path, response: bytes) -> None:
+    node = ProxiedKubelet(tmp_path)
 
-    async def scenario() -> None:
-        async with world.kubelet(responding(response)):
-            with pytest.raises(StatusError, match="error dialing backend"):
-                await world.ask("portforward", "ports=80", headers=WEBSOCKET)
-
-    asyncio.run(scenario())
+    async with node.kubelet(responding(response)):
+        with pytest.raises(StatusError, match="error dialing backend"):
+            await node.ask("portforward", "ports=80", headers=WEBSOCKET)
 
 
-def test_unreachable_kubelet_is_reported(tmp_path: Path) -> None:
-    world = World(tmp_path)
+async def test_unreachable_kubelet_is_reported(tmp_path: Path) -> None:
+    node = ProxiedKubelet(tmp_path)
     status = {
         "addresses": [{"type": "InternalIP", "address": "127.0.0.1"}],
         "daemonEndpoints": {"kubeletEndpoint": {"Port": 1}},
     }
-    world.objects.put(core.NODE, {"metadata": {"name": "n1"}, "status": status})
+    node.objects.put(core.NODE, {"metadata": {"name": "n1"}, "status": status})
     headers = {"connection": "Upgrade", "upgrade": "websocket"}
     rejected = "dial tcp 127.0.0.1:1: connect: connection refused"
     for subresource, query, said in (
@@ -210,17 +187,17 @@ def test_unreachable_kubelet_is_reported(tmp_path: Path) -> None:
         ("log", "tailLines=1", f'Get "https://127.0.0.1:1/containerLogs/default/web/app?tailLines=1": {rejected}'),
     ):
         with pytest.raises(StatusError) as failed:
-            asyncio.run(world.ask(subresource, query, headers=headers if subresource == "exec" else {}))
+            await node.ask(subresource, query, headers=headers if subresource == "exec" else {})
         assert (failed.value.message, failed.value.code, failed.value.reason) == (said, 500, "")
 
 
-def test_read_permission_does_not_allow_exec(tmp_path: Path) -> None:
-    world = World(tmp_path)
+async def test_read_permission_does_not_allow_exec(tmp_path: Path) -> None:
+    node = ProxiedKubelet(tmp_path)
     headers = {"connection": "Upgrade", "upgrade": "websocket"}
     with pytest.raises(Forbidden, match="cannot create resource"):
-        asyncio.run(world.ask("exec", "command=ls&stdout=1", headers=headers, user=User("jane")))
+        await node.ask("exec", "command=ls&stdout=1", headers=headers, user=User("jane"))
     with pytest.raises(BadRequest, match="Upgrade request required"):
-        asyncio.run(world.ask("exec", "command=ls&stdout=1"))
+        await node.ask("exec", "command=ls&stdout=1")
 
 
 def test_container_selection() -> None:
@@ -240,38 +217,33 @@ def test_container_selection() -> None:
         check_log_options({"limitBytes": "0"})
 
 
-def test_metrics_come_from_the_kubelets(tmp_path: Path) -> None:
-    world = World(tmp_path)
-    pod = world.objects.put(core.POD, {**POD, "metadata": {**POD["metadata"], "labels": {"app": "web"}}})  # type: ignore[dict-item]
+async def test_metrics_come_from_the_kubelets(tmp_path: Path) -> None:
+    node = ProxiedKubelet(tmp_path)
+    pod = node.objects.put(core.POD, {**POD, "metadata": {**POD["metadata"], "labels": {"app": "web"}}})  # type: ignore[dict-item]
     used = {"cpu": {"usageNanoCores": 5000000}, "memory": {"workingSetBytes": 4096}}
     reference = {"name": "web", "namespace": "default", "uid": pod["metadata"]["uid"]}
     summary = orjson.dumps({"node": used, "pods": [{"podRef": reference, "containers": [{"name": "app", **used}]}]})
 
-    async def scenario() -> tuple[Any, Any, Any]:
-        metrics = ResourceMetrics(world.objects, Kubelets(world.objects, world.directory), SystemClock()).handlers()
+    metrics = ResourceMetrics(node.objects, Kubelets(node.objects, node.directory), SystemClock()).handlers()
 
-        async def ask(plural: str, **more: str) -> Any:
-            attributes = Attributes(ADMIN, "list", "metrics.k8s.io", "v1beta1", plural, **more)
-            context = RequestContext(Request("GET", "/"), ADMIN, attributes)
-            return orjson.loads((await metrics["metrics.k8s.io", plural, ""](context)).body)
+    async def ask(plural: str, **more: str) -> Any:
+        attributes = Attributes(ADMIN, "list", "metrics.k8s.io", "v1beta1", plural, **more)
+        context = RequestContext(Request("GET", "/"), ADMIN, attributes)
+        return orjson.loads((await metrics["metrics.k8s.io", plural, ""](context)).body)
 
-        async with world.kubelet(
-            responding(b"HTTP/1.1 200 OK\r\ncontent-length: %d\r\n\r\n%b" % (len(summary), summary))
-        ):
-            none = await ask("pods", namespace="default", label_selector="app=other")
-            for label, count in (("other", 1), ("web", 0)):
-                world.objects.put(core.POD, {**pod, "metadata": {**pod["metadata"], "labels": {"app": label}}})
-                assert len((await ask("pods", namespace="default", label_selector="app=other"))["items"]) == count
-            return await ask("nodes"), await ask("pods", namespace="default", label_selector="app=web"), none
-
-    nodes, pods, none = asyncio.run(scenario())
+    async with node.kubelet(responding(b"HTTP/1.1 200 OK\r\ncontent-length: %d\r\n\r\n%b" % (len(summary), summary))):
+        none = await ask("pods", namespace="default", label_selector="app=other")
+        for label, count in (("other", 1), ("web", 0)):
+            node.objects.put(core.POD, {**pod, "metadata": {**pod["metadata"], "labels": {"app": label}}})
+            assert len((await ask("pods", namespace="default", label_selector="app=other"))["items"]) == count
+        nodes, pods, none = await ask("nodes"), await ask("pods", namespace="default", label_selector="app=web"), none
     assert nodes["items"][0]["usage"] == {"cpu": "5000000n", "memory": "4Ki"}
     assert pods["items"][0]["containers"] == [{"name": "app", "usage": {"cpu": "5000000n", "memory": "4Ki"}}]
     assert none["items"] == []
 
 
-def test_a_v5_client_is_understood_by_a_kubelet_that_speaks_spdy(tmp_path: Path) -> None:
-    world = World(tmp_path)
+async def test_a_v5_client_is_understood_by_a_kubelet_that_speaks_spdy(tmp_path: Path) -> None:
+    node = ProxiedKubelet(tmp_path)
 
     async def serve(head: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         writer.write(b"HTTP/1.1 101 Switching Protocols\r\nupgrade: SPDY/3.1\r\n\r\n")
@@ -286,14 +258,11 @@ def test_a_v5_client_is_understood_by_a_kubelet_that_speaks_spdy(tmp_path: Path)
         writer.write(SpdySession.data(1, b'{"status":"Success"}', ended=True))
         await writer.drain()
 
-    async def scenario() -> bytes:
-        headers = upgrade_to("v5.channel.k8s.io", authorization="Bearer secret")
-        async with world.session(serve, "exec", "command=tr&stdin=1&stdout=1", headers) as (reader, writer):
-            for message in (b"\0hello", b"\xff\0"):
-                writer.write(bytes((0x82, 0x80 | len(message))) + bytes(4) + message)
-            return await reader.read()
-
-    received = asyncio.run(scenario())
+    headers = upgrade_to("v5.channel.k8s.io", authorization="Bearer secret")
+    async with node.session(serve, "exec", "command=tr&stdin=1&stdout=1", headers) as (reader, writer):
+        for message in (b"\0hello", b"\xff\0"):
+            writer.write(bytes((0x82, 0x80 | len(message))) + bytes(4) + message)
+        received = await reader.read()
     head, _, frames = received.partition(b"\r\n\r\n")
     assert b"Sec-WebSocket-Protocol: v5.channel.k8s.io" in head
     socket_output = b""
@@ -305,8 +274,8 @@ def test_a_v5_client_is_understood_by_a_kubelet_that_speaks_spdy(tmp_path: Path)
         last = (message, socket_output)
     assert socket_output == b"HELLO" * 10_000
     assert last[0] == b"\x03\xe8" and b'\3{"status":"Success"}' in received
-    assert world.heads[0].startswith("POST /exec/default/web/app?command=tr&input=1&output=1 HTTP/1.1\r\n")
-    assert "x-stream-protocol-version: v4.channel.k8s.io\r\n" in world.heads[0] and "secret" not in world.heads[0]
+    assert node.heads[0].startswith("POST /exec/default/web/app?command=tr&input=1&output=1 HTTP/1.1\r\n")
+    assert "x-stream-protocol-version: v4.channel.k8s.io\r\n" in node.heads[0] and "secret" not in node.heads[0]
 
 
 @pytest.mark.parametrize(
@@ -320,17 +289,15 @@ def test_a_v5_client_is_understood_by_a_kubelet_that_speaks_spdy(tmp_path: Path)
         ),
     ],
 )
-def test_v5_client_gets_the_reason_for_a_failed_command_start(tmp_path: Path, reachable: bool, said: str) -> None:
-    world = World(tmp_path)
+async def test_v5_client_gets_the_reason_for_a_failed_command_start(tmp_path: Path, reachable: bool, said: str) -> None:
+    node = ProxiedKubelet(tmp_path)
     rejection = b'HTTP/1.1 404 Not Found\r\ncontent-length: 27\r\n\r\ncontainer not found ("app")'
 
-    async def scenario() -> bytes:
-        headers = upgrade_to("v5.channel.k8s.io")
-        query = "command=tr&stdout=1&stderr=1"
-        async with world.session(responding(rejection), "exec", query, headers, reachable) as (reader, _):
-            return await reader.read()
-
-    head, _, frames = asyncio.run(scenario()).partition(b"\r\n\r\n")
+    headers = upgrade_to("v5.channel.k8s.io")
+    query = "command=tr&stdout=1&stderr=1"
+    async with node.session(responding(rejection), "exec", query, headers, reachable) as (reader, _):
+        result = await reader.read()
+    head, _, frames = result.partition(b"\r\n\r\n")
     assert head.startswith(b"HTTP/1.1 101 ")
     assert frames[:3] == b"\x82\x01\x01" and frames[-4:] == b"\x88\x02\x03\xe8"
     message = frames[7:-4]
@@ -341,21 +308,18 @@ def test_v5_client_gets_the_reason_for_a_failed_command_start(tmp_path: Path, re
     assert status["details"]["causes"] == [{"message": said}]
 
 
-def test_a_tunnelled_port_forward_reaches_the_kubelet_as_spdy(tmp_path: Path) -> None:
-    world = World(tmp_path)
+async def test_a_tunnelled_port_forward_reaches_the_kubelet_as_spdy(tmp_path: Path) -> None:
+    node = ProxiedKubelet(tmp_path)
 
     async def serve(head: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         writer.write(b"HTTP/1.1 101 Switching Protocols\r\nupgrade: SPDY/3.1\r\n\r\n")
         writer.write((await reader.readexactly(5)).upper())
         await writer.drain()
 
-    async def scenario() -> bytes:
-        headers = upgrade_to("SPDY/3.1+portforward.k8s.io")
-        async with world.session(serve, "portforward", "", headers) as (reader, writer):
-            writer.write(b"\x82\x83" + bytes(4) + b"abc" + b"\x82\x82" + bytes(4) + b"de")
-            return await reader.read()
-
-    received = asyncio.run(scenario())
+    headers = upgrade_to("SPDY/3.1+portforward.k8s.io")
+    async with node.session(serve, "portforward", "", headers) as (reader, writer):
+        writer.write(b"\x82\x83" + bytes(4) + b"abc" + b"\x82\x82" + bytes(4) + b"de")
+        received = await reader.read()
     assert b"Sec-WebSocket-Protocol: SPDY/3.1+portforward.k8s.io\r\n" in received
     assert received.endswith(b"\x82\x05ABCDE\x88\x02\x03\xe8")
-    assert "x-stream-protocol-version: portforward.k8s.io\r\n" in world.heads[0]
+    assert "x-stream-protocol-version: portforward.k8s.io\r\n" in node.heads[0]

@@ -31,7 +31,7 @@ def serving(folder: Path, name: str) -> tuple[pki.Pair, ssl.SSLContext]:
     return ca, context
 
 
-def test_a_service_is_reached_at_its_endpoint_under_its_own_name(tmp_path: Path) -> None:
+async def test_a_service_is_reached_at_its_endpoint_under_its_own_name(tmp_path: Path) -> None:
     ca, context = serving(tmp_path, "hook.default.svc")
     objects, heads = FakeObjects(), []
 
@@ -41,34 +41,31 @@ def test_a_service_is_reached_at_its_endpoint_under_its_own_name(tmp_path: Path)
         writer.write(b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n" + body.upper())
         writer.close()
 
-    async def scenario() -> bytes:
-        server = await asyncio.start_server(serve, "127.0.0.1", 0, ssl=context)
-        port = server.sockets[0].getsockname()[1]
-        where = {"name": "hook", "namespace": "default"}
-        objects.put(core.SERVICE, {"metadata": where, "spec": {"ports": [{"port": 443}]}})
-        labels = {"kubernetes.io/service-name": "hook"}
-        endpoints = [{"addresses": ["127.0.0.1"], "conditions": {"ready": True}}]
-        meta = {"name": "hook-1", "namespace": "default", "labels": labels}
-        objects.put(discovery.ENDPOINT_SLICE, {"metadata": meta, "ports": [{"port": port}], "endpoints": endpoints})
-        caller = WebhookCaller(objects, ServiceEndpoints(objects, random.Random(1)), SystemClock())
-        config = {
-            "service": {**where, "path": "//check/"},
-            "caBundle": base64.b64encode(ca.certificate).decode(),
-        }
-        try:
-            response = await caller.call(config, b"hi", 5)
-            other = base64.b64encode(pki.create_ca("other", time.time()).certificate).decode()
-            with pytest.raises(CallFailed, match=r"https://hook\.default\.svc:443/check"):
-                await caller.call({**config, "caBundle": other}, b"hi", 5)
-            return response
-        finally:
-            server.close()
-
-    assert asyncio.run(scenario()) == b"HI"
+    server = await asyncio.start_server(serve, "127.0.0.1", 0, ssl=context)
+    port = server.sockets[0].getsockname()[1]
+    where = {"name": "hook", "namespace": "default"}
+    objects.put(core.SERVICE, {"metadata": where, "spec": {"ports": [{"port": 443}]}})
+    labels = {"kubernetes.io/service-name": "hook"}
+    endpoints = [{"addresses": ["127.0.0.1"], "conditions": {"ready": True}}]
+    meta = {"name": "hook-1", "namespace": "default", "labels": labels}
+    objects.put(discovery.ENDPOINT_SLICE, {"metadata": meta, "ports": [{"port": port}], "endpoints": endpoints})
+    caller = WebhookCaller(objects, ServiceEndpoints(objects, random.Random(1)), SystemClock())
+    config = {
+        "service": {**where, "path": "//check/"},
+        "caBundle": base64.b64encode(ca.certificate).decode(),
+    }
+    try:
+        response = await caller.call(config, b"hi", 5)
+        other = base64.b64encode(pki.create_ca("other", time.time()).certificate).decode()
+        with pytest.raises(CallFailed, match=r"https://hook\.default\.svc:443/check"):
+            await caller.call({**config, "caBundle": other}, b"hi", 5)
+    finally:
+        server.close()
+    assert response == b"HI"
     assert heads[0].startswith("POST /check?timeout=5s HTTP/1.1\r\nhost: hook.default.svc\r\n")
 
 
-def test_webhook_gets_the_configured_credentials(tmp_path: Path) -> None:
+async def test_webhook_gets_the_configured_credentials(tmp_path: Path) -> None:
     ca, context = serving(tmp_path, "127.0.0.1")
     context.verify_mode = ssl.CERT_OPTIONAL
     context.load_verify_locations(cadata=ca.certificate.decode())
@@ -82,23 +79,20 @@ def test_webhook_gets_the_configured_credentials(tmp_path: Path) -> None:
         writer.write(b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\nconnection: close\r\n\r\nok")
         writer.close()
 
-    async def scenario() -> None:
-        server = await asyncio.start_server(serve, "127.0.0.1", 0, ssl=context)
-        port = server.sockets[0].getsockname()[1]
-        objects = FakeObjects()
-        caller = WebhookCaller(objects, ServiceEndpoints(objects, random.Random(1)), SystemClock())
-        certified = ClusterAccess(server="", client_certificate=client.certificate, client_key=client.key)
-        for_jane = ClusterAccess(server="", token="t", impersonated=Impersonation("jane", groups=("dev", "ops")))
-        config = {"url": f"https://127.0.0.1:{port}/", "caBundle": base64.b64encode(ca.certificate).decode()}
-        try:
-            await caller.call(config, b"{}", 5)
-            for user in (ClusterAccess(server="", username="u", password="p"), certified, for_jane):
-                await caller.as_users(WebhookUsers({"*": user})).call(config, b"{}", 5)
-        finally:
-            caller.close()
-            server.close()
-
-    asyncio.run(scenario())
+    server = await asyncio.start_server(serve, "127.0.0.1", 0, ssl=context)
+    port = server.sockets[0].getsockname()[1]
+    objects = FakeObjects()
+    caller = WebhookCaller(objects, ServiceEndpoints(objects, random.Random(1)), SystemClock())
+    certified = ClusterAccess(server="", client_certificate=client.certificate, client_key=client.key)
+    for_jane = ClusterAccess(server="", token="t", impersonated=Impersonation("jane", groups=("dev", "ops")))
+    config = {"url": f"https://127.0.0.1:{port}/", "caBundle": base64.b64encode(ca.certificate).decode()}
+    try:
+        await caller.call(config, b"{}", 5)
+        for user in (ClusterAccess(server="", username="u", password="p"), certified, for_jane):
+            await caller.as_users(WebhookUsers({"*": user})).call(config, b"{}", 5)
+    finally:
+        caller.close()
+        server.close()
     impersonated = ["Impersonate-User: jane", "Impersonate-Group: dev", "Impersonate-Group: ops"]
     assert seen == [
         ([], None),
@@ -108,7 +102,7 @@ def test_webhook_gets_the_configured_credentials(tmp_path: Path) -> None:
     ]
 
 
-def test_a_connection_is_kept_for_the_next_call_and_replaced_when_it_died(tmp_path: Path) -> None:
+async def test_a_connection_is_kept_for_the_next_call_and_replaced_when_it_died(tmp_path: Path) -> None:
     ca, context = serving(tmp_path, "127.0.0.1")
     connections: list[asyncio.StreamWriter] = []
     responses = [b"1", b"2", b"3" * (RESPONSE_BYTES_MAX + 1), b"4"]
@@ -121,30 +115,27 @@ def test_a_connection_is_kept_for_the_next_call_and_replaced_when_it_died(tmp_pa
                 writer.write(b"HTTP/1.1 200 OK\r\ncontent-length: %d\r\n\r\n%b" % (len(body), body))
                 await writer.drain()
 
-    async def scenario() -> None:
-        server = await asyncio.start_server(serve, "127.0.0.1", 0, ssl=context)
-        url = f"https://127.0.0.1:{server.sockets[0].getsockname()[1]}/x"
-        config = {"url": url, "caBundle": base64.b64encode(ca.certificate).decode()}
-        objects = FakeObjects()
-        caller = WebhookCaller(objects, ServiceEndpoints(objects, random.Random(1)), SystemClock())
-        assert await caller.call(config, b"", 5) == b"1"
-        assert await caller.call(config, b"", 5) == b"2"
-        assert len(connections) == 1
-        with pytest.raises(CallFailed, match="the response is longer than"):
-            await caller.call(config, b"", 5)
-        assert await caller.call(config, b"", 5) == b"4"
-        assert len(connections) == 2
-        missing = {"service": {"name": "a", "namespace": "b", "path": "/c"}}
-        with pytest.raises(CallFailed) as failed:
-            await caller.call(missing, b"", 5)
-        assert str(failed.value) == 'Post "https://a.b.svc:443/c?timeout=5s": service "a" not found'
-        caller.close()
-        server.close()
-
-    asyncio.run(scenario())
+    server = await asyncio.start_server(serve, "127.0.0.1", 0, ssl=context)
+    url = f"https://127.0.0.1:{server.sockets[0].getsockname()[1]}/x"
+    config = {"url": url, "caBundle": base64.b64encode(ca.certificate).decode()}
+    objects = FakeObjects()
+    caller = WebhookCaller(objects, ServiceEndpoints(objects, random.Random(1)), SystemClock())
+    assert await caller.call(config, b"", 5) == b"1"
+    assert await caller.call(config, b"", 5) == b"2"
+    assert len(connections) == 1
+    with pytest.raises(CallFailed, match="the response is longer than"):
+        await caller.call(config, b"", 5)
+    assert await caller.call(config, b"", 5) == b"4"
+    assert len(connections) == 2
+    missing = {"service": {"name": "a", "namespace": "b", "path": "/c"}}
+    with pytest.raises(CallFailed) as failed:
+        await caller.call(missing, b"", 5)
+    assert str(failed.value) == 'Post "https://a.b.svc:443/c?timeout=5s": service "a" not found'
+    caller.close()
+    server.close()
 
 
-def test_retry_after_is_honoured_and_gzip_is_decoded(tmp_path: Path) -> None:
+async def test_retry_after_is_honoured_and_gzip_is_decoded(tmp_path: Path) -> None:
     ca, context = serving(tmp_path, "127.0.0.1")
     packed, bomb = gzip.compress(b"yes"), gzip.compress(b"x" * (RESPONSE_BYTES_MAX + 1))
     responses = [
@@ -171,25 +162,22 @@ def test_retry_after_is_honoured_and_gzip_is_decoded(tmp_path: Path) -> None:
         async def sleep(self, duration_s: float) -> None:
             self.slept.append(duration_s)
 
-    async def scenario() -> list[str]:
-        server = await asyncio.start_server(serve, "127.0.0.1", 0, ssl=context)
-        url = f"https://127.0.0.1:{server.sockets[0].getsockname()[1]}/x"
-        config = {"url": url, "caBundle": base64.b64encode(ca.certificate).decode()}
-        objects = FakeObjects()
-        caller = WebhookCaller(objects, ServiceEndpoints(objects, random.Random(1)), Hasty())
-        assert await caller.call(config, b"{}", 5) == b"yes"
-        failures = []
-        for _ in range(5):
-            with pytest.raises(CallFailed) as failed:
-                await caller.call(config, b"{}", 5)
-            failures.append(str(failed.value))
-        caller.close()
-        server.close()
-        with pytest.raises(CallFailed, match=r"dial tcp 127\.0\.0\.1:1: connect: connection refused"):
-            await caller.call({**config, "url": "https://127.0.0.1:1/"}, b"{}", 5)
-        return failures
-
-    too_long, away, nothing, elsewhere, gone = asyncio.run(scenario())
+    server = await asyncio.start_server(serve, "127.0.0.1", 0, ssl=context)
+    url = f"https://127.0.0.1:{server.sockets[0].getsockname()[1]}/x"
+    config = {"url": url, "caBundle": base64.b64encode(ca.certificate).decode()}
+    objects = FakeObjects()
+    caller = WebhookCaller(objects, ServiceEndpoints(objects, random.Random(1)), Hasty())
+    assert await caller.call(config, b"{}", 5) == b"yes"
+    failures = []
+    for _ in range(5):
+        with pytest.raises(CallFailed) as failed:
+            await caller.call(config, b"{}", 5)
+        failures.append(str(failed.value))
+    caller.close()
+    server.close()
+    with pytest.raises(CallFailed, match=r"dial tcp 127\.0\.0\.1:1: connect: connection refused"):
+        await caller.call({**config, "url": "https://127.0.0.1:1/"}, b"{}", 5)
+    too_long, away, nothing, elsewhere, gone = failures
     assert Hasty.slept == [3, 0]
     assert "the response is longer than" in too_long
     assert away == "the server is currently unable to handle the request"

@@ -2,6 +2,7 @@
 written."""
 
 import asyncio
+from contextlib import asynccontextmanager
 
 from kajitori.api.kinds import core
 from kajitori.api.times import timestamp
@@ -38,21 +39,19 @@ class Shared(MemoryStorage):
         await super().compact(before)
 
 
-def play(scenario):
-    async def main():
-        storage, clock = Shared(), VirtualClock(NOW_S)
-        tasks = []
-        await scenario(storage, clock, lambda run: tasks.append(asyncio.ensure_future(run)))
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
-        await storage.close()
-
-    asyncio.run(main())
+@asynccontextmanager
+async def shared_storage():
+    storage, clock = Shared(), VirtualClock(NOW_S)
+    tasks = []
+    yield storage, clock, lambda run: tasks.append(asyncio.ensure_future(run))
+    for task in tasks:
+        task.cancel()
+    await asyncio.gather(*tasks, return_exceptions=True)
+    await storage.close()
 
 
-def test_of_several_servers_one_compacts_in_each_interval():
-    async def scenario(storage, clock, begin):
+async def test_of_several_servers_one_compacts_in_each_interval():
+    async with shared_storage() as (storage, clock, begin):
         compactors = [Compactor(storage, clock, 300) for _ in range(3)]
         for compactor in compactors:
             begin(compactor.run())
@@ -71,11 +70,9 @@ def test_of_several_servers_one_compacts_in_each_interval():
         except Compacted:
             pass
 
-    play(scenario)
 
-
-def test_failed_compaction_is_retried():
-    async def scenario(storage, clock, begin):
+async def test_failed_compaction_is_retried():
+    async with shared_storage() as (storage, clock, begin):
         compactor = Compactor(storage, clock, 300)
         begin(compactor.run())
         storage.down = True
@@ -86,8 +83,6 @@ def test_failed_compaction_is_retried():
         compactor.poke()
         await clock.advance(301)
         assert storage.compactions == [FIRST + 1]
-
-    play(scenario)
 
 
 def event(name, age_s, **fields):
@@ -100,11 +95,11 @@ def event(name, age_s, **fields):
     return Put(f"/registry/core/events/default/{name}", b'{"kind":"Event","apiVersion":"v1",%s%s}' % (metadata, more))
 
 
-def test_events_expire_an_hour_after_their_last_write_across_restarts():
+async def test_events_expire_an_hour_after_their_last_write_across_restarts():
     async def left(storage):
         return {record.key.rpartition("/")[2] for record in (await storage.scan("/registry/")).records}
 
-    async def scenario(storage, clock, begin):
+    async with shared_storage() as (storage, clock, begin):
         await storage.commit(event("old", 3000))
         await storage.commit(event("seen-again", 3000, lastTimestamp=100))
         await storage.commit(event("overdue", 5000))
@@ -121,5 +116,3 @@ def test_events_expire_an_hour_after_their_last_write_across_restarts():
         await clock.advance(100)
         assert await left(storage) == set()
         await cache.close()
-
-    play(scenario)

@@ -117,7 +117,7 @@ def identity(obj):
     return obj["metadata"]["namespace"], obj["metadata"]["name"]
 
 
-class World:
+class WatchedServer:
     def __init__(self, storage):
         self.storage = storage
         self.clock = VirtualClock()
@@ -184,20 +184,20 @@ class World:
 @given(STEPS)
 def test_nothing_is_missed_or_repeated_across_restarts(steps):
     async def main():
-        world = World(Ledger())
-        await world.start()
+        watched = WatchedServer(Ledger())
+        await watched.start()
         for selection in SELECTIONS:
-            world.follow(selection)
-        await world.clock.settle()
+            watched.follow(selection)
+        await watched.clock.settle()
         for step in steps:
-            await world.act(*step)
-        await world.restart()
-        await world.clock.settle()
-        for follower, task in zip(world.followers, world.tasks, strict=True):
+            await watched.act(*step)
+        await watched.restart()
+        await watched.clock.settle()
+        for follower, task in zip(watched.followers, watched.tasks, strict=True):
             assert not task.done(), task.exception()
-            follower.check(await world.client.list(CONFIG_MAP, follower.namespace, **follower.selection))
-        await world.away()
-        await world.server.stop()
+            follower.check(await watched.client.list(CONFIG_MAP, follower.namespace, **follower.selection))
+        await watched.away()
+        await watched.server.stop()
 
     asyncio.run(main())
 
@@ -205,20 +205,20 @@ def test_nothing_is_missed_or_repeated_across_restarts(steps):
 @asynccontextmanager
 async def served(storage):
     """A new server over a store that outlives it."""
-    world = World(storage)
-    await world.start()
-    yield world
-    await world.server.stop()
+    watched = WatchedServer(storage)
+    await watched.start()
+    yield watched
+    await watched.server.stop()
 
 
 async def config_map(client, name, **metadata):
     return await client.create(CONFIG_MAP, {"metadata": {"name": name, "namespace": "default", **metadata}})
 
 
-async def reported(world, revision, count=0, **selection):
+async def reported(watched, revision, count=0, **selection):
     """The first `count` events after a revision as (type, name); without `count`, all that exist now."""
     found = []
-    watch = world.client.watch(CONFIG_MAP, "default", resource_version=revision, **selection)
+    watch = watched.client.watch(CONFIG_MAP, "default", resource_version=revision, **selection)
     try:
         while not count or len(found) < count:
             event = await asyncio.wait_for(anext(watch), 60)
@@ -228,46 +228,41 @@ async def reported(world, revision, count=0, **selection):
     return found
 
 
-async def write_a_little(world):
-    before = (await config_map(world.client, "seen"))["metadata"]["resourceVersion"]
-    await config_map(world.client, "a", labels={"x": "1"})
-    await world.client.patch(CONFIG_MAP, "a", {"metadata": {"labels": {"x": None}}}, "default")
-    await config_map(world.client, "b")
-    await world.client.delete(CONFIG_MAP, "b", "default")
+async def write_a_little(watched):
+    before = (await config_map(watched.client, "seen"))["metadata"]["resourceVersion"]
+    await config_map(watched.client, "a", labels={"x": "1"})
+    await watched.client.patch(CONFIG_MAP, "a", {"metadata": {"labels": {"x": None}}}, "default")
+    await config_map(watched.client, "b")
+    await watched.client.delete(CONFIG_MAP, "b", "default")
     return before
 
 
 WRITTEN = [("ADDED", "a"), ("MODIFIED", "a"), ("ADDED", "b"), ("DELETED", "b")]
 
 
-def test_sqlite_serves_history_from_before_a_restart(tmp_path):
-    async def main():
-        storage = await SqliteStorage.open(tmp_path / "state.db")
-        async with served(storage) as world:
-            before = await write_a_little(world)
-        await storage.close()
-        storage = await SqliteStorage.open(tmp_path / "state.db")
-        async with served(storage) as world:
-            assert await reported(world, before, 4) == WRITTEN
-            assert await reported(world, before, 2, label_selector="x=1") == [("ADDED", "a"), ("DELETED", "a")]
-        await storage.close()
-
-    asyncio.run(main())
+async def test_sqlite_serves_history_from_before_a_restart(tmp_path):
+    storage = await SqliteStorage.open(tmp_path / "state.db")
+    async with served(storage) as watched:
+        before = await write_a_little(watched)
+    await storage.close()
+    storage = await SqliteStorage.open(tmp_path / "state.db")
+    async with served(storage) as watched:
+        assert await reported(watched, before, 4) == WRITTEN
+        assert await reported(watched, before, 2, label_selector="x=1") == [("ADDED", "a"), ("DELETED", "a")]
+    await storage.close()
 
 
-def restarted(scenario):
-    async def main():
-        storage = MemoryStorage()
-        async with served(storage) as world:
-            before = await write_a_little(world)
-        async with served(storage) as world:
-            await scenario(world, storage, before)
-
-    asyncio.run(main())
+@asynccontextmanager
+async def restarted():
+    storage = MemoryStorage()
+    async with served(storage) as watched:
+        before = await write_a_little(watched)
+    async with served(storage) as watched:
+        yield watched, storage, before
 
 
-def test_history_is_loaded_once_for_all_watchers():
-    async def scenario(world, storage, before):
+async def test_history_is_loaded_once_for_all_watchers():
+    async with restarted() as (watched, storage, before):
         asked, history = [], storage.history
 
         async def counted(prefix, *rest):
@@ -275,62 +270,53 @@ def test_history_is_loaded_once_for_all_watchers():
             return await history(prefix, *rest)
 
         storage.history = counted
-        assert await asyncio.gather(*(reported(world, before, 4) for _ in range(5))) == [WRITTEN] * 5
+        assert await asyncio.gather(*(reported(watched, before, 4) for _ in range(5))) == [WRITTEN] * 5
         assert asked == ["/registry/core/configmaps/"]
 
-    restarted(scenario)
 
-
-def test_compacted_revision_forces_a_relist():
-    async def scenario(world, storage, before):
+async def test_compacted_revision_forces_a_relist():
+    async with restarted() as (watched, storage, before):
         await storage.compact(storage.known_revision())
         with pytest.raises(Expired, match="too old resource version"):
-            await reported(world, before, 4)
-
-    restarted(scenario)
+            await reported(watched, before, 4)
 
 
-def test_history_beyond_the_cache_limit_forces_a_relist_and_is_not_read_twice(monkeypatch):
-    async def scenario(world, storage, before):
+async def test_history_beyond_the_cache_limit_forces_a_relist_and_is_not_read_twice(monkeypatch):
+    async with restarted() as (watched, storage, before):
         monkeypatch.setattr(kind_cache, "HISTORY_EVENTS", 3)
         with pytest.raises(Expired):
-            await reported(world, before, 4)
+            await reported(watched, before, 4)
         monkeypatch.setattr(storage, "history", None)
         with pytest.raises(Expired):
-            await reported(world, before, 4)
-
-    restarted(scenario)
+            await reported(watched, before, 4)
 
 
-def test_unavailable_history_forces_a_relist(monkeypatch):
-    async def scenario(world, storage, before):
+async def test_unavailable_history_forces_a_relist(monkeypatch):
+    async with restarted() as (watched, storage, before):
+
         async def ill(*asked):
             raise Unavailable("gone")
 
         monkeypatch.setattr(storage, "history", ill)
         with pytest.raises(Expired):
-            await reported(world, before, 4)
+            await reported(watched, before, 4)
 
         async def silent(*asked):
             await asyncio.Event().wait()
 
         monkeypatch.setattr(storage, "history", silent)
-        waiting = [asyncio.ensure_future(reported(world, before, 4)) for _ in range(3)]
-        await world.clock.advance(events_before_start.TIMEOUT_S)
+        waiting = [asyncio.ensure_future(reported(watched, before, 4)) for _ in range(3)]
+        await watched.clock.advance(events_before_start.TIMEOUT_S)
         for one in waiting:
             with pytest.raises(Expired):
                 await one
 
-    restarted(scenario)
 
-
-def test_expired_history_is_not_fetched_again():
-    async def scenario(world, storage, before):
-        assert await reported(world, before, 4) == WRITTEN
-        await world.clock.advance(kind_cache.HISTORY_S + 1)
-        await config_map(world.client, "later")
-        await world.clock.settle()
+async def test_expired_history_is_not_fetched_again():
+    async with restarted() as (watched, _storage, before):
+        assert await reported(watched, before, 4) == WRITTEN
+        await watched.clock.advance(kind_cache.HISTORY_S + 1)
+        await config_map(watched.client, "later")
+        await watched.clock.settle()
         with pytest.raises(Expired):
-            await reported(world, before, 4)
-
-    restarted(scenario)
+            await reported(watched, before, 4)

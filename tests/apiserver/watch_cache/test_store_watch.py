@@ -56,46 +56,40 @@ class Failing:
     ],
     ids=["unavailable", "compacted", "compacted while the store is away", "defect", "cancelled by nobody here"],
 )
-def test_the_cache_follows_the_store_again_after_a_failure(
+async def test_the_cache_follows_the_store_again_after_a_failure(
     watch: Callable[[], BaseException], scan: list[BaseException]
 ) -> None:
-    async def scenario() -> None:
-        storage, clock = Failing(), VirtualClock()
-        storage.watch_fails = [watch()]
-        cache = WatchCache(storage, clock)
-        await cache.start()
-        storage.scan_fails = list(scan)
-        await storage.commit(Put(A, b'{"metadata":{"name":"a"}}'))
-        storage.hang_up.set()
-        await clock.advance(10)
-        assert cache.revision == await storage.revision()
-        await storage.commit(Put(B, b'{"metadata":{"name":"b"}}'))
-        await clock.advance(1)
-        assert cache.revision == await storage.revision()
-        await cache.close()
-
-    asyncio.run(scenario())
+    storage, clock = Failing(), VirtualClock()
+    storage.watch_fails = [watch()]
+    cache = WatchCache(storage, clock)
+    await cache.start()
+    storage.scan_fails = list(scan)
+    await storage.commit(Put(A, b'{"metadata":{"name":"a"}}'))
+    storage.hang_up.set()
+    await clock.advance(10)
+    assert cache.revision == await storage.revision()
+    await storage.commit(Put(B, b'{"metadata":{"name":"b"}}'))
+    await clock.advance(1)
+    assert cache.revision == await storage.revision()
+    await cache.close()
 
 
-def test_a_server_that_lags_behind_is_not_ready() -> None:
-    async def scenario() -> None:
-        storage, clock = Failing(), VirtualClock()
-        storage.watch_fails = [Unavailable("cut off")]
-        server = ApiServer(storage, Registry(), clock)
-        await server.start()
+async def test_a_server_that_lags_behind_is_not_ready() -> None:
+    storage, clock = Failing(), VirtualClock()
+    storage.watch_fails = [Unavailable("cut off")]
+    server = ApiServer(storage, Registry(), clock)
+    await server.start()
 
-        async def status() -> int:
-            asking = asyncio.ensure_future(server.health.respond("/readyz", {}))
-            await clock.advance(3)
-            response = await asking
-            assert response is not None
-            return int(response.status)
+    async def status() -> int:
+        asking = asyncio.ensure_future(server.health.respond("/readyz", {}))
+        await clock.advance(3)
+        response = await asking
+        assert response is not None
+        return int(response.status)
 
-        assert await status() == 200
-        await storage.commit(Put(A, b'{"metadata":{"name":"a"}}'))
-        assert await status() == 500
-        storage.hang_up.set()
-        assert await status() == 200
-        await server.stop()
-
-    asyncio.run(scenario())
+    assert await status() == 200
+    await storage.commit(Put(A, b'{"metadata":{"name":"a"}}'))
+    assert await status() == 500
+    storage.hang_up.set()
+    assert await status() == 200
+    await server.stop()

@@ -1,7 +1,6 @@
 """Watchers that get the same lines: each has its own position in one log."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
 
 import pytest
 
@@ -66,11 +65,9 @@ class Stage:
         await self.clock.advance(0.1)
 
 
-def run(test: Callable[[Stage], Awaitable[None]]) -> None:
-    async def main() -> None:
-        await test(Stage())
-
-    asyncio.run(main())
+@pytest.fixture
+async def stage():
+    return Stage()
 
 
 def lines(*numbers: int) -> list[bytes]:
@@ -78,155 +75,122 @@ def lines(*numbers: int) -> list[bytes]:
 
 
 @pytest.mark.parametrize("size", [1, SMALL_GROUP_MAX, SMALL_GROUP_MAX + 1, 3 * WATCHERS_PER_TURN])
-def test_every_watcher_gets_every_event_once_and_in_order(size: int) -> None:
-    async def test(stage: Stage) -> None:
-        members = [Member(stage.group) for _ in range(size)]
-        for number in range(1, 20):
-            stage.show(number)
-            await asyncio.sleep(0)
-        await stage.settle()
-        assert all(member.reported == lines(*range(1, 20)) for member in members)
-
-    run(test)
+async def test_every_watcher_gets_every_event_once_and_in_order(stage, size: int) -> None:
+    members = [Member(stage.group) for _ in range(size)]
+    for number in range(1, 20):
+        stage.show(number)
+        await asyncio.sleep(0)
+    await stage.settle()
+    assert all(member.reported == lines(*range(1, 20)) for member in members)
 
 
-def test_simultaneous_events_are_one_write() -> None:
-    async def test(stage: Stage) -> None:
-        members = [Member(stage.group) for _ in range(3)]
-        stage.show(1, 2, 3)
-        await stage.settle()
-        assert [member.writes for member in members] == [1, 1, 1]
-
-    run(test)
+async def test_simultaneous_events_are_one_write(stage) -> None:
+    members = [Member(stage.group) for _ in range(3)]
+    stage.show(1, 2, 3)
+    await stage.settle()
+    assert [member.writes for member in members] == [1, 1, 1]
 
 
-def test_single_pending_event_is_detected_for_the_next_watcher() -> None:
-    async def test(stage: Stage) -> None:
-        group = stage.group
-        for _ in range(3):
-            Member(group)
-        stage.show(1)
-        assert group.has_single_line
-        group.send(2)
-        assert group.has_single_line
-        stage.show(2)
-        assert not group.has_single_line
-        group.send(1)
-        assert not group.has_single_line  # all members of this round have been served
-        group.send(1)
-        assert group.has_single_line  # two members have received only the first line
-
-    run(test)
+async def test_single_pending_event_is_detected_for_the_next_watcher(stage) -> None:
+    group = stage.group
+    for _ in range(3):
+        Member(group)
+    stage.show(1)
+    assert group.has_single_line
+    group.send(2)
+    assert group.has_single_line
+    stage.show(2)
+    assert not group.has_single_line
+    group.send(1)
+    assert not group.has_single_line  # all members of this round have been served
+    group.send(1)
+    assert group.has_single_line  # two members have received only the first line
 
 
-def test_late_watcher_gets_only_later_events() -> None:
-    async def test(stage: Stage) -> None:
-        early = Member(stage.group)
-        stage.show(1)
-        late = Member(stage.group)  # before the first line was sent
-        stage.show(2)
-        await stage.settle()
-        assert early.reported == lines(1, 2) and late.reported == lines(2)
-
-    run(test)
+async def test_late_watcher_gets_only_later_events(stage) -> None:
+    early = Member(stage.group)
+    stage.show(1)
+    late = Member(stage.group)  # before the first line was sent
+    stage.show(2)
+    await stage.settle()
+    assert early.reported == lines(1, 2) and late.reported == lines(2)
 
 
-def test_slow_watcher_blocks_nobody_and_misses_nothing() -> None:
-    async def test(stage: Stage) -> None:
-        slow, quick = Member(stage.group, is_live=False), Member(stage.group)
-        stage.show(1)
-        await stage.settle()
-        stage.show(2)
-        await stage.settle()
-        assert quick.reported == lines(1, 2) and not slow.reported
-        slow.catch_up()
-        assert slow.reported == lines(1, 2)
-
-    run(test)
+async def test_slow_watcher_blocks_nobody_and_misses_nothing(stage) -> None:
+    slow, quick = Member(stage.group, is_live=False), Member(stage.group)
+    stage.show(1)
+    await stage.settle()
+    stage.show(2)
+    await stage.settle()
+    assert quick.reported == lines(1, 2) and not slow.reported
+    slow.catch_up()
+    assert slow.reported == lines(1, 2)
 
 
-def test_large_lines_are_not_kept_for_a_slow_watcher(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_large_lines_are_not_kept_for_a_slow_watcher(stage, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(audiences, "LINES_BYTES", 4 * len(lines(1)[0]))
 
-    async def test(stage: Stage) -> None:
-        slow, quick = Member(stage.group, is_live=False), Member(stage.group)
-        for number in range(1, 10):
-            stage.show(number)
-            await stage.settle()
-        assert "fell 4 events behind" in slow.expired
-        assert quick.reported == lines(*range(1, 10)) and not quick.expired
-        assert stage.group.held == 0
-
-    run(test)
+    slow, quick = Member(stage.group, is_live=False), Member(stage.group)
+    for number in range(1, 10):
+        stage.show(number)
+        await stage.settle()
+    assert "fell 4 events behind" in slow.expired
+    assert quick.reported == lines(*range(1, 10)) and not quick.expired
+    assert stage.group.held == 0
 
 
-def test_watcher_too_far_behind_expires_and_others_continue(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_watcher_too_far_behind_expires_and_others_continue(stage, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(audiences, "LINES_MAX", 4)
 
-    async def test(stage: Stage) -> None:
-        slow, quick = Member(stage.group, is_live=False), Member(stage.group)
-        for number in range(1, 11):
-            stage.show(number)
-            await stage.settle()
-        assert "fell 4 events behind" in slow.expired
-        assert quick.reported == lines(*range(1, 11)) and not quick.expired
-
-    run(test)
+    slow, quick = Member(stage.group, is_live=False), Member(stage.group)
+    for number in range(1, 11):
+        stage.show(number)
+        await stage.settle()
+    assert "fell 4 events behind" in slow.expired
+    assert quick.reported == lines(*range(1, 11)) and not quick.expired
 
 
-def test_backlog_larger_than_the_buffer_is_sent_in_chunks(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_backlog_larger_than_the_buffer_is_sent_in_chunks(stage, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(audiences, "WRITE_BYTES", 4)
 
-    async def test(stage: Stage) -> None:
-        member = Member(stage.group)
-        stage.show(1, 2, 3, 4, 5)
-        await stage.settle()
-        assert member.reported == lines(1, 2, 3, 4, 5) and member.writes == 3
-
-    run(test)
+    member = Member(stage.group)
+    stage.show(1, 2, 3, 4, 5)
+    await stage.settle()
+    assert member.reported == lines(1, 2, 3, 4, 5) and member.writes == 3
 
 
-def test_failed_watcher_is_closed_and_others_still_get_events() -> None:
-    async def test(stage: Stage) -> None:
-        broken, whole = Member(stage.group), Member(stage.group)
-        broken.catch_up = lambda: 1 / 0  # type: ignore[assignment,method-assign,return-value]
-        stage.show(1)
-        await stage.settle()
-        stage.show(2)
-        await stage.settle()
-        assert broken.closed and whole.reported == lines(1, 2)
-
-    run(test)
+async def test_failed_watcher_is_closed_and_others_still_get_events(stage) -> None:
+    broken, whole = Member(stage.group), Member(stage.group)
+    broken.catch_up = lambda: 1 / 0  # type: ignore[assignment,method-assign,return-value]
+    stage.show(1)
+    await stage.settle()
+    stage.show(2)
+    await stage.settle()
+    assert broken.closed and whole.reported == lines(1, 2)
 
 
-def test_events_delivered_to_all_watchers_are_released() -> None:
-    async def test(stage: Stage) -> None:
-        slow, _quick = Member(stage.group, is_live=False), Member(stage.group)
-        stage.show(1, 2, 3)
-        await stage.settle()
-        assert stage.group.held == 3
-        slow.catch_up()
-        stage.show(4)
-        await stage.settle()
-        assert stage.group.held == 1
-        slow.catch_up()
-        stage.show(5)
-        slow.catch_up()
-        await stage.settle()
-        assert stage.group.held == 0
-
-    run(test)
+async def test_events_delivered_to_all_watchers_are_released(stage) -> None:
+    slow, _quick = Member(stage.group, is_live=False), Member(stage.group)
+    stage.show(1, 2, 3)
+    await stage.settle()
+    assert stage.group.held == 3
+    slow.catch_up()
+    stage.show(4)
+    await stage.settle()
+    assert stage.group.held == 1
+    slow.catch_up()
+    stage.show(5)
+    slow.catch_up()
+    await stage.settle()
+    assert stage.group.held == 0
 
 
-def test_group_ends_when_its_last_watcher_leaves() -> None:
-    async def test(stage: Stage) -> None:
-        members = [Member(stage.group) for _ in range(2)]
-        stage.show(1)
-        members[0].close()
-        assert not stage.emptied and stage.group.count == 1
-        members[1].close()
-        members[1].close()
-        await stage.settle()
-        assert stage.emptied == 1
-
-    run(test)
+async def test_group_ends_when_its_last_watcher_leaves(stage) -> None:
+    members = [Member(stage.group) for _ in range(2)]
+    stage.show(1)
+    members[0].close()
+    assert not stage.emptied and stage.group.count == 1
+    members[1].close()
+    members[1].close()
+    await stage.settle()
+    assert stage.emptied == 1

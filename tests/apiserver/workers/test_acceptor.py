@@ -2,6 +2,8 @@ import asyncio
 import socket
 from contextlib import ExitStack
 
+import pytest
+
 from kajitori.apiserver.http.handover import Handover
 from kajitori.apiserver.http.sockets import tcp_socket
 from kajitori.apiserver.workers.acceptor import LATE_S, Acceptor
@@ -38,44 +40,33 @@ class Scene:
         return asyncio.ensure_future(asyncio.get_running_loop().sock_recv(connection, 1))
 
 
-def play(scenario):
-    async def main():
-        with ExitStack() as stack:
-            await asyncio.wait_for(scenario(Scene(stack)), 60)
-
-    asyncio.run(main())
+@pytest.fixture
+async def scene():
+    with ExitStack() as stack:
+        yield Scene(stack)
 
 
-def test_workers_get_connections_in_turn():
-    async def scenario(scene):
-        for name in (b"a", b"b", b"c"):
-            scene.worker(name)
-        assert b"".join(await asyncio.gather(*(scene.connect() for _ in range(9)))) == b"abcabcabc"
-
-    play(scenario)
+async def test_workers_get_connections_in_turn(scene):
+    for name in (b"a", b"b", b"c"):
+        scene.worker(name)
+    assert b"".join(await asyncio.gather(*(scene.connect() for _ in range(9)))) == b"abcabcabc"
 
 
-def test_a_hung_worker_is_skipped_and_its_connections_survive_its_death():
-    async def scenario(scene):
-        hung = scene.channel()
-        scene.worker(b"b")
-        first = scene.connect()
-        assert await scene.connect() == b"b"
-        await scene.clock.advance(2 * LATE_S)
-        assert [await scene.connect() for _ in range(3)] == [b"b"] * 3
-        assert not first.done()
-        hung.close()
-        assert await first == b"b"
-
-    play(scenario)
+async def test_a_hung_worker_is_skipped_and_its_connections_survive_its_death(scene):
+    hung = scene.channel()
+    scene.worker(b"b")
+    first = scene.connect()
+    assert await scene.connect() == b"b"
+    await scene.clock.advance(2 * LATE_S)
+    assert [await scene.connect() for _ in range(3)] == [b"b"] * 3
+    assert not first.done()
+    hung.close()
+    assert await first == b"b"
 
 
-def test_connections_wait_while_no_worker_runs():
-    async def scenario(scene):
-        scene.worker(b"a").close()
-        waiting = [scene.connect() for _ in range(3)]
-        await scene.clock.advance(1)
-        scene.worker(b"b")
-        assert await asyncio.gather(*waiting) == [b"b"] * 3
-
-    play(scenario)
+async def test_connections_wait_while_no_worker_runs(scene):
+    scene.worker(b"a").close()
+    waiting = [scene.connect() for _ in range(3)]
+    await scene.clock.advance(1)
+    scene.worker(b"b")
+    assert await asyncio.gather(*waiting) == [b"b"] * 3

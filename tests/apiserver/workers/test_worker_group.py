@@ -75,16 +75,27 @@ async def start(stack, folder, clock):
 
 
 @pytest.fixture(scope="module")
-def play(tmp_path_factory):
-    """`play(scenario)` runs `scenario(first, second, clock)` on the module's server."""
-    stack, clock = AsyncExitStack(), VirtualClock()
-    with asyncio.Runner() as runner:
-        workers = runner.run(start(stack, tmp_path_factory.mktemp("workers"), clock))
-        yield lambda scenario: runner.run(asyncio.wait_for(scenario(*workers, clock), 100))
-        runner.run(stack.aclose())
+def clock():
+    return VirtualClock()
 
 
-def test_a_lagging_worker_waits_for_a_new_crd_and_a_new_binding(play):
+@pytest.fixture(scope="module")
+async def workers(tmp_path_factory, clock):
+    async with AsyncExitStack() as stack:
+        yield await start(stack, tmp_path_factory.mktemp("workers"), clock)
+
+
+@pytest.fixture
+def first(workers):
+    return workers[0]
+
+
+@pytest.fixture
+def second(workers):
+    return workers[1]
+
+
+async def test_a_lagging_worker_waits_for_a_new_crd_and_a_new_binding(first, second, clock):
     version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
     spec = {"group": "a.io", "scope": "Cluster", "names": {"plural": "bs", "kind": "B"}, "versions": [version]}
     binding = {
@@ -93,161 +104,131 @@ def test_a_lagging_worker_waits_for_a_new_crd_and_a_new_binding(play):
         "subjects": [{"kind": "User", "name": "system:anonymous"}],
     }
 
-    async def scenario(first, second, clock):
-        assert (await second.anonymously("/apis/a.io/v1/bs")).status == 403
-        with stalled(second.replica):
-            crd = {"metadata": {"name": "bs.a.io"}, "spec": spec}
-            await first.ask("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", crd)
-            await first.ask("POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", binding)
-            listing = second.anonymously("/apis/a.io/v1/bs?resourceVersion=0")
-            await clock.advance(1)
-        assert (await listing).status == 200
-
-    play(scenario)
+    assert (await second.anonymously("/apis/a.io/v1/bs")).status == 403
+    with stalled(second.replica):
+        crd = {"metadata": {"name": "bs.a.io"}, "spec": spec}
+        await first.ask("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", crd)
+        await first.ask("POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", binding)
+        listing = second.anonymously("/apis/a.io/v1/bs?resourceVersion=0")
+        await clock.advance(1)
+    assert (await listing).status == 200
 
 
-def test_a_worker_that_stays_behind_rejects_requests_but_reports_its_health(play):
-    async def scenario(first, second, clock):
-        with stalled(second.replica):
-            await first.ask("POST", f"{DEFAULT}/configmaps", {"metadata": {"name": "late"}})
-            responses = [second.anonymously(path) for path in ("/version", "/livez", "/readyz")]
+async def test_a_worker_that_stays_behind_rejects_requests_but_reports_its_health(first, second, clock):
+    with stalled(second.replica):
+        await first.ask("POST", f"{DEFAULT}/configmaps", {"metadata": {"name": "late"}})
+        responses = [second.anonymously(path) for path in ("/version", "/livez", "/readyz")]
+        await clock.advance(4)
+        assert [(await each).status for each in responses] == [503, 200, 500]
+        assert ("Retry-After", "1") in responses[0].result().headers
+    await second.server.cache.caught_up()
+    assert (await second.anonymously("/readyz")).status == 200
+
+
+async def test_a_worker_whose_cache_is_stuck_restarts(first, second, clock):
+    restarts, counts = [], []
+    second.server.config.worker_group.restart = lambda: restarts.append(1)
+    with stalled(second.replica):
+        await first.ask("POST", f"{DEFAULT}/configmaps", {"metadata": {"name": "later"}})
+        for _ in range(4):
+            response = second.anonymously("/version")
             await clock.advance(4)
-            assert [(await each).status for each in responses] == [503, 200, 500]
-            assert ("Retry-After", "1") in responses[0].result().headers
-        await second.server.cache.caught_up()
-        assert (await second.anonymously("/readyz")).status == 200
-
-    play(scenario)
+            await response
+            counts.append(len(restarts))
+    assert counts == [0, 0, 0, 1]
 
 
-def test_a_worker_whose_cache_is_stuck_restarts(play):
-    async def scenario(first, second, clock):
-        restarts, counts = [], []
-        second.server.config.worker_group.restart = lambda: restarts.append(1)
-        with stalled(second.replica):
-            await first.ask("POST", f"{DEFAULT}/configmaps", {"metadata": {"name": "later"}})
-            for _ in range(4):
-                response = second.anonymously("/version")
-                await clock.advance(4)
-                await response
-                counts.append(len(restarts))
-        assert counts == [0, 0, 0, 1]
-
-    play(scenario)
-
-
-def test_only_fresh_reservations_of_quota_count_after_a_restart(play):
+async def test_only_fresh_reservations_of_quota_count_after_a_restart(first, second, clock):
     quota = {"metadata": {"name": "few"}, "spec": {"hard": {"secrets": "2"}}}
 
-    async def scenario(first, second, clock):
-        async def used_after_a_restart():
-            await first.server.cache.caught_up()
-            ledger = QuotaLedger(first.server.objects, first.server.registry, clock)
-            used = ledger.used(first.server.objects.cached(core.RESOURCE_QUOTA, "few", "default"))
-            ledger.stop()
-            return str(used["secrets"])
+    async def used_after_a_restart():
+        await first.server.cache.caught_up()
+        ledger = QuotaLedger(first.server.objects, first.server.registry, clock)
+        used = ledger.used(first.server.objects.cached(core.RESOURCE_QUOTA, "few", "default"))
+        ledger.stop()
+        return str(used["secrets"])
 
-        await first.ask("POST", f"{DEFAULT}/resourcequotas", quota)
-        made = await asyncio.gather(
-            *(second.ask("POST", f"{DEFAULT}/secrets", {"metadata": {"name": n}}) for n in "ab")
-        )
-        assert [each.status for each in made] == [201, 201]
-        assert await used_after_a_restart() == "2"
-        await second.ask("DELETE", f"{DEFAULT}/secrets")
-        await clock.advance(KEPT_S + 1)
-        assert await used_after_a_restart() == "0"
-
-    play(scenario)
+    await first.ask("POST", f"{DEFAULT}/resourcequotas", quota)
+    made = await asyncio.gather(*(second.ask("POST", f"{DEFAULT}/secrets", {"metadata": {"name": n}}) for n in "ab"))
+    assert [each.status for each in made] == [201, 201]
+    assert await used_after_a_restart() == "2"
+    await second.ask("DELETE", f"{DEFAULT}/secrets")
+    await clock.advance(KEPT_S + 1)
+    assert await used_after_a_restart() == "0"
 
 
-def test_the_journal_names_the_authors_of_all_workers_and_checks_permissions(play):
-    async def scenario(first, second, clock):
-        await second.ask("POST", f"{DEFAULT}/configmaps", {"metadata": {"name": "mine"}})
-        query = f"{CHANGES}?resource=configmaps&name=mine"
-        responses = [await worker.ask("GET", query) for worker in (first, second)]
-        assert responses[0].body == responses[1].body
-        assert b'"root"' in responses[1].body
-        assert (await second.ask("GET", query, user=ANN)).status == 403
-        assert (await second.ask("GET", f"{CHANGES}?limit=x")).status == 400
-
-    play(scenario)
+async def test_the_journal_names_the_authors_of_all_workers_and_checks_permissions(first, second, clock):
+    await second.ask("POST", f"{DEFAULT}/configmaps", {"metadata": {"name": "mine"}})
+    query = f"{CHANGES}?resource=configmaps&name=mine"
+    responses = [await worker.ask("GET", query) for worker in (first, second)]
+    assert responses[0].body == responses[1].body
+    assert b'"root"' in responses[1].body
+    assert (await second.ask("GET", query, user=ANN)).status == 403
+    assert (await second.ask("GET", f"{CHANGES}?limit=x")).status == 400
 
 
-def test_workers_share_the_limit_of_events(play):
+async def test_workers_share_the_limit_of_events(first, second, clock):
     event = {"metadata": {"generateName": "e-"}, "involvedObject": {"namespace": "default"}}
 
-    async def scenario(first, second, clock):
-        responses = [await worker.ask("POST", f"{DEFAULT}/events", event) for worker in (first, second) * 3]
-        assert [each.status for each in responses] == [201] * 3 + [429] * 3
-
-    play(scenario)
+    responses = [await worker.ask("POST", f"{DEFAULT}/events", event) for worker in (first, second) * 3]
+    assert [each.status for each in responses] == [201] * 3 + [429] * 3
 
 
 @pytest.mark.parametrize("name", ["old", "other"])
-def test_the_address_of_a_deleted_service_is_free_in_the_other_worker_at_once(play, monkeypatch, name):
+async def test_the_address_of_a_deleted_service_is_free_in_the_other_worker_at_once(
+    first, second, clock, monkeypatch, name
+):
     def service(name):
         return {"metadata": {"name": name}, "spec": {"clusterIP": "10.96.0.77", "ports": [{"port": 80}]}}
 
-    async def scenario(first, second, clock):
-        delete = first.server.objects.delete
+    delete = first.server.objects.delete
 
-        async def delete_late(*arguments, **options):
-            await clock.sleep(1)
-            return await delete(*arguments, **options)
+    async def delete_late(*arguments, **options):
+        await clock.sleep(1)
+        return await delete(*arguments, **options)
 
-        assert (await first.ask("POST", f"{DEFAULT}/services", service("old"))).status == 201
-        monkeypatch.setattr(first.server.objects, "delete", delete_late)
-        await first.ask("DELETE", f"{DEFAULT}/services/old")
-        creating = asyncio.ensure_future(second.ask("POST", f"{DEFAULT}/services", service(name)))
-        for _ in range(20):  # each commit gives both workers time for their next step
-            await first.ask("POST", f"{DEFAULT}/configmaps", {"metadata": {"generateName": "step-"}})
-        assert not creating.done()
-        await clock.advance(1)
-        assert (await creating).status == 201
-        assert (await first.ask("GET", "/apis/networking.k8s.io/v1/ipaddresses/10.96.0.77")).status == 200
-        await second.ask("DELETE", f"{DEFAULT}/services/{name}")
-
-    play(scenario)
+    assert (await first.ask("POST", f"{DEFAULT}/services", service("old"))).status == 201
+    monkeypatch.setattr(first.server.objects, "delete", delete_late)
+    await first.ask("DELETE", f"{DEFAULT}/services/old")
+    creating = asyncio.ensure_future(second.ask("POST", f"{DEFAULT}/services", service(name)))
+    for _ in range(20):  # each commit gives both workers time for their next step
+        await first.ask("POST", f"{DEFAULT}/configmaps", {"metadata": {"generateName": "step-"}})
+    assert not creating.done()
+    await clock.advance(1)
+    assert (await creating).status == 201
+    assert (await first.ask("GET", "/apis/networking.k8s.io/v1/ipaddresses/10.96.0.77")).status == 200
+    await second.ask("DELETE", f"{DEFAULT}/services/{name}")
 
 
-def test_each_worker_reports_the_requests_and_seats_of_the_whole_server(play):
+async def test_each_worker_reports_the_requests_and_seats_of_the_whole_server(first, second, clock):
     def total(text, name, part):
         return sum(float(line.split()[-1]) for line in text.splitlines() if line.startswith(name) and part in line)
 
-    async def scenario(first, second, clock):
-        for worker in (first, second, second):
-            await worker.ask("GET", f"{DEFAULT}/limitranges")
-        for worker in (first, second):
-            text = (await worker.ask("GET", "/metrics")).body.decode()
-            assert total(text, "apiserver_request_total", "limitranges") == 3
-            assert total(text, "apiserver_storage_objects", '"namespaces"') == 4
-            assert total(text, "apiserver_flowcontrol_nominal_limit_seats", "catch-all") == 13
-
-    play(scenario)
+    for worker in (first, second, second):
+        await worker.ask("GET", f"{DEFAULT}/limitranges")
+    for worker in (first, second):
+        text = (await worker.ask("GET", "/metrics")).body.decode()
+        assert total(text, "apiserver_request_total", "limitranges") == 3
+        assert total(text, "apiserver_storage_objects", '"namespaces"') == 4
+        assert total(text, "apiserver_flowcontrol_nominal_limit_seats", "catch-all") == 13
 
 
-def test_only_the_first_worker_runs_loops_and_all_report_one_that_has_ended(play):
-    async def scenario(first, second, clock):
-        assert not second.guard._tasks and not second.server._tasks
-        check = "/livez/poststarthook/crd-informer-synced"
-        assert (await second.ask("GET", check)).status == 200
-        ended = asyncio.create_task(asyncio.sleep(0), name="custom resource definitions")
-        await ended
-        first.guard._report_end(ended)
-        assert (await second.ask("GET", check)).status == 500
-        first.guard._worker_group.ended_loops = 0
-
-    play(scenario)
+async def test_only_the_first_worker_runs_loops_and_all_report_one_that_has_ended(first, second, clock):
+    assert not second.guard._tasks and not second.server._tasks
+    check = "/livez/poststarthook/crd-informer-synced"
+    assert (await second.ask("GET", check)).status == 200
+    ended = asyncio.create_task(asyncio.sleep(0), name="custom resource definitions")
+    await ended
+    first.guard._report_end(ended)
+    assert (await second.ask("GET", check)).status == 500
+    first.guard._worker_group.ended_loops = 0
 
 
-def test_a_worker_gets_a_kms_seed_from_another_while_the_plugin_is_down(play):
-    async def scenario(first, second, clock):
-        plugin = Plugin()
-        seeds = [SharedSeeds(each.server.config.worker_group) for each in (first, second)]
-        wrap = await SharingPlugin(plugin, "unix:a", seeds[0]).encrypt(b"seed")
-        plugin.down = "no such socket"
-        assert await SharingPlugin(plugin, "unix:a", seeds[1]).decrypt(wrap) == b"seed"
-        with pytest.raises(PluginFailed, match="no such socket"):
-            await SharingPlugin(plugin, "unix:other", seeds[1]).decrypt(wrap)
-
-    play(scenario)
+async def test_a_worker_gets_a_kms_seed_from_another_while_the_plugin_is_down(first, second, clock):
+    plugin = Plugin()
+    seeds = [SharedSeeds(each.server.config.worker_group) for each in (first, second)]
+    wrap = await SharingPlugin(plugin, "unix:a", seeds[0]).encrypt(b"seed")
+    plugin.down = "no such socket"
+    assert await SharingPlugin(plugin, "unix:a", seeds[1]).decrypt(wrap) == b"seed"
+    with pytest.raises(PluginFailed, match="no such socket"):
+        await SharingPlugin(plugin, "unix:other", seeds[1]).decrypt(wrap)

@@ -19,43 +19,39 @@ from kajitori.testing.cluster import ControlPlane
 from tests.support.doubles import SkippingClock, running, stub
 
 
-def test_the_slice_follows_its_node() -> None:
-    async def scenario() -> None:
-        async with ControlPlane() as plane:
-            manager = ControllerManager(plane.client, plane.clock, [DiscoveryController, GarbageCollector])
-            announcer = Announcer(
-                plane.client, manager.cache.informer(NODE), plane.clock, "one", ("10.89.0.1", "fd00:10:89::1")
-            )
-            tasks = [asyncio.ensure_future(work) for work in (manager.run(), announcer.run())]
+async def test_the_slice_follows_its_node() -> None:
+    async with ControlPlane() as plane:
+        manager = ControllerManager(plane.client, plane.clock, [DiscoveryController, GarbageCollector])
+        announcer = Announcer(
+            plane.client, manager.cache.informer(NODE), plane.clock, "one", ("10.89.0.1", "fd00:10:89::1")
+        )
+        tasks = [asyncio.ensure_future(work) for work in (manager.run(), announcer.run())]
 
-            async def found(name: str = "kube-dns-one") -> Object:
-                return await plane.client.get(ENDPOINT_SLICE, name, "kube-system")
+        async def found(name: str = "kube-dns-one") -> Object:
+            return await plane.client.get(ENDPOINT_SLICE, name, "kube-system")
 
+        await plane.virtual.advance(5)
+        assert not announcer.announced.is_set()
+        node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "one"}}
+        await plane.client.create(NODE, {**node, "metadata": {"name": "two"}})
+        for _ in range(2):
+            created = await plane.client.create(NODE, node)
             await plane.virtual.advance(5)
-            assert not announcer.announced.is_set()
-            node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "one"}}
-            await plane.client.create(NODE, {**node, "metadata": {"name": "two"}})
-            for _ in range(2):
-                created = await plane.client.create(NODE, node)
-                await plane.virtual.advance(5)
-                assert announcer.announced.is_set()
-                assert (await found())["metadata"]["ownerReferences"][0]["uid"] == uid_of(created)
-                assert (await found("kube-dns6-one"))["addressType"] == "IPv6"
-                await plane.client.delete(NODE, "one")
-                await plane.virtual.advance(10)
-                with pytest.raises(NotFound):
-                    await found()
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
-
-    asyncio.run(scenario())
+            assert announcer.announced.is_set()
+            assert (await found())["metadata"]["ownerReferences"][0]["uid"] == uid_of(created)
+            assert (await found("kube-dns6-one"))["addressType"] == "IPv6"
+            await plane.client.delete(NODE, "one")
+            await plane.virtual.advance(10)
+            with pytest.raises(NotFound):
+                await found()
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
 
 
 NODE_ONE = {"metadata": {"name": "one", "uid": "new"}}
 
 
-@pytest.mark.anyio
 async def test_the_servers_own_port_is_announced_after_an_outage(monkeypatch) -> None:
     clock, ensure = (
         SkippingClock(),
@@ -69,7 +65,6 @@ async def test_the_servers_own_port_is_announced_after_an_outage(monkeypatch) ->
     assert announcer.announced.is_set() and clock.slept_s == 1 + 2
 
 
-@pytest.mark.anyio
 async def test_a_slice_of_an_earlier_node_gets_the_new_owner_so_that_it_is_not_collected() -> None:
     async with ControlPlane() as plane:
         await service.ensure_slice(plane.client, {"metadata": {"name": "one", "uid": "old"}}, "10.89.0.1")

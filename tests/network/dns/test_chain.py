@@ -39,7 +39,7 @@ class Services:
 
 
 @dataclass
-class World:
+class DnsChain:
     responder: Responder
     host: Resolver
     other: Resolver
@@ -60,7 +60,7 @@ class World:
 
 
 @contextlib.asynccontextmanager
-async def world(text: str, key: str = "a.override") -> AsyncIterator[World]:
+async def chain_of_rules(text: str, key: str = "a.override") -> AsyncIterator[DnsChain]:
     """In the text, OTHER is a second resolver and OTHER_TLS its port for TLS."""
     async with resolver(1) as host, resolver(2) as other:
         text = text.replace("OTHER_TLS", f"{ADDRESS}:{other.tls_port}").replace("OTHER", f"{ADDRESS}:{other.port}")
@@ -74,7 +74,7 @@ async def world(text: str, key: str = "a.override") -> AsyncIterator[World]:
         responder = Responder(Zone(ZoneConfig(), Services()), upstream, clock)  # type: ignore[arg-type]
         responder.customize(custom_rules)
         with contextlib.closing(responder):
-            yield World(responder, host, other, custom_rules.problems)
+            yield DnsChain(responder, host, other, custom_rules.problems)
 
 
 def template(record: str, *options: str) -> str:
@@ -114,14 +114,11 @@ def template(record: str, *options: str) -> str:
         ("acl test { drop net 10.244.0.0/16 }", "x.test", "dropped"),
     ],
 )
-def test_rules_give_the_response_of_coredns(rules: str, query: str, expected: str) -> None:
-    async def main() -> None:
-        async with world(rules) as made:
-            assert made.problems == ()
-            assert await made.ask(*query.split()) == expected
-            assert not any("cluster.local" in name for _, name in made.host.queries) or "kubernetes" in rules
-
-    asyncio.run(main())
+async def test_rules_give_the_response_of_coredns(rules: str, query: str, expected: str) -> None:
+    async with chain_of_rules(rules) as made:
+        assert made.problems == ()
+        assert await made.ask(*query.split()) == expected
+        assert not any("cluster.local" in name for _, name in made.host.queries) or "kubernetes" in rules
 
 
 @pytest.mark.parametrize(
@@ -133,29 +130,23 @@ def test_rules_give_the_response_of_coredns(rules: str, query: str, expected: st
         ("cache 5 { disable success home.test }", 20),
     ],
 )
-def test_rules_set_the_ttl(rules: str, ttl_s: int) -> None:
-    async def main() -> None:
-        async with world(rules) as made:
-            response = await made.message("x.home.test")
-            assert response is not None
-            assert response.answer[0].ttl == ttl_s
-
-    asyncio.run(main())
+async def test_rules_set_the_ttl(rules: str, ttl_s: int) -> None:
+    async with chain_of_rules(rules) as made:
+        response = await made.message("x.home.test")
+        assert response is not None
+        assert response.answer[0].ttl == ttl_s
 
 
-def test_tls_upstreams_share_a_connection_and_survive_its_end() -> None:
-    async def main() -> None:
-        async with world(f"forward . tls://OTHER_TLS {{\n tls ca.pem\n tls_servername {TLS_NAME}\n}}") as made:
-            assert [await made.ask(name, "TXT") for name in ("a.test", "b.test")] == ['"2-tls"'] * 2
-            (connection,) = made.other.connections
-            connection.transport.abort()
-            assert await made.ask("c.test", "TXT") == '"2-tls"'
-            big = await made.message("big.test")
-            assert big is not None
-            assert big.flags & dns.flags.TC
-            assert (made.problems, made.host.queries) == ((), [])
-
-    asyncio.run(main())
+async def test_tls_upstreams_share_a_connection_and_survive_its_end() -> None:
+    async with chain_of_rules(f"forward . tls://OTHER_TLS {{\n tls ca.pem\n tls_servername {TLS_NAME}\n}}") as made:
+        assert [await made.ask(name, "TXT") for name in ("a.test", "b.test")] == ['"2-tls"'] * 2
+        (connection,) = made.other.connections
+        connection.transport.abort()
+        assert await made.ask("c.test", "TXT") == '"2-tls"'
+        big = await made.message("big.test")
+        assert big is not None
+        assert big.flags & dns.flags.TC
+        assert (made.problems, made.host.queries) == ((), [])
 
 
 @pytest.mark.parametrize(
@@ -176,73 +167,57 @@ def test_tls_upstreams_share_a_connection_and_survive_its_end() -> None:
         ("view lan {\n expr true\n}", True),
     ],
 )
-def test_invalid_tls_forward_sends_nothing_in_plain_text(rules: str, is_reported: bool) -> None:
-    async def main() -> None:
-        async with world(rules) as made:
-            assert (await made.ask("x.test"), await made.ask(WEB)) == ("SERVFAIL", WEB_IP)
-            assert (made.host.queries, made.other.queries) == ([], [])
-            assert [problem.closes for problem in made.problems] == [True] * is_reported
-
-    asyncio.run(main())
+async def test_invalid_tls_forward_sends_nothing_in_plain_text(rules: str, is_reported: bool) -> None:
+    async with chain_of_rules(rules) as made:
+        assert (await made.ask("x.test"), await made.ask(WEB)) == ("SERVFAIL", WEB_IP)
+        assert (made.host.queries, made.other.queries) == ([], [])
+        assert [problem.closes for problem in made.problems] == [True] * is_reported
 
 
-def test_an_acl_holds_for_cached_responses_and_for_aliases() -> None:
-    async def main() -> None:
-        async with world("acl corp.test {\n allow net 10.244.0.2\n block\n}\n" + template("CNAME a.corp.test")) as made:
-            for name, rejected in (("a.corp.test", "REFUSED"), ("x.home.test", "a.corp.test.")):
-                assert (await made.ask(name)).endswith(HOST_IP)
-                assert await made.ask(name, client="10.244.0.3") == rejected
-
-    asyncio.run(main())
-
-
-def test_an_invalid_acl_rejects_its_zones() -> None:
-    async def main() -> None:
-        async with world("acl corp.test { block net 10.0.0.0/33 }") as made:
-            assert (await made.ask("a.corp.test"), await made.ask("x.test")) == ("REFUSED", HOST_IP)
-            assert [problem.closes for problem in made.problems] == [True]
-
-    asyncio.run(main())
+async def test_an_acl_holds_for_cached_responses_and_for_aliases() -> None:
+    async with chain_of_rules(
+        "acl corp.test {\n allow net 10.244.0.2\n block\n}\n" + template("CNAME a.corp.test")
+    ) as made:
+        for name, rejected in (("a.corp.test", "REFUSED"), ("x.home.test", "a.corp.test.")):
+            assert (await made.ask(name)).endswith(HOST_IP)
+            assert await made.ask(name, client="10.244.0.3") == rejected
 
 
-def test_a_corefile_decides_where_names_go() -> None:
-    async def main() -> None:
-        async with world(". { kubernetes }\nconsul.cluster.local { forward . OTHER }", "Corefile") as made:
-            names = ("x.test", WEB, "db.consul.cluster.local")
-            assert [await made.ask(name) for name in names] == ["SERVFAIL", WEB_IP, "203.0.113.2"]
+async def test_an_invalid_acl_rejects_its_zones() -> None:
+    async with chain_of_rules("acl corp.test { block net 10.0.0.0/33 }") as made:
+        assert (await made.ask("a.corp.test"), await made.ask("x.test")) == ("REFUSED", HOST_IP)
+        assert [problem.closes for problem in made.problems] == [True]
 
-    asyncio.run(main())
+
+async def test_a_corefile_decides_where_names_go() -> None:
+    async with chain_of_rules(". { kubernetes }\nconsul.cluster.local { forward . OTHER }", "Corefile") as made:
+        names = ("x.test", WEB, "db.consul.cluster.local")
+        assert [await made.ask(name) for name in names] == ["SERVFAIL", WEB_IP, "203.0.113.2"]
 
 
 def wire(name: str) -> bytes:
     return dns.message.make_query(name, "A").to_wire()
 
 
-def test_a_slow_name_does_not_fail_the_others() -> None:
-    async def main() -> None:
-        async with resolver(1) as only:
-            clock = VirtualClock()
-            upstream = Upstream(UpstreamConfig(servers=((ADDRESS, only.port),), concurrency=2), clock)
-            slow = [asyncio.create_task(upstream.ask(wire("silent.test"))) for _ in range(20)]
-            await clock.advance(1)
-            assert dns.message.from_wire(await upstream.ask(wire("a.test"))).answer, "equal queries take one slot"
-            await clock.advance(1.1)
-            assert {type(each) for each in await asyncio.gather(*slow, return_exceptions=True)} == {Unreachable}
-            assert dns.message.from_wire(await upstream.ask(wire("b.test"))).answer
-
-    asyncio.run(main())
+async def test_a_slow_name_does_not_fail_the_others() -> None:
+    async with resolver(1) as only:
+        clock = VirtualClock()
+        upstream = Upstream(UpstreamConfig(servers=((ADDRESS, only.port),), concurrency=2), clock)
+        slow = [asyncio.create_task(upstream.ask(wire("silent.test"))) for _ in range(20)]
+        await clock.advance(1)
+        assert dns.message.from_wire(await upstream.ask(wire("a.test"))).answer, "equal queries take one slot"
+        await clock.advance(1.1)
+        assert {type(each) for each in await asyncio.gather(*slow, return_exceptions=True)} == {Unreachable}
+        assert dns.message.from_wire(await upstream.ask(wire("b.test"))).answer
 
 
-def test_a_resolver_that_timed_out_is_tried_last_for_a_while() -> None:
-    async def main() -> None:
-        async with resolver(1) as first, resolver(2) as second:
-            clock = VirtualClock()
-            upstream = Upstream(UpstreamConfig(servers=((ADDRESS, first.port), (ADDRESS, second.port))), clock)
-            slow = asyncio.create_task(upstream.ask(wire("silent.test")))
-            await clock.advance(2.1)
-            slow.cancel()
-            for expected in ("203.0.113.2", HOST_IP):
-                assert str(dns.message.from_wire(await upstream.ask(wire("a.test"))).answer[0][0]) == expected
-                await clock.advance(3)
-
-    asyncio.run(main())
+async def test_a_resolver_that_timed_out_is_tried_last_for_a_while() -> None:
+    async with resolver(1) as first, resolver(2) as second:
+        clock = VirtualClock()
+        upstream = Upstream(UpstreamConfig(servers=((ADDRESS, first.port), (ADDRESS, second.port))), clock)
+        slow = asyncio.create_task(upstream.ask(wire("silent.test")))
+        await clock.advance(2.1)
+        slow.cancel()
+        for expected in ("203.0.113.2", HOST_IP):
+            assert str(dns.message.from_wire(await upstream.ask(wire("a.test"))).answer[0][0]) == expected
+            await clock.advance(3)

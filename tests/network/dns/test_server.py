@@ -57,69 +57,60 @@ def server(port: int, cache: FixedCache, **config: Any) -> DnsServer:
     return DnsServer(DnsServerConfig(("127.0.0.1",), port, **config), cache, SystemClock())  # type: ignore[arg-type]
 
 
-def test_queries_are_served_over_udp_and_tcp_and_a_taken_port_is_reported() -> None:
-    async def main() -> None:
-        cache, port = FixedCache(), free_port()
-        key = ObjectKey("default", "web")
-        spec = {"clusterIP": "10.96.0.7", "clusterIPs": ["10.96.0.7"]}
-        cache.one.objects[key] = {"metadata": {"namespace": "default", "name": "web"}, "spec": spec}
-        first = server(port, cache)
-        task = asyncio.create_task(first.run())
-        await asyncio.wait_for(first.ready.wait(), 60)
-        query = dns.message.make_query("web.default.svc.cluster.local", "A")
-        for exchange in (dns.asyncquery.udp, dns.asyncquery.tcp):
-            response = await exchange(query, "127.0.0.1", timeout=60, port=port)
-            assert [record.to_text() for record in response.answer[0]] == ["10.96.0.7"]
-        response = await dns.asyncquery.udp(dns.message.make_query("example.org", "A"), "127.0.0.1", 60, port)
-        assert response.rcode() == dns.rcode.SERVFAIL
-        with pytest.raises(AddressTaken, match=f"cluster DNS cannot listen on 127.0.0.1:{port}"):
-            await server(port, cache).run()
-        second = server(port, cache, spare_port=(spare := free_port()))
-        beside = asyncio.create_task(second.run())
-        await asyncio.wait_for(second.ready.wait(), 60)
-        assert second.port == spare
-        beside.cancel()
-        task.cancel()
-        await asyncio.gather(task, beside, return_exceptions=True)
-        assert not first.ready.is_set()
-
-    asyncio.run(main())
+async def test_queries_are_served_over_udp_and_tcp_and_a_taken_port_is_reported() -> None:
+    cache, port = FixedCache(), free_port()
+    key = ObjectKey("default", "web")
+    spec = {"clusterIP": "10.96.0.7", "clusterIPs": ["10.96.0.7"]}
+    cache.one.objects[key] = {"metadata": {"namespace": "default", "name": "web"}, "spec": spec}
+    first = server(port, cache)
+    task = asyncio.create_task(first.run())
+    await asyncio.wait_for(first.ready.wait(), 60)
+    query = dns.message.make_query("web.default.svc.cluster.local", "A")
+    for exchange in (dns.asyncquery.udp, dns.asyncquery.tcp):
+        response = await exchange(query, "127.0.0.1", timeout=60, port=port)
+        assert [record.to_text() for record in response.answer[0]] == ["10.96.0.7"]
+    response = await dns.asyncquery.udp(dns.message.make_query("example.org", "A"), "127.0.0.1", 60, port)
+    assert response.rcode() == dns.rcode.SERVFAIL
+    with pytest.raises(AddressTaken, match=f"cluster DNS cannot listen on 127.0.0.1:{port}"):
+        await server(port, cache).run()
+    second = server(port, cache, spare_port=(spare := free_port()))
+    beside = asyncio.create_task(second.run())
+    await asyncio.wait_for(second.ready.wait(), 60)
+    assert second.port == spare
+    beside.cancel()
+    task.cancel()
+    await asyncio.gather(task, beside, return_exceptions=True)
+    assert not first.ready.is_set()
 
 
-def test_every_address_is_listened_on() -> None:
-    async def main() -> None:
-        port = free_port()
-        both = DnsServer(DnsServerConfig(("127.0.0.1", "::1"), port), FixedCache(), SystemClock())  # type: ignore[arg-type]
-        task = asyncio.create_task(both.run())
-        await asyncio.wait_for(both.ready.wait(), 60)
-        query = dns.message.make_query("cluster.local", "SOA")
-        for exchange in (dns.asyncquery.udp, dns.asyncquery.tcp):
-            assert (await exchange(query, "::1", timeout=60, port=port)).answer
-        task.cancel()
-        await asyncio.gather(task, return_exceptions=True)
-
-    asyncio.run(main())
+async def test_every_address_is_listened_on() -> None:
+    port = free_port()
+    both = DnsServer(DnsServerConfig(("127.0.0.1", "::1"), port), FixedCache(), SystemClock())  # type: ignore[arg-type]
+    task = asyncio.create_task(both.run())
+    await asyncio.wait_for(both.ready.wait(), 60)
+    query = dns.message.make_query("cluster.local", "SOA")
+    for exchange in (dns.asyncquery.udp, dns.asyncquery.tcp):
+        assert (await exchange(query, "::1", timeout=60, port=port)).answer
+    task.cancel()
+    await asyncio.gather(task, return_exceptions=True)
 
 
-def test_disallowed_client_gets_no_response() -> None:
-    async def main() -> None:
-        port, query = free_port(), dns.message.make_query("web.default.svc.cluster.local", "A")
-        made = server(port, FixedCache(), serves=lambda address: address == "127.0.0.1")
-        task = asyncio.create_task(made.run())
-        await asyncio.wait_for(made.ready.wait(), 60)
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as stranger:
-            stranger.bind(("127.0.0.2", 0))
-            stranger.setblocking(False)
-            stranger.sendto(query.to_wire(), ("127.0.0.1", port))
-            assert await dns.asyncquery.udp(query, "127.0.0.1", timeout=60, port=port), "the next question is answered"
-            with pytest.raises(BlockingIOError):
-                stranger.recv(512)
-        with pytest.raises((EOFError, ConnectionResetError)):
-            await dns.asyncquery.tcp(query, "127.0.0.1", timeout=60, port=port, source="127.0.0.2")
-        task.cancel()
-        await asyncio.gather(task, return_exceptions=True)
-
-    asyncio.run(main())
+async def test_disallowed_client_gets_no_response() -> None:
+    port, query = free_port(), dns.message.make_query("web.default.svc.cluster.local", "A")
+    made = server(port, FixedCache(), serves=lambda address: address == "127.0.0.1")
+    task = asyncio.create_task(made.run())
+    await asyncio.wait_for(made.ready.wait(), 60)
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as stranger:
+        stranger.bind(("127.0.0.2", 0))
+        stranger.setblocking(False)
+        stranger.sendto(query.to_wire(), ("127.0.0.1", port))
+        assert await dns.asyncquery.udp(query, "127.0.0.1", timeout=60, port=port), "the next question is answered"
+        with pytest.raises(BlockingIOError):
+            stranger.recv(512)
+    with pytest.raises((EOFError, ConnectionResetError)):
+        await dns.asyncquery.tcp(query, "127.0.0.1", timeout=60, port=port, source="127.0.0.2")
+    task.cancel()
+    await asyncio.gather(task, return_exceptions=True)
 
 
 def test_joined_machine_serves_the_clusters_clients() -> None:
@@ -152,33 +143,30 @@ def test_joined_machine_serves_the_clusters_clients() -> None:
     assert [address for address in (*cluster, *strangers) if serves(address)] == [*cluster]
 
 
-def test_one_server_forwards_to_another() -> None:
-    async def main() -> None:
-        cache, ports = FixedCache(), (free_port(), free_port())
-        key = ObjectKey("default", "web")
-        spec = {"clusterIP": "10.96.0.7", "clusterIPs": ["10.96.0.7"]}
-        cache.one.objects[key] = {"metadata": {"namespace": "default", "name": "web"}, "spec": spec}
-        behind = server(ports[0], cache)
-        from kajitori.network.dns.zone_config import ZoneConfig
+async def test_one_server_forwards_to_another() -> None:
+    cache, ports = FixedCache(), (free_port(), free_port())
+    key = ObjectKey("default", "web")
+    spec = {"clusterIP": "10.96.0.7", "clusterIPs": ["10.96.0.7"]}
+    cache.one.objects[key] = {"metadata": {"namespace": "default", "name": "web"}, "spec": spec}
+    behind = server(ports[0], cache)
+    from kajitori.network.dns.zone_config import ZoneConfig
 
-        front = server(
-            ports[1],
-            FixedCache(),
-            zone=ZoneConfig(domain="other.local"),
-            upstream=UpstreamConfig(servers=(("127.0.0.1", ports[0]),)),
-        )
-        tasks = [asyncio.create_task(s.run()) for s in (behind, front)]
-        for each in (behind, front):
-            await asyncio.wait_for(each.ready.wait(), 60)
-        query = dns.message.make_query("web.default.svc.cluster.local", "A")
-        for exchange in (dns.asyncquery.udp, dns.asyncquery.tcp):
-            response = await exchange(query, "127.0.0.1", timeout=60, port=ports[1])
-            assert [record.to_text() for record in response.answer[0]] == ["10.96.0.7"]
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
-
-    asyncio.run(main())
+    front = server(
+        ports[1],
+        FixedCache(),
+        zone=ZoneConfig(domain="other.local"),
+        upstream=UpstreamConfig(servers=(("127.0.0.1", ports[0]),)),
+    )
+    tasks = [asyncio.create_task(s.run()) for s in (behind, front)]
+    for each in (behind, front):
+        await asyncio.wait_for(each.ready.wait(), 60)
+    query = dns.message.make_query("web.default.svc.cluster.local", "A")
+    for exchange in (dns.asyncquery.udp, dns.asyncquery.tcp):
+        response = await exchange(query, "127.0.0.1", timeout=60, port=ports[1])
+        assert [record.to_text() for record in response.answer[0]] == ["10.96.0.7"]
+    for task in tasks:
+        task.cancel()
+    await asyncio.gather(*tasks, return_exceptions=True)
 
 
 def test_the_hosts_resolvers_are_read_past_the_local_stub(tmp_path: Path) -> None:
@@ -192,17 +180,14 @@ def test_the_hosts_resolvers_are_read_past_the_local_stub(tmp_path: Path) -> Non
     assert read_resolvers(root=tmp_path, loopback="10.89.0.1") == (("10.89.0.1", 53), ("192.0.2.53", 53))
 
 
-def test_host_resolvers_are_reloaded_when_they_change(tmp_path: Path) -> None:
-    async def main() -> None:
-        (tmp_path / "etc").mkdir()
-        clock = VirtualClock()
-        resolvers = HostResolvers(clock, root=tmp_path)
-        assert resolvers() == ()
-        (tmp_path / "etc/resolv.conf").write_text("nameserver 192.0.2.53\n")
-        await clock.advance(5)
-        assert resolvers() == (("192.0.2.53", 53),)
-
-    asyncio.run(main())
+async def test_host_resolvers_are_reloaded_when_they_change(tmp_path: Path) -> None:
+    (tmp_path / "etc").mkdir()
+    clock = VirtualClock()
+    resolvers = HostResolvers(clock, root=tmp_path)
+    assert resolvers() == ()
+    (tmp_path / "etc/resolv.conf").write_text("nameserver 192.0.2.53\n")
+    await clock.advance(5)
+    assert resolvers() == (("192.0.2.53", 53),)
 
 
 class FixedClient:
@@ -229,16 +214,13 @@ class FixedClient:
 NODE_ONE = {"metadata": {"name": "one", "uid": "u-1"}}
 
 
-def test_a_node_announces_its_server_once_and_corrects_it() -> None:
-    async def main() -> None:
-        client = FixedClient()
-        for _ in range(2):
-            await ensure_slice(client, NODE_ONE, "10.89.0.1")  # type: ignore[arg-type]
-        assert client.writes == 1
-        assert client.objects["endpointslices", "kube-dns-one"] == dns_slice(NODE_ONE, "10.89.0.1")
-        await ensure_slice(client, NODE_ONE, "10.89.0.9")  # type: ignore[arg-type]
-        assert client.writes == 2
-        await ensure_slice(client, {"metadata": {"name": "one", "uid": "u-2"}}, "10.89.0.9")  # type: ignore[arg-type]
-        assert client.writes == 3
-
-    asyncio.run(main())
+async def test_a_node_announces_its_server_once_and_corrects_it() -> None:
+    client = FixedClient()
+    for _ in range(2):
+        await ensure_slice(client, NODE_ONE, "10.89.0.1")  # type: ignore[arg-type]
+    assert client.writes == 1
+    assert client.objects["endpointslices", "kube-dns-one"] == dns_slice(NODE_ONE, "10.89.0.1")
+    await ensure_slice(client, NODE_ONE, "10.89.0.9")  # type: ignore[arg-type]
+    assert client.writes == 2
+    await ensure_slice(client, {"metadata": {"name": "one", "uid": "u-2"}}, "10.89.0.9")  # type: ignore[arg-type]
+    assert client.writes == 3

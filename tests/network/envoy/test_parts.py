@@ -1,6 +1,5 @@
 """Large route configurations go to Envoy in parts. The tests that send requests also run with parts (`served`)."""
 
-import asyncio
 import random
 import threading
 from collections import Counter
@@ -76,37 +75,33 @@ async def in_step(resources: EnvoyResources) -> tuple[Feed, DeltaStream]:
     return feed, agent
 
 
-def test_a_change_sends_one_part_and_the_index_only_for_other_hosts() -> None:
-    async def scenario(ingresses: list[Object]) -> None:
-        feed, agent = await in_step(compiled(*ingresses))
-        ingresses[7] = at_host("h7.test", site("/b", name="i7"))
-        feed.write(compiled(*ingresses))
-        assert short(await exchange(agent)) == ["+RouteConfiguration part"]
-        feed.write(compiled(*ingresses, at_host("new.test", site("/a"))))
-        assert short(await exchange(agent)) == [
-            "+ScopedRouteConfiguration part",
-            "+RouteConfiguration part",
-            f"+RouteConfiguration {INDEX}",
-            "-ScopedRouteConfiguration part",
-        ]
-
-    asyncio.run(scenario(many()))
+async def test_a_change_sends_one_part_and_the_index_only_for_other_hosts() -> None:
+    ingresses = many()
+    feed, agent = await in_step(compiled(*ingresses))
+    ingresses[7] = at_host("h7.test", site("/b", name="i7"))
+    feed.write(compiled(*ingresses))
+    assert short(await exchange(agent)) == ["+RouteConfiguration part"]
+    feed.write(compiled(*ingresses, at_host("new.test", site("/a"))))
+    assert short(await exchange(agent)) == [
+        "+ScopedRouteConfiguration part",
+        "+RouteConfiguration part",
+        f"+RouteConfiguration {INDEX}",
+        "-ScopedRouteConfiguration part",
+    ]
 
 
-def test_envoy_keeps_its_index_and_parts_while_it_rejects_a_new_part() -> None:
-    async def scenario(ingresses: list[Object]) -> None:
-        feed, agent = await in_step(compiled(*ingresses))
-        before = set(feed.present[SCOPES])
-        for host, removed in (("bad.test", []), ("worse.test", ["-ScopedRouteConfiguration part"])):
-            feed.write(compiled(*ingresses, at_host(host, site("/a"))))
-            said = await exchange(agent, rejects=list(feed.present[SCOPES].keys() - before), kind=ROUTES)
-            assert short(said) == ["+ScopedRouteConfiguration part", "+RouteConfiguration part", *removed]
-            assert not before & {line.partition(" ")[2] for line in said}
-        feed.write(compiled(*ingresses))
-        await exchange(agent)
-        assert (feed.rejected, feed.pending) == ({}, [])
-
-    asyncio.run(scenario(many()))
+async def test_envoy_keeps_its_index_and_parts_while_it_rejects_a_new_part() -> None:
+    ingresses = many()
+    feed, agent = await in_step(compiled(*ingresses))
+    before = set(feed.present[SCOPES])
+    for host, removed in (("bad.test", []), ("worse.test", ["-ScopedRouteConfiguration part"])):
+        feed.write(compiled(*ingresses, at_host(host, site("/a"))))
+        said = await exchange(agent, rejects=list(feed.present[SCOPES].keys() - before), kind=ROUTES)
+        assert short(said) == ["+ScopedRouteConfiguration part", "+RouteConfiguration part", *removed]
+        assert not before & {line.partition(" ")[2] for line in said}
+    feed.write(compiled(*ingresses))
+    await exchange(agent)
+    assert (feed.rejected, feed.pending) == ({}, [])
 
 
 def test_requests_see_the_routes_before_or_after_a_change_and_nothing_else(served: Served) -> None:
@@ -165,14 +160,12 @@ def test_the_hosts_of_an_ingress_share_its_rate_limit(served: Served) -> None:
     assert [served.ask(host=f"h{number}.test").status for number in range(5)] == [200, 200, 200, 503, 503]
 
 
-def test_unused_parts_do_not_pile_up_while_the_index_waits_for_envoy() -> None:
-    async def scenario(ingresses: list[Object]) -> None:
-        feed, agent = await in_step(compiled(*ingresses))
-        added = []
-        for host in ("first.test", "second.test"):
-            feed.write(compiled(*ingresses, at_host(host, site("/a"))))
-            added.append(await agent.next_response())
-            agent.receive({"type_url": SCOPES, "response_nonce": added[-1].nonce})
-        assert await exchange(agent) == [f"-ScopedRouteConfiguration {name}" for name in added[0].items] != []
-
-    asyncio.run(scenario(many()))
+async def test_unused_parts_do_not_pile_up_while_the_index_waits_for_envoy() -> None:
+    ingresses = many()
+    feed, agent = await in_step(compiled(*ingresses))
+    added = []
+    for host in ("first.test", "second.test"):
+        feed.write(compiled(*ingresses, at_host(host, site("/a"))))
+        added.append(await agent.next_response())
+        agent.receive({"type_url": SCOPES, "response_nonce": added[-1].nonce})
+    assert await exchange(agent) == [f"-ScopedRouteConfiguration {name}" for name in added[0].items] != []

@@ -2,7 +2,8 @@
 
 import asyncio
 import json
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import AsyncIterator, Iterable
+from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import cast
 
@@ -28,7 +29,7 @@ from kajitori.network.gateway.statuses import StatusUpdate
 from kajitori.network.ingress.controller import IngressConfig, IngressController
 from kajitori.network.sync.single_objects import SingleObjects
 from kajitori.testing.cluster import ControlPlane
-from tests.support.apiserver.included_crds import CRD, alpha_release, world
+from tests.support.apiserver.included_crds import CRD, alpha_release, plane_with_crds
 from tests.support.network.fake_envoy import FakeEnvoy, held, hosts, install_fake_envoy
 from tests.support.network.gateways import POOL, conditions, gateway, grant, listener, of_route, route
 from tests.support.network.ingresses import compiled, key_pair, tls_secret
@@ -58,30 +59,23 @@ class Link:
         return ("192.0.2.9",)
 
 
-def during(
-    directory: Path,
-    monkeypatch: pytest.MonkeyPatch,
-    scenario: Callable[[ControlPlane, Link], Awaitable[None]],
-    pools: tuple[Pool, ...] = (POOL,),
-) -> None:
+@asynccontextmanager
+async def running_controller(
+    directory: Path, monkeypatch: pytest.MonkeyPatch, pools: tuple[Pool, ...] = (POOL,)
+) -> AsyncIterator[tuple[ControlPlane, Link]]:
     install_fake_envoy(monkeypatch)
     link = Link(monkeypatch)
 
-    async def main() -> None:
-        async with world() as (plane, _):
-            cache = Cache(plane.client, plane.clock)
-            gateways = Gateways(GatewayConfig(pools, "bridge"), plane.client, cache, plane.clock)
-            controller = IngressController(
-                IngressConfig(directory), plane.client, cache, plane.clock, gateways=gateways
-            )
-            tasks = [asyncio.ensure_future(part.run()) for part in (cache, controller)]
-            await plane.virtual.advance(1)
-            await scenario(plane, link)
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
-
-    asyncio.run(main())
+    async with plane_with_crds() as (plane, _):
+        cache = Cache(plane.client, plane.clock)
+        gateways = Gateways(GatewayConfig(pools, "bridge"), plane.client, cache, plane.clock)
+        controller = IngressController(IngressConfig(directory), plane.client, cache, plane.clock, gateways=gateways)
+        tasks = [asyncio.ensure_future(part.run()) for part in (cache, controller)]
+        await plane.virtual.advance(1)
+        yield plane, link
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
 
 
 async def make(plane: ControlPlane, resource: Resource, document: Object) -> None:
@@ -93,8 +87,8 @@ async def make(plane: ControlPlane, resource: Resource, document: Object) -> Non
     await plane.virtual.advance(5)
 
 
-def test_unreadable_gateway_does_not_affect_ingresses(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(plane: ControlPlane, _: Link) -> None:
+async def test_unreadable_gateway_does_not_affect_ingresses(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_controller(tmp_path, monkeypatch) as (plane, _):
         await make(plane, kinds.GATEWAY, gateway(HTTP))
         own = {"metadata": {"name": "k"}, "spec": {"controller": CONTROLLER}}
         await plane.client.create(INGRESS_CLASS, {"apiVersion": INGRESS.api_version, "kind": "IngressClass", **own})
@@ -105,11 +99,11 @@ def test_unreadable_gateway_does_not_affect_ingresses(tmp_path: Path, monkeypatc
         assert "shop.test" in hosts(tmp_path)
         assert len(held(tmp_path)[LISTENERS]) == 3  # the Gateway stays, too
 
-    during(tmp_path, monkeypatch, scenario)
 
-
-def test_a_changed_ingress_does_not_bring_back_old_endpoints(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(plane: ControlPlane, _: Link) -> None:
+async def test_a_changed_ingress_does_not_bring_back_old_endpoints(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with running_controller(tmp_path, monkeypatch) as (plane, _):
         meta = {"name": "web", "namespace": "default", "labels": {"kubernetes.io/service-name": "web"}}
         await make(plane, SERVICE, {"metadata": dict(meta), "spec": {"ports": [{"port": 80}]}})
         await make(plane, kinds.GATEWAY, gateway(HTTP))
@@ -120,20 +114,16 @@ def test_a_changed_ingress_does_not_bring_back_old_endpoints(tmp_path: Path, mon
         await make(plane, INGRESS, {"metadata": {"name": "i"}, "spec": {"defaultBackend": BACKEND}})
         assert "10.244.0.9" in json.dumps([item.source for item in held(tmp_path)[ENDPOINTS].values()])
 
-    during(tmp_path, monkeypatch, scenario)
 
-
-def test_a_gateway_of_another_controller_gets_no_address(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(plane: ControlPlane, link: Link) -> None:
+async def test_a_gateway_of_another_controller_gets_no_address(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_controller(tmp_path, monkeypatch) as (plane, link):
         await make(plane, kinds.GATEWAY, gateway(HTTP, name="a", gatewayClassName="other"))
         await make(plane, kinds.GATEWAY, gateway(HTTP))
         assert link.addresses == {"10.89.0.254"}
 
-    during(tmp_path, monkeypatch, scenario)
 
-
-def test_a_gateway_comes_and_goes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(plane: ControlPlane, link: Link) -> None:
+async def test_a_gateway_comes_and_goes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_controller(tmp_path, monkeypatch) as (plane, link):
         await make(plane, kinds.GATEWAY, gateway(HTTP))
         await make(plane, kinds.HTTP_ROUTE, route("web", hostnames=["a.test"]))
         made = await plane.client.get(kinds.GATEWAY, "gate", "default")
@@ -150,11 +140,11 @@ def test_a_gateway_comes_and_goes(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
         found = await plane.client.get(kinds.HTTP_ROUTE, "web", "default")
         assert found["status"]["parents"] == []
 
-    during(tmp_path, monkeypatch, scenario)
 
-
-def test_route_that_envoy_rejects_is_excluded_and_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(plane: ControlPlane, link: Link) -> None:
+async def test_route_that_envoy_rejects_is_excluded_and_reported(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with running_controller(tmp_path, monkeypatch) as (plane, _link):
         await make(plane, kinds.GATEWAY, gateway(HTTP))
         rejected = {"matches": [{"path": {"type": "Exact", "value": FakeEnvoy.rejected}}]}
         await make(plane, kinds.HTTP_ROUTE, route("bad", rejected))
@@ -166,8 +156,6 @@ def test_route_that_envoy_rejects_is_excluded_and_reported(tmp_path: Path, monke
             accepted[name] = of_route(found["status"])["Accepted"]
         assert accepted == {"bad": ("False", "UnsupportedValue"), "good": ("True", "Accepted")}
 
-    during(tmp_path, monkeypatch, scenario)
-
 
 async def give_address(plane: ControlPlane) -> None:
     """Do to a Gateway what the machine does that gives the addresses."""
@@ -177,8 +165,10 @@ async def give_address(plane: ControlPlane) -> None:
     await plane.virtual.advance(5)
 
 
-def test_a_joined_machine_serves_a_gateway_at_its_own_ports(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(plane: ControlPlane, link: Link) -> None:
+async def test_a_joined_machine_serves_a_gateway_at_its_own_ports(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with running_controller(tmp_path, monkeypatch, pools=()) as (plane, link):
         await plane.client.create(kinds.GATEWAY_CLASS, GATEWAY_CLASS)
         await make(plane, kinds.GATEWAY, gateway(HTTP))
         await make(plane, kinds.HTTP_ROUTE, route("web", hostnames=["a.test"]))
@@ -188,13 +178,11 @@ def test_a_joined_machine_serves_a_gateway_at_its_own_ports(tmp_path: Path, monk
         assert "a.test" in hosts(tmp_path)
         assert link.addresses == set()
 
-    during(tmp_path, monkeypatch, scenario, pools=())
 
-
-def test_a_joined_machine_follows_the_certificates_that_a_gateway_may_use(
+async def test_a_joined_machine_follows_the_certificates_that_a_gateway_may_use(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def scenario(plane: ControlPlane, _: Link) -> None:
+    async with running_controller(tmp_path, monkeypatch, pools=()) as (plane, _):
         await plane.client.create(kinds.GATEWAY_CLASS, GATEWAY_CLASS)
         await plane.client.create(NAMESPACE, {"metadata": {"name": "certificates"}})
         for name, namespace in (("far", "certificates"), ("shown", "default")):
@@ -225,13 +213,11 @@ def test_a_joined_machine_follows_the_certificates_that_a_gateway_may_use(
         await plane.virtual.advance(5)
         assert "far" in {name.partition("-")[0] for name in held(tmp_path)[CERTIFICATES]}
 
-    during(tmp_path, monkeypatch, scenario, pools=())
 
-
-def test_a_new_agent_knows_certificates_before_envoy_gets_another_listener(
+async def test_a_new_agent_knows_certificates_before_envoy_gets_another_listener(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def scenario(plane: ControlPlane, _: Link) -> None:
+    async with running_controller(tmp_path, monkeypatch, pools=()) as (plane, _):
         await plane.client.create(kinds.GATEWAY_CLASS, GATEWAY_CLASS)
         secret = tls_secret("t", *key_pair(ec.generate_private_key(ec.SECP256R1()), "a.test"), "default")
         await plane.client.create(SECRET, secret)
@@ -246,10 +232,8 @@ def test_a_new_agent_knows_certificates_before_envoy_gets_another_listener(
         assert agent.added_to(compiled()).certificates
         following.cancel()
 
-    during(tmp_path, monkeypatch, scenario, pools=())
 
-
-def test_rejected_status_write_is_not_retried() -> None:
+async def test_rejected_status_write_is_not_retried() -> None:
     """The pause before another attempt would hold up the states of other objects."""
 
     class Rejecting:
@@ -264,22 +248,20 @@ def test_rejected_status_write_is_not_retried() -> None:
         gateways = Gateways(GatewayConfig((POOL,), "bridge"), client, Cache(client, clock), clock)
         return await gateways._write(StatusUpdate(kinds.GATEWAY, gateway(HTTP), {}))
 
-    assert asyncio.run(settled(Invalid("too many addresses")))
-    assert not asyncio.run(settled(StatusError("the store does not answer")))
+    assert await settled(Invalid("too many addresses"))
+    assert not await settled(StatusError("the store does not answer"))
 
 
-def test_a_field_without_effect_gets_an_event(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(plane: ControlPlane, _: Link) -> None:
+async def test_a_field_without_effect_gets_an_event(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_controller(tmp_path, monkeypatch) as (plane, _):
         await make(plane, kinds.GATEWAY, gateway(HTTP, infrastructure={"labels": {"a": "b"}}))
         (event,) = (await plane.client.list(EVENT, "default")).items
         assert (event["involvedObject"]["kind"], event["reason"]) == ("Gateway", "FieldIgnored")
         assert event["message"] == "spec.infrastructure.labels is ignored: no objects are created for a Gateway"
 
-    during(tmp_path, monkeypatch, scenario)
 
-
-def test_routes_of_an_earlier_release_are_served(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(plane: ControlPlane, _: Link) -> None:
+async def test_routes_of_an_earlier_release_are_served(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_controller(tmp_path, monkeypatch) as (plane, _):
         await plane.client.create(CRD, alpha_release(kinds.TCP_ROUTE))
         await make(plane, kinds.GATEWAY, gateway(listener("db", "TCP", 5432)))
         earlier, rules = kinds.earlier_version(kinds.TCP_ROUTE), [{"backendRefs": [{"name": "db", "port": 5432}]}]
@@ -287,5 +269,3 @@ def test_routes_of_an_earlier_release_are_served(tmp_path: Path, monkeypatch: py
         await make(plane, earlier, {"metadata": {"name": "db"}, "spec": spec})
         (parent,) = (await plane.client.get(earlier, "db", "default"))["status"]["parents"]
         assert ("Accepted", "True") in [(each["type"], each["status"]) for each in parent["conditions"]]
-
-    during(tmp_path, monkeypatch, scenario)

@@ -18,12 +18,12 @@ from kajitori.network.errors import NetworkError
 from kajitori.network.ingress.compiler import Compiler
 from kajitori.network.ingress.resolver import REFRESH_S
 from tests.support.network.fake_envoy import FakeEnvoy
-from tests.support.network.ingress_controller import Bench, during
+from tests.support.network.ingress_controller import Bench, running_controller
 from tests.support.network.ingresses import key_pair, tls_secret
 
 
-def test_a_new_agent_is_ready_though_nothing_has_changed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_a_new_agent_is_ready_though_nothing_has_changed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_controller(tmp_path, monkeypatch) as bench:
         labels = {"kubernetes.io/service-name": "web"}
         piece = {"addressType": "IPv4", "ports": [], "endpoints": [], "metadata": {"name": "w", "namespace": "default"}}
         piece["metadata"]["labels"] = labels  # type: ignore[index]
@@ -37,13 +37,12 @@ def test_a_new_agent_is_ready_though_nothing_has_changed(tmp_path: Path, monkeyp
         found = await bench.plane.client.get(INGRESS, "shop", "default")
         assert found["status"]["loadBalancer"]["ingress"] == [{"ip": "192.0.2.1"}]
 
-    during(tmp_path, monkeypatch, scenario)
 
-
-def test_envoy_keeps_certificates_while_a_new_agent_loads_them(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_envoy_keeps_certificates_while_a_new_agent_loads_them(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Otherwise each start of a joined machine's agent would end connections."""
-
-    async def scenario(bench: Bench) -> None:
+    async with running_controller(tmp_path, monkeypatch) as bench:
         secret = tls_secret("t", *key_pair(ec.generate_private_key(ec.SECP256R1()), "shop.test"), "default")
         await bench.plane.add({"apiVersion": "v1", "kind": "Secret", **secret})
         await bench.add("shop", tls=[{"hosts": ["shop.test"], "secretName": "t"}])
@@ -56,10 +55,8 @@ def test_envoy_keeps_certificates_while_a_new_agent_loads_them(tmp_path: Path, m
         assert bench.controller.ready.is_set()
         assert not any(response.items or response.removed for response in bench.envoy.taken), "sent again"
 
-    during(tmp_path, monkeypatch, scenario)
 
-
-def test_only_services_that_ingresses_name_count(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_only_services_that_ingresses_name_count(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     compiled, compile_again = [], Compiler.compile
 
     def counted(*arguments: Any) -> EnvoyResources:
@@ -72,7 +69,7 @@ def test_only_services_that_ingresses_name_count(tmp_path: Path, monkeypatch: py
         await bench.plane.add({"apiVersion": "v1", "kind": "Service", "metadata": meta, "spec": spec})
         await bench.plane.virtual.advance(1)
 
-    async def scenario(bench: Bench) -> None:
+    async with running_controller(tmp_path, monkeypatch) as bench:
         monkeypatch.setattr(Compiler, "compile", counted)
         await bench.add("shop")
         await bench.plane.virtual.advance(10)
@@ -83,13 +80,11 @@ def test_only_services_that_ingresses_name_count(tmp_path: Path, monkeypatch: py
         assert len(compiled) > before
         assert "default/web/80" in bench.envoy.held[CLUSTERS]
 
-    during(tmp_path, monkeypatch, scenario)
 
-
-def test_ingress_that_envoy_rejects_is_excluded_reported_and_retried(
+async def test_ingress_that_envoy_rejects_is_excluded_reported_and_retried(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def scenario(bench: Bench) -> None:
+    async with running_controller(tmp_path, monkeypatch) as bench:
         await bench.add("one")
         await bench.add("two", "/refused")
         await bench.add("three")
@@ -101,11 +96,9 @@ def test_ingress_that_envoy_rejects_is_excluded_reported_and_retried(
         await bench.plane.virtual.advance(60)
         assert "two.test" in bench.envoy.hosts()
 
-    during(tmp_path, monkeypatch, scenario)
 
-
-def test_two_rejected_ingresses_do_not_block_a_third(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_two_rejected_ingresses_do_not_block_a_third(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_controller(tmp_path, monkeypatch) as bench:
         await bench.add("one")
         await bench.plane.virtual.advance(10)
         for name, path in (("two", "/refused"), ("three", "/refused-too"), ("four", "/")):
@@ -118,11 +111,9 @@ def test_two_rejected_ingresses_do_not_block_a_third(tmp_path: Path, monkeypatch
             False,
         ]
 
-    during(tmp_path, monkeypatch, scenario)
 
-
-def test_changed_ingress_is_retried_immediately(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_changed_ingress_is_retried_immediately(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_controller(tmp_path, monkeypatch) as bench:
         await bench.add("two", "/refused")
         await bench.plane.virtual.advance(10)
         assert "two.test" not in bench.envoy.hosts()
@@ -131,11 +122,10 @@ def test_changed_ingress_is_retried_immediately(tmp_path: Path, monkeypatch: pyt
         await bench.plane.virtual.advance(1)
         assert "two.test" in bench.envoy.hosts()
 
-    during(tmp_path, monkeypatch, scenario)
 
+async def test_full_disk_does_not_block_envoy_updates(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_controller(tmp_path, monkeypatch) as bench:
 
-def test_full_disk_does_not_block_envoy_updates(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(bench: Bench) -> None:
         def full(path: Path, content: bytes) -> None:
             raise OSError(28, "No space left on device")
 
@@ -147,22 +137,18 @@ def test_full_disk_does_not_block_envoy_updates(tmp_path: Path, monkeypatch: pyt
         await bench.plane.virtual.advance(5)
         assert "shop.test" in bench.envoy.hosts()
 
-    during(tmp_path, monkeypatch, scenario)
 
-
-def test_crashing_envoy_is_restarted_with_backoff(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_crashing_envoy_is_restarted_with_backoff(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_controller(tmp_path, monkeypatch) as bench:
         await bench.stop()
         bench.start()
         bench.envoy.dies = True
         await bench.plane.virtual.advance(300)
         assert 5 < len(bench.envoy.starts) < 25
 
-    during(tmp_path, monkeypatch, scenario)
 
-
-def test_large_access_log_is_rotated(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_large_access_log_is_rotated(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_controller(tmp_path, monkeypatch) as bench:
         with (tmp_path / "access.log").open("wb") as log:
             log.truncate(SIZE_MAX + 1)
         await bench.plane.virtual.advance(61)
@@ -170,11 +156,9 @@ def test_large_access_log_is_rotated(tmp_path: Path, monkeypatch: pytest.MonkeyP
         assert (tmp_path / "access.log.1").exists()
         assert not (tmp_path / "access.log").exists()
 
-    during(tmp_path, monkeypatch, scenario)
 
-
-def test_an_external_name_is_followed_for_as_long_as_an_ingress_uses_it(tmp_path, monkeypatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_an_external_name_is_followed_for_as_long_as_an_ingress_uses_it(tmp_path, monkeypatch) -> None:
+    async with running_controller(tmp_path, monkeypatch) as bench:
         bench.controller._resolver._lookup = lookup = AsyncMock()
         spec = {"type": "ExternalName", "externalName": "box.test", "ports": [{"port": 80}]}
         await bench.plane.add(
@@ -191,11 +175,9 @@ def test_an_external_name_is_followed_for_as_long_as_an_ingress_uses_it(tmp_path
         await bench.plane.virtual.advance(2 * REFRESH_S)
         assert not lookup.called
 
-    during(tmp_path, monkeypatch, scenario)
 
-
-def test_a_retry_judges_an_ingress_without_the_other_rejected_ones(tmp_path, monkeypatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_a_retry_judges_an_ingress_without_the_other_rejected_ones(tmp_path, monkeypatch) -> None:
+    async with running_controller(tmp_path, monkeypatch) as bench:
         await bench.add("one", "/refused")
         await bench.add("two", "/refused-still")
         await bench.plane.virtual.advance(10)
@@ -203,22 +185,18 @@ def test_a_retry_judges_an_ingress_without_the_other_rejected_ones(tmp_path, mon
         await bench.plane.virtual.advance(120)
         assert bench.envoy.hosts() == {"one.test", "*"}
 
-    during(tmp_path, monkeypatch, scenario)
 
-
-def test_a_rejection_for_which_no_ingress_is_at_fault_is_an_error(tmp_path, monkeypatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_a_rejection_for_which_no_ingress_is_at_fault_is_an_error(tmp_path, monkeypatch) -> None:
+    async with running_controller(tmp_path, monkeypatch) as bench:
         await bench.add("shop")
         await bench.plane.virtual.advance(5)
         bench.controller._acceptance.rejected_kinds = AsyncMock(side_effect=[[CLUSTERS], *[[]] * 9])
         with pytest.raises(NetworkError, match="belong to no Ingress"):
             await bench.controller._check()
 
-    during(tmp_path, monkeypatch, scenario)
 
-
-def test_passwords_are_checked_against_the_secret_of_the_ingress_that_asks(tmp_path, monkeypatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_passwords_are_checked_against_the_secret_of_the_ingress_that_asks(tmp_path, monkeypatch) -> None:
+    async with running_controller(tmp_path, monkeypatch) as bench:
         users = {"metadata": {"name": "users", "namespace": "default"}, "stringData": {"auth": "ann:{PLAIN}word"}}
         await bench.plane.add({"apiVersion": "v1", "kind": "Secret", **users})
         await bench.add("shop", annotations={"auth-type": "basic", "auth-secret": "users"})
@@ -227,13 +205,9 @@ def test_passwords_are_checked_against_the_secret_of_the_ingress_that_asks(tmp_p
         found = [bench.controller._access_of(ObjectKey("default", name)) for name in ("shop", "open")]
         assert "ann" in str(found[0]) and found[1] is None
 
-    during(tmp_path, monkeypatch, scenario)
 
-
-def test_an_ingress_that_is_found_at_fault_is_no_error_of_the_controller(tmp_path, monkeypatch, caplog) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_an_ingress_that_is_found_at_fault_is_no_error_of_the_controller(tmp_path, monkeypatch, caplog) -> None:
+    async with running_controller(tmp_path, monkeypatch) as bench:
         await bench.add("one", "/refused")
         await bench.plane.virtual.advance(10)
         assert "IngressRefused" in await bench.reasons("one") and "belong to no Ingress" not in caplog.text
-
-    during(tmp_path, monkeypatch, scenario)

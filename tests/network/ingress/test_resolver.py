@@ -38,13 +38,13 @@ def targets(resources: EnvoyResources) -> list[tuple[str, int]]:
         *(([own], []) for own in ("127.0.0.53", "::1", "::ffff:127.0.0.1", "0.0.0.0", "169.254.0.1", "fe80::1%eth0")),
     ],
 )
-def test_only_addresses_of_other_machines_are_used(addresses: list[str], expected: list[str]) -> None:
+async def test_only_addresses_of_other_machines_are_used(addresses: list[str], expected: list[str]) -> None:
     async def lookup(_: str) -> list[str]:
         return addresses
 
     resolver = Resolver(VirtualClock(), lambda _: None, lookup)
     resolver.want(compiled(resolver).upstreams.values())
-    asyncio.run(resolver.resolve_new())
+    await resolver.resolve_new()
     resources = compiled(resolver)
     assert targets(resources) == [(address, 8080) for address in expected]
     said = "shop.test/ responds with 503: box.example resolves only to addresses of the node itself"
@@ -61,15 +61,15 @@ def test_an_auth_url_reaches_only_loopback_of_the_node_and_only_at_the_ingresss_
 
 
 @pytest.mark.parametrize("name", ["2130706433", "0x7f.1", "127.1"])
-def test_other_spellings_of_loopback_are_rejected(name: str) -> None:
+async def test_other_spellings_of_loopback_are_rejected(name: str) -> None:
     resolver = Resolver(VirtualClock(), lambda _: None, system_lookup)
     resolver.want(compiled(resolver, name).upstreams.values())
-    asyncio.run(resolver.resolve_new())
+    await resolver.resolve_new()
     assert resolver.addresses_of(name) == [{"endpoints": [{"addresses": ["127.0.0.1"]}]}]
     assert targets(compiled(resolver, name)) == []
 
 
-def test_addresses_follow_dns_and_outlast_its_outage() -> None:
+async def test_addresses_follow_dns_and_outlast_its_outage() -> None:
     outage, gone = (socket.gaierror(code, "no such name") for code in (socket.EAI_AGAIN, socket.EAI_NONAME))
     results = iter((["192.0.2.1"], outage, ["192.0.2.2"], gone))
 
@@ -79,15 +79,12 @@ def test_addresses_follow_dns_and_outlast_its_outage() -> None:
             raise result
         return result
 
-    async def main() -> None:
-        clock, seen = VirtualClock(), []
-        resolver = Resolver(clock, lambda _: seen.append(targets(compiled(resolver))), lookup)
-        (box,) = compiled(resolver).upstreams.values()
-        resolver.want([replace(box, external="a-name-that-hangs.example"), box])
-        task = asyncio.create_task(resolver.run())
-        await clock.advance(3.5 * REFRESH_S)
-        task.cancel()
-        assert seen == [[("192.0.2.1", 8080)], [("192.0.2.2", 8080)], []]
-        assert compiled(resolver).notices[0].message.endswith("box.example cannot be resolved: no such name")
-
-    asyncio.run(main())
+    clock, seen = VirtualClock(), []
+    resolver = Resolver(clock, lambda _: seen.append(targets(compiled(resolver))), lookup)
+    (box,) = compiled(resolver).upstreams.values()
+    resolver.want([replace(box, external="a-name-that-hangs.example"), box])
+    task = asyncio.create_task(resolver.run())
+    await clock.advance(3.5 * REFRESH_S)
+    task.cancel()
+    assert seen == [[("192.0.2.1", 8080)], [("192.0.2.2", 8080)], []]
+    assert compiled(resolver).notices[0].message.endswith("box.example cannot be resolved: no such name")

@@ -22,25 +22,22 @@ OWN = ("10.89.0.1", "fd00:10:89::1")
         ({4: "", 6: ""}, list(OWN)),
     ],
 )
-def test_ingress_status_has_the_machines_external_address(outside: dict[int, str], shown: list[str]) -> None:
-    async def main() -> None:
-        async with ControlPlane() as plane:
-            metadata = {"name": "node-1", "annotations": {MACHINE_IP: ",".join(outside.values())}}
-            await plane.add({"apiVersion": "v1", "kind": "Node", "metadata": metadata})
-            head = {"apiVersion": "networking.k8s.io/v1"}
-            of_ours = {"metadata": {"name": "kajitori"}, "spec": {"controller": "kajitori.io/ingress"}}
-            await plane.add({**head, "kind": "IngressClass", **of_ours})
-            document = ingress("web", "/", ingressClassName="kajitori")
-            document["metadata"]["namespace"] = "default"
-            await plane.add({**head, "kind": "Ingress", **document})
-            cache = Cache(plane.client, plane.clock)
-            keeper = IngressStatusController(plane.client, cache, plane.clock, "node-1", OWN, is_outside=True)
-            tasks = [asyncio.ensure_future(part.run()) for part in (cache, keeper)]
-            await plane.virtual.advance(1)
-            found = await plane.client.get(INGRESS, "web", "default")
-            assert [each["ip"] for each in found["status"]["loadBalancer"]["ingress"]] == shown
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
-
-    asyncio.run(main())
+async def test_ingress_status_has_the_machines_external_address(outside: dict[int, str], shown: list[str]) -> None:
+    async with ControlPlane() as plane:
+        metadata = {"name": "node-1", "annotations": {MACHINE_IP: ",".join(outside.values())}}
+        await plane.add({"apiVersion": "v1", "kind": "Node", "metadata": metadata})
+        head = {"apiVersion": "networking.k8s.io/v1"}
+        of_ours = {"metadata": {"name": "kajitori"}, "spec": {"controller": "kajitori.io/ingress"}}
+        await plane.add({**head, "kind": "IngressClass", **of_ours})
+        document = ingress("web", "/", ingressClassName="kajitori")
+        document["metadata"]["namespace"] = "default"
+        await plane.add({**head, "kind": "Ingress", **document})
+        cache = Cache(plane.client, plane.clock)
+        keeper = IngressStatusController(plane.client, cache, plane.clock, "node-1", OWN, is_outside=True)
+        tasks = [asyncio.ensure_future(part.run()) for part in (cache, keeper)]
+        await plane.virtual.advance(1)
+        found = await plane.client.get(INGRESS, "web", "default")
+        assert [each["ip"] for each in found["status"]["loadBalancer"]["ingress"]] == shown
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)

@@ -18,7 +18,7 @@ from kajitori.network.ingress import stream_ports
 from kajitori.network.ingress.stream_ports import reason_against
 from kajitori.network.ingress.streams import PORTS_MAX, Stream, Streams, compile_streams, read_stream
 from tests.support.network import ingresses
-from tests.support.network.ingress_controller import Bench, during
+from tests.support.network.ingress_controller import Bench, running_controller
 
 PORTS = [{"name": "sql", "port": 5432, "targetPort": 15432}, {"name": "names", "port": 53, "protocol": "UDP"}]
 SERVICES: dict[ObjectKey, Object] = {
@@ -170,10 +170,10 @@ async def reported(bench: Bench) -> list[str]:
     return sorted(event["message"] for event in (await bench.plane.client.list(EVENT)).items)
 
 
-def test_occupied_or_reserved_ports_are_rejected_until_they_are_free(
+async def test_occupied_or_reserved_ports_are_rejected_until_they_are_free(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def scenario(bench: Bench) -> None:
+    async with running_controller(tmp_path, monkeypatch) as bench:
         taking(monkeypatch, 7000)
         await add(bench, **{"7000": "shop/db:sql", "443": "shop/db:sql", "9000": "shop/db:sql"})
         assert await bench.envoy.listeners() == ["http", "https", "tcp-9000"]
@@ -185,13 +185,11 @@ def test_occupied_or_reserved_ports_are_rejected_until_they_are_free(
         await bench.plane.virtual.advance(11)
         assert "tcp-7000" in await bench.envoy.listeners()
 
-    during(tmp_path, monkeypatch, scenario)
 
-
-def test_a_port_that_envoy_cannot_open_holds_up_no_other_change(
+async def test_a_port_that_envoy_cannot_open_holds_up_no_other_change(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def scenario(bench: Bench) -> None:
+    async with running_controller(tmp_path, monkeypatch) as bench:
         taking(monkeypatch)
         bench.envoy.deaf.add("tcp-9000")
         await add(bench, **{"9000": "shop/db:sql"})
@@ -203,13 +201,11 @@ def test_a_port_that_envoy_cannot_open_holds_up_no_other_change(
         await bench.plane.virtual.advance(11)
         assert "tcp-9000" in await bench.envoy.listeners()
 
-    during(tmp_path, monkeypatch, scenario)
 
-
-def test_a_new_agent_keeps_the_ports_of_the_envoy_that_it_finds(
+async def test_a_new_agent_keeps_the_ports_of_the_envoy_that_it_finds(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def scenario(bench: Bench) -> None:
+    async with running_controller(tmp_path, monkeypatch) as bench:
         taking(monkeypatch)
         await add(bench, **{"9000": "shop/db:sql"})
         await bench.stop()
@@ -223,11 +219,9 @@ def test_a_new_agent_keeps_the_ports_of_the_envoy_that_it_finds(
         await bench.plane.virtual.advance(1)
         assert await bench.envoy.listeners() == ["http", "https"]
 
-    during(tmp_path, monkeypatch, scenario)
 
-
-def test_node_port_cannot_be_used_as_a_stream_port(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_node_port_cannot_be_used_as_a_stream_port(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_controller(tmp_path, monkeypatch) as bench:
         taking(monkeypatch)
         spec = {"type": "NodePort", "ports": [{"port": 80, "nodePort": 30080}]}
         meta = {"namespace": "default", "name": "site"}
@@ -235,11 +229,11 @@ def test_node_port_cannot_be_used_as_a_stream_port(tmp_path: Path, monkeypatch: 
         await add(bench, **{"30080": "shop/db:sql"})
         assert await reported(bench) == ["port 30080 is not open: it is a node port of Service default/site"]
 
-    during(tmp_path, monkeypatch, scenario)
 
-
-def test_load_balancer_port_cannot_be_used_as_a_stream_port(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_load_balancer_port_cannot_be_used_as_a_stream_port(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with running_controller(tmp_path, monkeypatch) as bench:
         taking(monkeypatch)
         spec = {"type": "LoadBalancer", "ports": [{"port": 9000}]}
         served = {"conditions": [{"type": "kajitori.io/LoadBalancer", "status": "True"}]}
@@ -249,13 +243,11 @@ def test_load_balancer_port_cannot_be_used_as_a_stream_port(tmp_path: Path, monk
         owner = "Service default/site, which is a load balancer"
         assert await reported(bench) == [f"port 9000 is not open: it belongs to {owner}"]
 
-    during(tmp_path, monkeypatch, scenario)
 
-
-def test_an_open_port_is_listed_with_its_config_map_for_forwarding(tmp_path, monkeypatch) -> None:
+async def test_an_open_port_is_listed_with_its_config_map_for_forwarding(tmp_path, monkeypatch) -> None:
     taking(monkeypatch, 9001)
 
-    async def scenario(bench: Bench) -> None:
+    async with running_controller(tmp_path, monkeypatch) as bench:
         await add(bench, **{"9000": "shop/db:5432", "9001": "shop/db:5432"})
         ((owner, *port),) = bench.controller.stream_ports()
         assert (owner["apiVersion"], owner["kind"], owner["metadata"]["name"], *port) == (
@@ -265,8 +257,6 @@ def test_an_open_port_is_listed_with_its_config_map_for_forwarding(tmp_path, mon
             "TCP",
             9000,
         )
-
-    during(tmp_path, monkeypatch, scenario)
 
 
 def test_a_port_that_is_taken_or_that_envoy_misses_is_left_alone_until_its_retry(monkeypatch) -> None:

@@ -111,7 +111,7 @@ def test_forwarding_stays_on_for_a_docker_that_started_later(host: Host) -> None
     assert host.values() == STOCK | {FORWARDING: "1"}
 
 
-def test_the_rules_stay_if_sysctls_cannot_be_restored(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_the_rules_stay_if_sysctls_cannot_be_restored(monkeypatch: pytest.MonkeyPatch) -> None:
     commands = []
 
     async def run(*words: str) -> str:
@@ -124,12 +124,12 @@ def test_the_rules_stay_if_sysctls_cannot_be_restored(monkeypatch: pytest.Monkey
     monkeypatch.setattr(removal, "run", run)
     monkeypatch.setattr(removal, "restore_sysctls", fail)
     with pytest.raises(NetworkError):
-        asyncio.run(removal.remove_all())
+        await removal.remove_all()
     assert commands == [("nft", "-json", "list", "tables")]
 
 
-def test_a_host_that_forbids_settings_of_connection_tracking_gets_the_others(host: Host, monkeypatch) -> None:
+async def test_a_host_that_forbids_settings_of_connection_tracking_gets_the_others(host: Host, monkeypatch) -> None:
     """In a container, nf_conntrack_max is read-only."""
     monkeypatch.setattr(sysctl, "plan_connection_tracking", lambda *_: {"absent/nf_conntrack_max": "1"})
-    asyncio.run(sysctl.apply_sysctls())
+    await sysctl.apply_sysctls()
     assert host.values()[FORWARDING] == "1"

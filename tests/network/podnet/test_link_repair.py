@@ -1,6 +1,5 @@
 """Finds the parts of the cluster's links that somebody has removed."""
 
-import asyncio
 import base64
 import json
 from dataclasses import replace
@@ -118,7 +117,7 @@ def test_host_ports_need_repair_when_their_rules_or_jump_are_missing() -> None:
     assert without_ports([replace(pod, port_mappings=())], "") == []
 
 
-def test_ports_of_a_pod_that_is_being_removed_are_not_restored(monkeypatch: pytest.MonkeyPatch, tmp_path) -> None:
+async def test_ports_of_a_pod_that_is_being_removed_are_not_restored(monkeypatch: pytest.MonkeyPatch, tmp_path) -> None:
     """The plugin removes them a moment before the rest of the pod's network is gone."""
     pod = parse_result(cached("/ipam"), tmp_path / NOTED.name)
     assert pod
@@ -128,19 +127,16 @@ def test_ports_of_a_pod_that_is_being_removed_are_not_restored(monkeypatch: pyte
         calls.extend(word for word in command if word.startswith("CNI_COMMAND"))
         return ""
 
-    async def scenario() -> None:
-        monkeypatch.setattr("kajitori.network.podnet.host_ports.run", run)
-        clock = VirtualClock()
-        ports = HostPorts(Path("/plugins"), clock)
-        assert await ports.keep([pod])
-        assert not await ports.keep([])
-        assert await ports.keep([pod]), "another one, or a new look at an old one"
-        assert calls == []
-        await clock.advance(SETTLE_S)
-        assert not await ports.keep([pod])
-        assert calls == ["CNI_COMMAND=ADD", "CNI_COMMAND=DEL"], "it has gone while the plugin ran"
-
-    asyncio.run(scenario())
+    monkeypatch.setattr("kajitori.network.podnet.host_ports.run", run)
+    clock = VirtualClock()
+    ports = HostPorts(Path("/plugins"), clock)
+    assert await ports.keep([pod])
+    assert not await ports.keep([])
+    assert await ports.keep([pod]), "another one, or a new look at an old one"
+    assert calls == []
+    await clock.advance(SETTLE_S)
+    assert not await ports.keep([pod])
+    assert calls == ["CNI_COMMAND=ADD", "CNI_COMMAND=DEL"], "it has gone while the plugin ran"
 
 
 def test_ports_that_were_left_behind_are_removed_by_their_network() -> None:

@@ -42,33 +42,30 @@ class Machine:
         return {}
 
 
-def test_the_first_machines_nodes_carry_one_address_that_the_joined_machines_reach(
+async def test_the_first_machines_nodes_carry_one_address_that_the_joined_machines_reach(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    async def main() -> None:
-        async with ControlPlane() as plane:
-            machine, cache = Machine(monkeypatch), Cache(plane.client, plane.clock)
-            for name in ("node-1", "node-2"):
-                await plane.add(node(name))
-            first, joined = ClusterNetwork(), ClusterNetwork(machine_ip=ADDRESSES["joined"])
-            parts = [MachineAddress(n, first, plane.client, cache, plane.clock) for n in ("node-1", "node-2")]
-            parts.append(MachineAddress("joined", joined, plane.client, cache, plane.clock, serves_ingress=True))
-            tasks = [asyncio.ensure_future(part.run()) for part in (cache, *parts)]
+    async with ControlPlane() as plane:
+        machine, cache = Machine(monkeypatch), Cache(plane.client, plane.clock)
+        for name in ("node-1", "node-2"):
+            await plane.add(node(name))
+        first, joined = ClusterNetwork(), ClusterNetwork(machine_ip=ADDRESSES["joined"])
+        parts = [MachineAddress(n, first, plane.client, cache, plane.clock) for n in ("node-1", "node-2")]
+        parts.append(MachineAddress("joined", joined, plane.client, cache, plane.clock, serves_ingress=True))
+        tasks = [asyncio.ensure_future(part.run()) for part in (cache, *parts)]
 
-            async def reported() -> dict[str, str]:
-                await plane.virtual.advance(10)
-                nodes = (await plane.client.list(NODE)).items
-                return {each["metadata"]["name"]: each["metadata"]["annotations"][MACHINE_IP] for each in nodes}
+        async def reported() -> dict[str, str]:
+            await plane.virtual.advance(10)
+            nodes = (await plane.client.list(NODE)).items
+            return {each["metadata"]["name"]: each["metadata"]["annotations"][MACHINE_IP] for each in nodes}
 
-            assert await reported() == {"node-1": "10.0.2.15", "node-2": "10.0.2.15"}
-            # The machines share another network than the one with the default route.
-            machine.ways = {"192.0.2.12": NextHop(is_direct=True, source="192.0.2.11")}
-            await plane.add(node("joined"))
-            assert await reported() == {"node-1": "192.0.2.11", "node-2": "192.0.2.11", "joined": "192.0.2.12"}
-            serving = [n for n in (await plane.client.list(NODE)).items if SERVES_INGRESS in annotations_of(n)]
-            assert [name_of(each) for each in serving] == ["joined"]
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
-
-    asyncio.run(main())
+        assert await reported() == {"node-1": "10.0.2.15", "node-2": "10.0.2.15"}
+        # The machines share another network than the one with the default route.
+        machine.ways = {"192.0.2.12": NextHop(is_direct=True, source="192.0.2.11")}
+        await plane.add(node("joined"))
+        assert await reported() == {"node-1": "192.0.2.11", "node-2": "192.0.2.11", "joined": "192.0.2.12"}
+        serving = [n for n in (await plane.client.list(NODE)).items if SERVES_INGRESS in annotations_of(n)]
+        assert [name_of(each) for each in serving] == ["joined"]
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)

@@ -1,7 +1,5 @@
 """Pods of a cluster without IPv6 do not use it among themselves."""
 
-import asyncio
-
 import pytest
 
 from kajitori.network.errors import CommandFailed
@@ -21,7 +19,7 @@ SIX = ClusterNetwork("fd00:10:244::/56", "fd00:10:96::/112", "fd00:10:89::/64")
         (SIX, (IPV4, IPV6), False),
     ],
 )
-def test_ipv6_is_blocked_if_the_kernel_has_it_and_the_cluster_does_not(
+async def test_ipv6_is_blocked_if_the_kernel_has_it_and_the_cluster_does_not(
     monkeypatch: pytest.MonkeyPatch, network: ClusterNetwork, known: tuple[IPFamily, ...], is_closed: bool
 ) -> None:
     sent = []
@@ -32,5 +30,5 @@ def test_ipv6_is_blocked_if_the_kernel_has_it_and_the_cluster_does_not(
 
     monkeypatch.setattr(neighbours, "kernel_families", lambda: known)
     monkeypatch.setattr(neighbours, "nft", rejecting)
-    asyncio.run(neighbours.close_ipv6(network))
+    await neighbours.close_ipv6(network)
     assert sent == ([neighbours.RULES] if is_closed else [])

@@ -28,45 +28,42 @@ def node(name: str, number: int, ready: str = "True") -> dict[str, Any]:
     }
 
 
-def test_live_but_unreachable_node_is_reported_until_it_responds() -> None:
-    async def main() -> None:
-        async with ControlPlane() as plane:
-            for each in (node("own", 2), node("good", 3), node("walled", 4), node("off", 5, "Unknown")):
-                await plane.add(each)
-            silent, asked, failing, changes = {"10.244.4.1"}, set[str](), dict[str, str](), list[int]()
+async def test_live_but_unreachable_node_is_reported_until_it_responds() -> None:
+    async with ControlPlane() as plane:
+        for each in (node("own", 2), node("good", 3), node("walled", 4), node("off", 5, "Unknown")):
+            await plane.add(each)
+        silent, asked, failing, changes = {"10.244.4.1"}, set[str](), dict[str, str](), list[int]()
 
-            async def ask(address: str, port: int) -> bool:
-                asked.add(address)
-                if address in silent:
-                    await plane.clock.sleep(3600)
-                return True
+        async def ask(address: str, port: int) -> bool:
+            asked.add(address)
+            if address in silent:
+                await plane.clock.sleep(3600)
+            return True
 
-            cache = Cache(plane.client, plane.clock)
-            check = Reachability("own", NETWORK, cache, plane.clock, failing, lambda: changes.append(1), ask)
-            tasks = [asyncio.ensure_future(part.run()) for part in (cache, check)]
-            await plane.virtual.advance(EVERY_S + TIMEOUT_S)
-            assert failing == {}, "one silence may be a restart"
-            await plane.virtual.advance(EVERY_S + TIMEOUT_S)
-            assert failing.keys() == {"the node walled"}
-            assert "via 192.0.2.14: allow UDP 8472" in failing["the node walled"]
-            assert asked == {"10.244.3.1", "192.0.2.13", "10.244.4.1"}, "neither itself nor a dead one"
-            silent = {"192.0.2.14"}
-            await plane.virtual.advance(EVERY_S + TIMEOUT_S)
-            assert "allow TCP 10250 to 192.0.2.14" in failing["the node walled"]
-            silent = set()
-            await plane.virtual.advance(EVERY_S + TIMEOUT_S)
-            assert (failing, len(changes)) == ({}, 3)
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
-
-    asyncio.run(main())
+        cache = Cache(plane.client, plane.clock)
+        check = Reachability("own", NETWORK, cache, plane.clock, failing, lambda: changes.append(1), ask)
+        tasks = [asyncio.ensure_future(part.run()) for part in (cache, check)]
+        await plane.virtual.advance(EVERY_S + TIMEOUT_S)
+        assert failing == {}, "one silence may be a restart"
+        await plane.virtual.advance(EVERY_S + TIMEOUT_S)
+        assert failing.keys() == {"the node walled"}
+        assert "via 192.0.2.14: allow UDP 8472" in failing["the node walled"]
+        assert asked == {"10.244.3.1", "192.0.2.13", "10.244.4.1"}, "neither itself nor a dead one"
+        silent = {"192.0.2.14"}
+        await plane.virtual.advance(EVERY_S + TIMEOUT_S)
+        assert "allow TCP 10250 to 192.0.2.14" in failing["the node walled"]
+        silent = set()
+        await plane.virtual.advance(EVERY_S + TIMEOUT_S)
+        assert (failing, len(changes)) == ({}, 3)
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
 
 
 @pytest.mark.parametrize(
     ("result", "is_reachable"), [((None, Mock()), True), (ConnectionRefusedError(), True), (OSError("no route"), False)]
 )
-def test_a_closed_port_also_shows_that_packets_pass(monkeypatch, result, is_reachable):
+async def test_a_closed_port_also_shows_that_packets_pass(monkeypatch, result, is_reachable):
     connect = stub(monkeypatch, asyncio, "open_connection", effect=[result])
-    assert asyncio.run(responds("192.0.2.1", 1)) is is_reachable
+    assert await responds("192.0.2.1", 1) is is_reachable
     connect.assert_called_once_with("192.0.2.1", 1)

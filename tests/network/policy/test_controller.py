@@ -3,7 +3,8 @@
 import asyncio
 import json
 import re
-from collections.abc import Awaitable, Callable, Collection
+from collections.abc import AsyncIterator, Collection
+from contextlib import asynccontextmanager
 from unittest.mock import AsyncMock, Mock
 
 import pytest
@@ -69,29 +70,25 @@ class Bench:
         return {event["involvedObject"]["name"]: event["reason"] for event in found}
 
 
-def during(
-    monkeypatch: pytest.MonkeyPatch,
-    scenario: Callable[[Bench], Awaitable[None]],
-    families: Collection[IPFamily] = (IPV4,),
-) -> None:
+@asynccontextmanager
+async def running_controller(
+    monkeypatch: pytest.MonkeyPatch, families: Collection[IPFamily] = (IPV4,)
+) -> AsyncIterator[Bench]:
     kernel = Kernel()
     for module in ("kernel.tables.kernel_table", "policy.controller"):
         monkeypatch.setattr(f"kajitori.network.{module}.nft", kernel.nft)
     monkeypatch.setattr("kajitori.network.kernel.tables.kernel_table.run", kernel.run)
 
-    async def main() -> None:
-        async with ControlPlane() as plane:
-            bench = Bench(plane, kernel, families)
-            await plane.virtual.advance(1)
-            await scenario(bench)
-            bench.task.cancel()
-            await asyncio.gather(bench.task, return_exceptions=True)
-
-    asyncio.run(main())
+    async with ControlPlane() as plane:
+        bench = Bench(plane, kernel, families)
+        await plane.virtual.advance(1)
+        yield bench
+        bench.task.cancel()
+        await asyncio.gather(bench.task, return_exceptions=True)
 
 
-def test_table_exists_only_while_there_are_policies(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_table_exists_only_while_there_are_policies(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_controller(monkeypatch) as bench:
         await bench.pod("web", "10.244.0.2")
         await bench.plane.virtual.advance(1)
         assert not bench.kernel.has_table
@@ -104,13 +101,11 @@ def test_table_exists_only_while_there_are_policies(monkeypatch: pytest.MonkeyPa
         await bench.plane.virtual.advance(IDLE_S)
         assert not bench.kernel.has_table
 
-    during(monkeypatch, scenario)
 
-
-def test_a_pod_starts_once_its_rules_are_in_force_though_the_api_lacks_its_address(
+async def test_a_pod_starts_once_its_rules_are_in_force_though_the_api_lacks_its_address(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    async def scenario(bench: Bench) -> None:
+    async with running_controller(monkeypatch) as bench:
         await bench.policy("deny")
         pod = await bench.pod("web")
         await bench.plane.virtual.advance(1)
@@ -123,11 +118,9 @@ def test_a_pod_starts_once_its_rules_are_in_force_though_the_api_lacks_its_addre
         await bench.plane.virtual.advance(1)
         assert len(bench.kernel.sent) == sent, "an older status takes nothing away"
 
-    during(monkeypatch, scenario)
 
-
-def test_a_pod_deleted_by_force_keeps_its_rules_while_it_may_run(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_a_pod_deleted_by_force_keeps_its_rules_while_it_may_run(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_controller(monkeypatch) as bench:
         await bench.policy("deny")
         await bench.pod("web", "10.244.0.2")
         await bench.plane.virtual.advance(1)
@@ -138,11 +131,11 @@ def test_a_pod_deleted_by_force_keeps_its_rules_while_it_may_run(monkeypatch: py
         await bench.plane.virtual.advance(LEAVING_S)
         assert any(gone in text for text in bench.kernel.sent)
 
-    during(monkeypatch, scenario)
 
-
-def test_while_the_kernel_rejects_everything_only_pods_with_policies_wait(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_while_the_kernel_rejects_everything_only_pods_with_policies_wait(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async with running_controller(monkeypatch) as bench:
         bench.kernel.unknown = f"table ip {TABLE} {{"
         await bench.policy("deny", {"matchLabels": {"app": "web"}})
         web, other = await bench.pod("web", app="web"), await bench.pod("other")
@@ -160,11 +153,9 @@ def test_while_the_kernel_rejects_everything_only_pods_with_policies_wait(monkey
         await bench.plane.virtual.advance(START_TIMEOUT_S - 1)
         assert again.result() == ""
 
-    during(monkeypatch, scenario)
 
-
-def test_rejected_policy_allows_nothing_and_gets_an_event(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_rejected_policy_allows_nothing_and_gets_an_event(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_controller(monkeypatch) as bench:
         bench.kernel.unknown = "192.0.2.0"
         await bench.pod("web", "10.244.0.2", app="web")
         await bench.pod("db", "10.244.0.3", app="db")
@@ -178,8 +169,6 @@ def test_rejected_policy_allows_nothing_and_gets_an_event(monkeypatch: pytest.Mo
         bench.kernel.unknown = "nonsense"
         await bench.plane.virtual.advance(60)
         assert "192.0.2.0-192.0.2.255" in "".join(bench.kernel.sent), "it is tried again, for kernels are updated too"
-
-    during(monkeypatch, scenario)
 
 
 async def add_many(bench: Bench) -> int:
@@ -197,28 +186,25 @@ def ports_in_force(bench: Bench) -> int:
     return next(text.count(" : return") for text in reversed(bench.kernel.sent) if "vmap" in text)
 
 
-def test_many_new_policies_are_applied_in_batches(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_many_new_policies_are_applied_in_batches(monkeypatch: pytest.MonkeyPatch) -> None:
     """A search for rejected ones among them would hold up all other changes."""
-
-    async def scenario(bench: Bench) -> None:
+    async with running_controller(monkeypatch) as bench:
         count = await add_many(bench)
         await bench.plane.virtual.advance(INTERVAL_S)
         assert ports_in_force(bench) < count
         await bench.plane.virtual.advance(1)
         assert ports_in_force(bench) == count
 
-    during(monkeypatch, scenario)
 
-
-def test_a_pod_starts_with_all_policies_of_its_namespace_however_many_are_new(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_a_pod_starts_with_all_policies_of_its_namespace_however_many_are_new(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async with running_controller(monkeypatch) as bench:
         count, pod = await add_many(bench), await bench.pod("db")
         admitted = asyncio.ensure_future(bench.keeper.admit(pod, ["10.244.0.3"]))
         while not admitted.done():
             await bench.plane.virtual.advance(INTERVAL_S / 5)
         assert ports_in_force(bench) == count
-
-    during(monkeypatch, scenario)
 
 
 async def add_pod(bench: Bench, name: str, ip: str, node: str = "elsewhere", *ports: str) -> None:
@@ -234,8 +220,8 @@ async def add_pod(bench: Bench, name: str, ip: str, node: str = "elsewhere", *po
     await bench.plane.add(document)
 
 
-def test_port_that_no_selected_pod_has_gets_an_event(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_port_that_no_selected_pod_has_gets_an_event(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_controller(monkeypatch) as bench:
         await add_pod(bench, "db", "10.244.0.2", "here")
         for policy, port in (("typo", "htpp"), ("right", "http"), ("number", 80)):
             await bench.policy(policy, ingress=[{"ports": [{"port": port}]}])
@@ -246,11 +232,9 @@ def test_port_that_no_selected_pod_has_gets_an_event(monkeypatch: pytest.MonkeyP
             "a pod of another node has the port, though it came late"
         )
 
-    during(monkeypatch, scenario)
 
-
-def test_port_that_no_allowed_pod_has_gets_an_event(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_port_that_no_allowed_pod_has_gets_an_event(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_controller(monkeypatch) as bench:
         await add_pod(bench, "client", "10.244.0.2", "here", "own")
         await add_pod(bench, "web", "10.244.1.2", "elsewhere", "http")
         web, db = ({"podSelector": {"matchLabels": {"app": app}}} for app in ("web", "db"))
@@ -273,21 +257,19 @@ def test_port_that_no_allowed_pod_has_gets_an_event(monkeypatch: pytest.MonkeyPa
         await bench.plane.virtual.advance(GRACE_S + 1)
         assert await bench.events() == {**reported, "wrong-later": "PortUnknown"}
 
-    during(monkeypatch, scenario)
 
-
-def test_unsupported_ipv6_range_gets_an_event(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_unsupported_ipv6_range_gets_an_event(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_controller(monkeypatch) as bench:
         await bench.pod("web", "10.244.0.2")
         await bench.policy("six", ingress=[{"from": [{"ipBlock": {"cidr": "2001:db8::/64"}}]}])
         await bench.plane.virtual.advance(2)
         assert await bench.events() == {"six": "RangeIgnored"}
 
-    during(monkeypatch, scenario)
 
-
-def test_with_two_families_a_pod_has_rules_in_two_tables_before_it_starts(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_with_two_families_a_pod_has_rules_in_two_tables_before_it_starts(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async with running_controller(monkeypatch, (IPV4, IPV6)) as bench:
         blocks = [{"ipBlock": {"cidr": cidr}} for cidr in ("192.0.2.0/24", "2001:db8::/64")]
         await bench.policy("some", ingress=[{"from": blocks}])
         pod = await bench.pod("web")
@@ -303,22 +285,18 @@ def test_with_two_families_a_pod_has_rules_in_two_tables_before_it_starts(monkey
         assert "ct original ip6 saddr { 2001:db8::-2001:db8::ffff:ffff:ffff:ffff } return" in six
         assert await bench.events() == {}, "both ranges have an effect"
 
-    during(monkeypatch, scenario, (IPV4, IPV6))
 
-
-def test_link_local_addresses_do_not_bypass_policies(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_link_local_addresses_do_not_bypass_policies(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_controller(monkeypatch, (IPV4, IPV6)) as bench:
         await bench.policy("none")
         await bench.plane.virtual.advance(2)
         four, six = (text for text in bench.kernel.sent if f"{TABLE} {{" in text)
         assert "ip6 saddr fe80::/10 drop" in six and "ip6 daddr fe80::/10 drop" in six
         assert all("meta pkttype { broadcast, multicast } drop" in text for text in (four, six))
 
-    during(monkeypatch, scenario, (IPV4, IPV6))
 
-
-def test_a_table_that_somebody_deleted_is_restored(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_a_table_that_somebody_deleted_is_restored(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_controller(monkeypatch) as bench:
         await bench.pod("web", "10.244.0.5")
         await bench.policy("deny")
         for _ in range(2):
@@ -329,11 +307,11 @@ def test_a_table_that_somebody_deleted_is_restored(monkeypatch: pytest.MonkeyPat
             assert bench.kernel.has_table
             assert "10.244.0.5" in bench.kernel.sent[-1]
 
-    during(monkeypatch, scenario)
 
-
-def test_a_pod_that_the_watch_never_shows_is_isolated_and_later_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_a_pod_that_the_watch_never_shows_is_isolated_and_later_forgotten(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async with running_controller(monkeypatch) as bench:
         await bench.policy("deny")
         pod = {"metadata": {"name": "new", "namespace": "default", "uid": "1"}, "spec": {"containers": []}}
         admission = asyncio.create_task(bench.keeper.admit(pod, ["10.244.0.9"]))
@@ -346,24 +324,22 @@ def test_a_pod_that_the_watch_never_shows_is_isolated_and_later_forgotten(monkey
             await bench.plane.virtual.advance(1)
             assert bool(re.search(r"delete element .*10\.244\.0\.9", "".join(bench.kernel.sent))) is is_forgotten
 
-    during(monkeypatch, scenario)
 
-
-def test_no_pod_or_policy_is_lost_between_batches(monkeypatch):
+async def test_no_pod_or_policy_is_lost_between_batches(monkeypatch):
     monkeypatch.setattr("kajitori.network.policy.enforcement.BATCH", 1)
 
-    async def scenario(bench):
+    async with running_controller(monkeypatch) as bench:
         for number in (2, 3):
             await bench.pod(f"web-{number}", f"10.244.0.{number}")
         await bench.policy("deny")
         await bench.plane.virtual.advance(1)
         assert all(f"10.244.0.{number} : jump ingress-" in bench.kernel.sent[-1] for number in (2, 3))
 
-    during(monkeypatch, scenario)
 
-
-def test_a_pod_starts_at_once_without_policies_and_under_the_known_ones_without_an_api_server(monkeypatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_a_pod_starts_at_once_without_policies_and_under_the_known_ones_without_an_api_server(
+    monkeypatch,
+) -> None:
+    async with running_controller(monkeypatch) as bench:
         pod = await bench.pod("web")
         assert await bench.keeper.admit(pod, ["10.244.0.2"]) == ""
         await bench.policy("deny")
@@ -373,11 +349,9 @@ def test_a_pod_starts_at_once_without_policies_and_under_the_known_ones_without_
         await bench.plane.virtual.advance(1)
         assert admission.result() == "" and "10.244.0.2 : jump ingress-" in bench.kernel.sent[-1]
 
-    during(monkeypatch, scenario)
 
-
-def test_a_change_that_fails_without_an_invalid_policy_rewrites_the_whole_table(monkeypatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_a_change_that_fails_without_an_invalid_policy_rewrites_the_whole_table(monkeypatch) -> None:
+    async with running_controller(monkeypatch) as bench:
         await bench.policy("deny")
         await bench.pod("first", "10.244.0.2")
         await bench.plane.virtual.advance(1)
@@ -391,11 +365,9 @@ def test_a_change_that_fails_without_an_invalid_policy_rewrites_the_whole_table(
         )
         assert await bench.events() == {}
 
-    during(monkeypatch, scenario)
 
-
-def test_a_pod_that_waits_during_a_failed_sync_is_admitted_by_the_next(monkeypatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_a_pod_that_waits_during_a_failed_sync_is_admitted_by_the_next(monkeypatch) -> None:
+    async with running_controller(monkeypatch) as bench:
         await bench.policy("deny")
         pod = await bench.pod("web")
         await bench.plane.virtual.advance(1)
@@ -406,5 +378,3 @@ def test_a_pod_that_waits_during_a_failed_sync_is_admitted_by_the_next(monkeypat
         bench.kernel.unknown = "nonsense"
         await bench.plane.virtual.advance(START_TIMEOUT_S)
         assert admission.result() == ""
-
-    during(monkeypatch, scenario)

@@ -1,6 +1,5 @@
 """Permissions and messages that the owners of policies get."""
 
-import asyncio
 from collections.abc import Collection
 from typing import Any
 
@@ -44,7 +43,7 @@ def test_every_invalid_policy_is_reported_even_if_there_are_many() -> None:
     assert sorted(map(int, events)) == list(range(count))
 
 
-def test_only_policies_not_yet_in_the_kernel_are_suspected() -> None:
+async def test_only_policies_not_yet_in_the_kernel_are_suspected() -> None:
     grants, _ = grants_of(10)
     asked: list[Collection[ObjectKey]] = []
 
@@ -52,16 +51,13 @@ def test_only_policies_not_yet_in_the_kernel_are_suspected() -> None:
         asked.append(keys)
         return dict.fromkeys(keys, "no")
 
-    async def main() -> None:
-        grants.settle()
-        grants.read(ObjectKey("shop", "3"))
-        assert list(await grants.blame(judge, 0)) == [ObjectKey("shop", "3")]
-        assert grants.granted(ObjectKey("shop", "3"))[IPV4].ingress == (), "it isolates its pods, and allows nothing"
-        assert grants.granted(ObjectKey("shop", "4"))[IPV4].ingress
-        grants.suspect_all()
-        await grants.blame(judge, 0)
-
-    asyncio.run(main())
+    grants.settle()
+    grants.read(ObjectKey("shop", "3"))
+    assert list(await grants.blame(judge, 0)) == [ObjectKey("shop", "3")]
+    assert grants.granted(ObjectKey("shop", "3"))[IPV4].ingress == (), "it isolates its pods, and allows nothing"
+    assert grants.granted(ObjectKey("shop", "4"))[IPV4].ingress
+    grants.suspect_all()
+    await grants.blame(judge, 0)
     assert [len(keys) for keys in asked] == [1, 9], "a refused one is not asked about again"
 
 

@@ -46,21 +46,18 @@ def test_the_mirror_of_a_static_pod_is_the_static_pod() -> None:
     assert identity_of(trim(mirror)) == identity_of(mirror) == "static"
 
 
-def test_an_informer_that_trims_reads_long_lists_in_pages(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_an_informer_that_trims_reads_long_lists_in_pages(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("kajitori.client.informer.PAGE", 2)
 
-    async def main() -> None:
-        async with ControlPlane() as plane:
-            for number in range(5):
-                await plane.add({"apiVersion": "v1", "kind": "Pod", **pod(str(number))})
-            informer = Informer(plane.client, plane.clock, POD, trim=trim)
-            task = asyncio.ensure_future(informer.run())
-            await plane.virtual.advance(1)
-            await plane.add({"apiVersion": "v1", "kind": "Pod", **pod("5")})
-            await plane.virtual.advance(1)
-            assert [each["metadata"]["name"] for each in informer.list()] == ["0", "1", "2", "3", "4", "5"]
-            last = informer.get(ObjectKey("default", "5"))
-            assert last and "image" not in last["spec"]["containers"][0]
-            task.cancel()
-
-    asyncio.run(main())
+    async with ControlPlane() as plane:
+        for number in range(5):
+            await plane.add({"apiVersion": "v1", "kind": "Pod", **pod(str(number))})
+        informer = Informer(plane.client, plane.clock, POD, trim=trim)
+        task = asyncio.ensure_future(informer.run())
+        await plane.virtual.advance(1)
+        await plane.add({"apiVersion": "v1", "kind": "Pod", **pod("5")})
+        await plane.virtual.advance(1)
+        assert [each["metadata"]["name"] for each in informer.list()] == ["0", "1", "2", "3", "4", "5"]
+        last = informer.get(ObjectKey("default", "5"))
+        assert last and "image" not in last["spec"]["containers"][0]
+        task.cancel()

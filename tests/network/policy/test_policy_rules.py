@@ -18,7 +18,7 @@ from tests.support.network.policies import (
     PORTS,
     PROTOCOLS,
     Connection,
-    World,
+    PlainCluster,
     passes,
     plain,
     some_labels,
@@ -27,7 +27,7 @@ from tests.support.network.policies import (
 )
 
 
-def change(rng: random.Random, world: World, rules: PolicyRules, family: IPFamily = IPV4) -> None:
+def change(rng: random.Random, cluster: PlainCluster, rules: PolicyRules, family: IPFamily = IPV4) -> None:
     kind, namespace = rng.choice(("pod", "pod", "policy", "namespace")), rng.choice(NAMESPACES)
     stays = rng.random() < 0.8
     if kind == "pod":
@@ -36,24 +36,24 @@ def change(rng: random.Random, world: World, rules: PolicyRules, family: IPFamil
         pod = some_pod(rng, number) if stays else None
         if pod and family is IPV6:
             pod = replace(pod, ip=mirrored(pod.ip))
-        world.pods.pop(key, None)
+        cluster.pods.pop(key, None)
         if pod:
-            world.pods[key] = pod
+            cluster.pods[key] = pod
         rules.put_pod(key, pod)
     elif kind == "policy":
         key = ObjectKey(namespace, f"p{rng.randint(1, 3)}")
         policy = some_policy(rng, namespace) if stays else None
         if policy and family is IPV6:
             policy = mirrored_object(policy)
-        world.policies.pop(key, None)
+        cluster.policies.pop(key, None)
         if policy:
-            world.policies[key] = policy
+            cluster.policies[key] = policy
         rules.put_policy(key, read_policy(policy, family) if policy else None)
     else:
         labels = some_labels(rng) if stays else None
-        world.namespaces.pop(namespace, None)
+        cluster.namespaces.pop(namespace, None)
         if labels is not None:
-            world.namespaces[namespace] = labels
+            cluster.namespaces[namespace] = labels
         rules.put_namespace(namespace, labels)
 
 
@@ -61,14 +61,14 @@ def change(rng: random.Random, world: World, rules: PolicyRules, family: IPFamil
     ("seed", "family"), [*((seed, IPV4) for seed in range(40)), (40, IPV6), (41, IPV6), (42, IPV6)]
 )
 def test_connections_pass_exactly_if_the_policies_allow_them(seed: int, family: IPFamily) -> None:
-    rng, world, rules = random.Random(seed), World(), PolicyRules("here", family)
+    rng, cluster, rules = random.Random(seed), PlainCluster(), PolicyRules("here", family)
     applied = Applied(Ruleset())
     addresses = [*(f"10.0.0.{number}" for number in range(1, 10)), "192.0.2.7", "192.0.2.200", "198.51.100.1"]
     if family is IPV6:
         addresses = list(map(mirrored, addresses))
     for _ in range(25):
         for _ in range(rng.randint(1, 6)):
-            change(rng, world, rules, family)
+            change(rng, cluster, rules, family)
         rules.settle()
         applied.replace(rules.touched.of(applied.rules), rules.touched.of(rules.rules))
         rules.touched.clear()
@@ -76,7 +76,7 @@ def test_connections_pass_exactly_if_the_policies_allow_them(seed: int, family: 
         for _ in range(40):
             client, server = rng.choices(addresses, k=2)
             connection = Connection(client, server, rng.choice(PROTOCOLS), rng.choice((*PORTS, 90, 1)))
-            assert passes(applied.rules, connection) == world.allows(connection, "here"), connection
+            assert passes(applied.rules, connection) == cluster.allows(connection, "here"), connection
 
 
 def policy(namespace: str, **spec: object) -> Object:

@@ -36,28 +36,25 @@ def test_node_being_deleted_is_live_but_not_ready(node: Any, healthz: int) -> No
     assert ask(health, of_node=False).status == HTTPStatus.OK
 
 
-def test_stalled_sync_is_reported_as_unhealthy() -> None:
-    async def main() -> None:
-        clock = VirtualClock()
-        health = ProxyHealth(clock, lambda: NODE)
-        health.queued()
-        await clock.advance(LATE_AFTER_S - 1)
-        health.queued()
-        assert health.is_healthy
-        await clock.advance(1)
-        assert not health.is_healthy
-        health.updated()
-        assert health.is_healthy
-
-    asyncio.run(main())
+async def test_stalled_sync_is_reported_as_unhealthy() -> None:
+    clock = VirtualClock()
+    health = ProxyHealth(clock, lambda: NODE)
+    health.queued()
+    await clock.advance(LATE_AFTER_S - 1)
+    health.queued()
+    assert health.is_healthy
+    await clock.advance(1)
+    assert not health.is_healthy
+    health.updated()
+    assert health.is_healthy
 
 
-def test_health_check_reports_the_local_endpoint_count() -> None:
+async def test_health_check_reports_the_local_endpoint_count() -> None:
     clock = VirtualClock()
     port = _CheckPort(clock, ObjectKey("shop", "web"), ProxyHealth(clock, lambda: NODE))
-    assert asyncio.run(port.respond(ASKED)).status == HTTPStatus.SERVICE_UNAVAILABLE
+    assert (await port.respond(ASKED)).status == HTTPStatus.SERVICE_UNAVAILABLE
     port.local_endpoints = 2
-    found = asyncio.run(port.respond(ASKED))
+    found = await port.respond(ASKED)
     assert (found.status, found.headers["X-Load-Balancing-Endpoint-Weight"]) == (HTTPStatus.OK, "2")
     assert json.loads(found.body)["service"] == {"namespace": "shop", "name": "web"}
 
@@ -78,9 +75,9 @@ def test_metrics_have_kube_proxys_names() -> None:
     assert "kubeproxy_sync_proxy_rules_service_changes_total 3" in text
 
 
-def test_a_healthy_response_has_kube_proxys_fields_and_is_counted_by_its_code() -> None:
+async def test_a_healthy_response_has_kube_proxys_fields_and_is_counted_by_its_code() -> None:
     metrics, health = ProxyMetrics(VirtualClock()), ProxyHealth(VirtualClock(), lambda: NODE)
-    found = asyncio.run(health.page(metrics.healthz, of_node=False)(ASKED))
+    found = await health.page(metrics.healthz, of_node=False)(ASKED)
     document, now = json.loads(found.body), "2027-01-15T08:00:00Z"
     assert (found.content_type, document["lastUpdated"], document["currentTime"], document["healthy"]) == (
         "application/json",

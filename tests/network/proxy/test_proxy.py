@@ -2,7 +2,8 @@
 
 import asyncio
 import json
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from dataclasses import replace
 from typing import Any
 from unittest.mock import AsyncMock, Mock
@@ -67,30 +68,28 @@ class Bench:
         await self.plane.add({"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", **piece})
 
 
-def during(monkeypatch: pytest.MonkeyPatch, scenario: Callable[[Bench], Awaitable[None]]) -> None:
+@asynccontextmanager
+async def running_proxy(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Bench]:
     kernel = Kernel()
     monkeypatch.setattr("kajitori.network.kernel.tables.kernel_table.nft", kernel.nft)
     monkeypatch.setattr("kajitori.network.kernel.tables.kernel_table.run", kernel.run)
 
-    async def main() -> None:
-        async with ControlPlane() as plane:
-            await plane.add({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "one"}})
-            bench = Bench(plane, kernel)
-            await plane.virtual.advance(1)
-            await scenario(bench)
-            for task in bench.tasks:
-                task.cancel()
-            await asyncio.gather(*bench.tasks, return_exceptions=True)
-
-    asyncio.run(main())
+    async with ControlPlane() as plane:
+        await plane.add({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "one"}})
+        bench = Bench(plane, kernel)
+        await plane.virtual.advance(1)
+        yield bench
+        for task in bench.tasks:
+            task.cancel()
+        await asyncio.gather(*bench.tasks, return_exceptions=True)
 
 
 def endpoint(address: str, zone: str) -> Object:
     return {"addresses": [address], "conditions": {"ready": True}, "hints": {"forZones": [{"name": zone}]}}
 
 
-def test_endpoints_of_the_nodes_own_zone_are_used_as_soon_as_it_has_one(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_endpoints_of_the_nodes_own_zone_are_used_as_soon_as_it_has_one(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_proxy(monkeypatch) as bench:
         await bench.add("web", 7, endpoint("10.244.0.2", "east"), endpoint("10.244.1.2", "west"))
         await bench.plane.virtual.advance(1)
         assert "numgen random mod 2" in bench.kernel.sent[-1]
@@ -99,17 +98,15 @@ def test_endpoints_of_the_nodes_own_zone_are_used_as_soon_as_it_has_one(monkeypa
         await bench.plane.virtual.advance(1)
         assert "10.96.0.7 . 80 . 0 : 10.244.1.2 . 8080 }" in "".join(bench.kernel.sent)
 
-    during(monkeypatch, scenario)
 
-
-def test_service_that_the_kernel_rejects_is_reported_and_others_keep_their_rules(
+async def test_service_that_the_kernel_rejects_is_reported_and_others_keep_their_rules(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     def compiled(service: Object, *rest: Any) -> Ruleset:
         bad = service["metadata"]["name"] == "bad"
         return Ruleset({"svc-bad": ("nonsense",)}) if bad else compile_service(service, *rest)
 
-    async def scenario(bench: Bench) -> None:
+    async with running_proxy(monkeypatch) as bench:
         monkeypatch.setattr("kajitori.network.proxy.services.compile_service", compiled)
         for number, name in enumerate(("a", "bad", "z"), 1):
             await bench.add(name, number, endpoint("10.244.0.2", "east"))
@@ -123,27 +120,23 @@ def test_service_that_the_kernel_rejects_is_reported_and_others_keep_their_rules
         await bench.plane.virtual.advance(60)
         assert "nonsense" in bench.kernel.sent[-1], "it is tried again, for kernels are updated too"
 
-    during(monkeypatch, scenario)
 
-
-def test_exception_affects_the_rules_of_only_one_service(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_exception_affects_the_rules_of_only_one_service(monkeypatch: pytest.MonkeyPatch) -> None:
     def compiled(service: Object, *rest: Any) -> Ruleset:
         if service["metadata"]["name"] == "bad":
             raise KeyError("ports")
         return compile_service(service, *rest)
 
-    async def scenario(bench: Bench) -> None:
+    async with running_proxy(monkeypatch) as bench:
         monkeypatch.setattr("kajitori.network.proxy.services.compile_service", compiled)
         await bench.add("bad", 1, endpoint("10.244.0.2", "east"))
         await bench.add("good", 2, endpoint("10.244.0.2", "east"))
         await bench.plane.virtual.advance(5)
         assert "10.96.0.2 . tcp . 80" in "".join(bench.kernel.sent)
 
-    during(monkeypatch, scenario)
 
-
-def test_failing_kernel_updates_are_retried_with_backoff(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_failing_kernel_updates_are_retried_with_backoff(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_proxy(monkeypatch) as bench:
         bench.kernel.unknown = "kajitori-proxy"
         await bench.add("web", 7, endpoint("10.244.0.2", "east"))
         before = bench.kernel.tries
@@ -154,11 +147,9 @@ def test_failing_kernel_updates_are_retried_with_backoff(monkeypatch: pytest.Mon
         await bench.plane.virtual.advance(60)
         assert bench.proxy.health.is_healthy
 
-    during(monkeypatch, scenario)
 
-
-def test_unused_chains_are_deleted_a_second_later(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_unused_chains_are_deleted_a_second_later(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_proxy(monkeypatch) as bench:
         await bench.add("web", 7, endpoint("10.244.0.2", "east"))
         await bench.plane.virtual.advance(5)
         await bench.plane.client.delete(SERVICE, "web", "default")
@@ -168,11 +159,9 @@ def test_unused_chains_are_deleted_a_second_later(monkeypatch: pytest.MonkeyPatc
         await bench.plane.virtual.advance(2)
         assert "delete chain" in bench.kernel.sent[-1]
 
-    during(monkeypatch, scenario)
 
-
-def test_address_in_an_additional_service_cidr_is_not_an_external_ip(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_address_in_an_additional_service_cidr_is_not_an_external_ip(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_proxy(monkeypatch) as bench:
         await bench.add("web", 7, endpoint("10.244.0.2", "east"), externalIPs=["203.0.113.7"])
         await bench.plane.virtual.advance(1)
         assert "203.0.113.7 . tcp . 80 : goto ext-" in "".join(bench.kernel.sent)
@@ -183,11 +172,9 @@ def test_address_in_an_additional_service_cidr_is_not_an_external_ip(monkeypatch
         assert "delete element ip kajitori-proxy service-ips { 10.96.0.7 . tcp . 80, 203.0.113.7 . tcp . 80 }" in sent
         assert "add element ip kajitori-proxy service-ranges { 203.0.113.0/24 }" in "".join(bench.kernel.sent)
 
-    during(monkeypatch, scenario)
 
-
-def test_a_table_that_somebody_deleted_is_restored(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_a_table_that_somebody_deleted_is_restored(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_proxy(monkeypatch) as bench:
         await bench.add("web", 7, {"addresses": ["10.244.0.5"]})
         await bench.plane.virtual.advance(5)
         bench.kernel.sent.clear()
@@ -195,14 +182,12 @@ def test_a_table_that_somebody_deleted_is_restored(monkeypatch: pytest.MonkeyPat
         await bench.plane.virtual.advance(1)
         assert "10.96.0.7" in bench.kernel.sent[0]
 
-    during(monkeypatch, scenario)
 
-
-def test_udp_flows_are_checked_against_the_new_endpoints(monkeypatch) -> None:
+async def test_udp_flows_are_checked_against_the_new_endpoints(monkeypatch) -> None:
     """UDP has no reset, so a client would keep sending to a pod that is gone."""
     forget = stub(monkeypatch, proxy, "forget_stale", 3)
 
-    async def scenario(bench: Bench) -> None:
+    async with running_proxy(monkeypatch) as bench:
         asyncio.get_running_loop().set_default_executor(InlineExecutor())
         await bench.add("web", 7, endpoint("10.244.0.2", ""))
         await bench.plane.virtual.advance(1)
@@ -213,8 +198,6 @@ def test_udp_flows_are_checked_against_the_new_endpoints(monkeypatch) -> None:
         await bench.plane.virtual.advance(1)
         forget.assert_called_with({("10.96.0.10", 53): {("10.244.0.3", 53)}}, IPV4)
         assert bench.proxy._numbers.forgotten_flows == 3 * forget.call_count
-
-    during(monkeypatch, scenario)
 
 
 @pytest.mark.parametrize(
@@ -234,8 +217,8 @@ def test_only_the_other_nodes_of_the_first_machine_are_behind_its_first_node(add
         )
 
 
-def test_a_change_that_fails_without_an_invalid_service_rewrites_the_whole_table(monkeypatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_a_change_that_fails_without_an_invalid_service_rewrites_the_whole_table(monkeypatch) -> None:
+    async with running_proxy(monkeypatch) as bench:
         await bench.add("first", 7, endpoint("10.244.0.2", ""))
         await bench.plane.virtual.advance(1)
         bench.kernel.sent.clear()
@@ -244,11 +227,9 @@ def test_a_change_that_fails_without_an_invalid_service_rewrites_the_whole_table
         await bench.plane.virtual.advance(1)
         assert all(address in "".join(bench.kernel.sent) for address in ("10.96.0.7", "10.96.0.8"))
 
-    during(monkeypatch, scenario)
 
-
-def test_a_rejected_service_gets_an_event_and_its_rules_once_the_kernel_accepts_them(monkeypatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_a_rejected_service_gets_an_event_and_its_rules_once_the_kernel_accepts_them(monkeypatch) -> None:
+    async with running_proxy(monkeypatch) as bench:
         bench.kernel.unknown = "10.244.0.2"
         await bench.add("web", 7, endpoint("10.244.0.2", "a"))
         await bench.plane.virtual.advance(1)
@@ -258,11 +239,9 @@ def test_a_rejected_service_gets_an_event_and_its_rules_once_the_kernel_accepts_
         await bench.plane.virtual.advance(120)
         assert "10.244.0.2" in "".join(bench.kernel.sent) and bench.proxy._numbers.failures == 0
 
-    during(monkeypatch, scenario)
 
-
-def test_another_nodes_zone_is_ignored_and_each_change_is_counted(monkeypatch) -> None:
-    async def scenario(bench: Bench) -> None:
+async def test_another_nodes_zone_is_ignored_and_each_change_is_counted(monkeypatch) -> None:
+    async with running_proxy(monkeypatch) as bench:
         await bench.plane.client.create(
             NODE, {"metadata": {"name": "two", "labels": {"topology.kubernetes.io/zone": "west"}}}
         )
@@ -280,10 +259,7 @@ def test_another_nodes_zone_is_ignored_and_each_change_is_counted(monkeypatch) -
         await bench.plane.virtual.advance(1)
         assert not bench.proxy.health.node_is_eligible
 
-    during(monkeypatch, scenario)
 
-
-@pytest.mark.anyio
 async def test_health_check_ports_listen_only_on_the_node_port_addresses(monkeypatch) -> None:
     stub(monkeypatch, proxy, "read_links", {"lan": frozenset({"192.0.2.1/24"}), "wan": frozenset({"198.51.100.1/24"})})
     monkeypatch.setattr("kajitori.network.kernel.tables.kernel_table.nft", (kernel := Kernel()).nft)

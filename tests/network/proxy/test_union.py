@@ -1,6 +1,5 @@
 """Rules that are updated change by change equal those that are made all at once."""
 
-import asyncio
 import random
 from typing import Any
 
@@ -62,33 +61,30 @@ def test_update_examines_only_changed_chains() -> None:
     assert "svc-7-0" in union.touched.chains
 
 
-def test_table_from_an_earlier_process_is_compared_in_full(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_table_from_an_earlier_process_is_compared_in_full(monkeypatch: pytest.MonkeyPatch) -> None:
     sent: list[str] = []
 
     async def nft(text: str) -> None:
         sent.append(text)
 
-    async def main() -> None:
-        clock = VirtualClock()
-        table = KernelTable(form_of(TableConfig()), clock)
-        before = Ruleset({"svc-old": ("a",), "svc-kept": ("b",)}, {"service-ips": {"x": "goto svc-old"}})
+    clock = VirtualClock()
+    table = KernelTable(form_of(TableConfig()), clock)
+    before = Ruleset({"svc-old": ("a",), "svc-kept": ("b",)}, {"service-ips": {"x": "goto svc-old"}})
 
-        async def observe() -> Ruleset:
-            return before
+    async def observe() -> Ruleset:
+        return before
 
-        monkeypatch.setattr("kajitori.network.kernel.tables.kernel_table.nft", nft)
-        monkeypatch.setattr(table, "_observe", observe)
-        await table.adopt()
-        wanted = Ruleset({"svc-kept": ("b",), "svc-new": ("c",)})
-        await table.apply(wanted, Names())
-        assert "flush chain ip kajitori-proxy svc-old" in sent[-1]
-        assert "add rule ip kajitori-proxy svc-new c" in sent[-1]
-        assert "svc-kept" not in sent[-1]
-        await clock.advance(RETIRE_AFTER_S)
-        await table.apply(wanted, Names())
-        gone = "chain ip kajitori-proxy svc-old\n"
-        assert sent[-1] == f"flush {gone}delete {gone}"
-        await table.apply(wanted, Names())
-        assert sent[-1] == ""
-
-    asyncio.run(main())
+    monkeypatch.setattr("kajitori.network.kernel.tables.kernel_table.nft", nft)
+    monkeypatch.setattr(table, "_observe", observe)
+    await table.adopt()
+    wanted = Ruleset({"svc-kept": ("b",), "svc-new": ("c",)})
+    await table.apply(wanted, Names())
+    assert "flush chain ip kajitori-proxy svc-old" in sent[-1]
+    assert "add rule ip kajitori-proxy svc-new c" in sent[-1]
+    assert "svc-kept" not in sent[-1]
+    await clock.advance(RETIRE_AFTER_S)
+    await table.apply(wanted, Names())
+    gone = "chain ip kajitori-proxy svc-old\n"
+    assert sent[-1] == f"flush {gone}delete {gone}"
+    await table.apply(wanted, Names())
+    assert sent[-1] == ""

@@ -11,41 +11,35 @@ from kajitori.network.sync.changes import Changes
 
 
 @pytest.mark.parametrize("failure", [NetworkError("no"), OSError(28, "No space left on device"), KeyError("spec")])
-def test_failed_sync_is_retried_with_backoff(failure: Exception) -> None:
-    async def main() -> None:
-        clock, tries, reported = VirtualClock(), list[float](), list[Exception]()
-        changes = Changes(clock, 0.1)
+async def test_failed_sync_is_retried_with_backoff(failure: Exception) -> None:
+    clock, tries, reported = VirtualClock(), list[float](), list[Exception]()
+    changes = Changes(clock, 0.1)
 
-        async def sync() -> None:
-            tries.append(clock.monotonic())
-            changes.mark()
-            raise failure
+    async def sync() -> None:
+        tries.append(clock.monotonic())
+        changes.mark()
+        raise failure
 
-        task = asyncio.ensure_future(changes.follow(sync, Backoff(initial_s=1, max_s=30), reported.append))
-        await clock.advance(300)
-        assert not task.done()
-        assert len(tries) == len(reported) <= 15
-        assert tries[-1] - tries[-2] >= 30
-        task.cancel()
-
-    asyncio.run(main())
+    task = asyncio.ensure_future(changes.follow(sync, Backoff(initial_s=1, max_s=30), reported.append))
+    await clock.advance(300)
+    assert not task.done()
+    assert len(tries) == len(reported) <= 15
+    assert tries[-1] - tries[-2] >= 30
+    task.cancel()
 
 
-def test_earliest_of_several_delayed_requests_wins() -> None:
-    async def main() -> None:
-        clock = VirtualClock()
-        changes, seen = Changes(clock, 0.0), list[float]()
-        start_s = clock.monotonic()
+async def test_earliest_of_several_delayed_requests_wins() -> None:
+    clock = VirtualClock()
+    changes, seen = Changes(clock, 0.0), list[float]()
+    start_s = clock.monotonic()
 
-        async def sync() -> None:
-            seen.append(clock.monotonic() - start_s)
+    async def sync() -> None:
+        seen.append(clock.monotonic() - start_s)
 
-        task = asyncio.ensure_future(changes.follow(sync, Backoff(), lambda _: None))
-        await clock.settle()
-        for delay_s in (50, 20, 30):
-            changes.mark_in(delay_s)
-        await clock.advance(100)
-        assert seen == [0, 20]
-        task.cancel()
-
-    asyncio.run(main())
+    task = asyncio.ensure_future(changes.follow(sync, Backoff(), lambda _: None))
+    await clock.settle()
+    for delay_s in (50, 20, 30):
+        changes.mark_in(delay_s)
+    await clock.advance(100)
+    assert seen == [0, 20]
+    task.cancel()

@@ -1,6 +1,5 @@
 """How long a rejected wish is left out."""
 
-import asyncio
 from collections.abc import Collection
 
 from kajitori.api.meta import ObjectKey
@@ -33,7 +32,7 @@ def test_rejected_object_is_retried_with_backoff() -> None:
     assert pauses[-1] == 3600
 
 
-def test_only_one_of_many_objects_with_the_same_rejection_is_retried() -> None:
+async def test_only_one_of_many_objects_with_the_same_rejection_is_retried() -> None:
     keys = [ObjectKey("shop", str(number)) for number in range(100)]
     rejections: Rejections[str] = Rejections()
     for key in keys:
@@ -45,9 +44,9 @@ def test_only_one_of_many_objects_with_the_same_rejection_is_retried() -> None:
         asked.append(some)
         return {key: "no" for key in some if still["no"] and key.name != "7"}
 
-    assert asyncio.run(rejections.reconsider(rejected, 30)) == [ObjectKey("shop", "7")]
+    assert await rejections.reconsider(rejected, 30) == [ObjectKey("shop", "7")]
     assert [len(some) for some in asked] == [2]
     assert rejections.due(89) == []
     still["no"] = False
-    assert set(asyncio.run(rejections.reconsider(rejected, 90))) == set(keys) - {ObjectKey("shop", "7")}
+    assert set(await rejections.reconsider(rejected, 90)) == set(keys) - {ObjectKey("shop", "7")}
     assert rejections.next_s() is None

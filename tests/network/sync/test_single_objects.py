@@ -16,28 +16,25 @@ def test_namespace_with_many_objects_does_not_starve_others() -> None:
     assert found == {*greedy[:7], *modest}
 
 
-def test_two_consumers_of_one_object_are_independent() -> None:
+async def test_two_consumers_of_one_object_are_independent() -> None:
     """An Ingress and a Gateway may name the same Secret."""
     site, reported = ObjectKey("default", "site"), list[str]()
 
-    async def main() -> None:
-        async with ControlPlane() as plane:
-            cache = Cache(plane.client, plane.clock)
-            running = asyncio.ensure_future(cache.run())
-            document = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "site", "namespace": "default"}}
-            await plane.add({**document, "data": {"turn": "1"}})
-            first = SingleObjects(cache, CONFIG_MAP, lambda *_: None)
-            second = SingleObjects(cache, CONFIG_MAP, lambda _kind, found, _old: reported.append(found["data"]["turn"]))
-            first.want([site])
-            await plane.virtual.advance(1)
-            second.want([site])
-            assert reported == [], "nobody is told while he still computes what he wants"
-            await plane.virtual.advance(1)
-            first.want([])
-            await plane.client.patch(CONFIG_MAP, "site", {"data": {"turn": "2"}}, "default")
-            await plane.virtual.advance(1)
-            assert reported == ["1", "2"]
-            running.cancel()
-            await asyncio.gather(running, return_exceptions=True)
-
-    asyncio.run(main())
+    async with ControlPlane() as plane:
+        cache = Cache(plane.client, plane.clock)
+        running = asyncio.ensure_future(cache.run())
+        document = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "site", "namespace": "default"}}
+        await plane.add({**document, "data": {"turn": "1"}})
+        first = SingleObjects(cache, CONFIG_MAP, lambda *_: None)
+        second = SingleObjects(cache, CONFIG_MAP, lambda _kind, found, _old: reported.append(found["data"]["turn"]))
+        first.want([site])
+        await plane.virtual.advance(1)
+        second.want([site])
+        assert reported == [], "nobody is told while he still computes what he wants"
+        await plane.virtual.advance(1)
+        first.want([])
+        await plane.client.patch(CONFIG_MAP, "site", {"data": {"turn": "2"}}, "default")
+        await plane.virtual.advance(1)
+        assert reported == ["1", "2"]
+        running.cancel()
+        await asyncio.gather(running, return_exceptions=True)

@@ -40,7 +40,7 @@ WEBSOCKET = {
 }
 
 
-class World:
+class ProxiedKubelet:
     """A kubelet on a free loopback port, and the handlers that connect to it."""
 
     def __init__(self, directory: Path, *, checked: bool = False) -> None:

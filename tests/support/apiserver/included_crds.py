@@ -26,7 +26,7 @@ def alpha_release(resource):
 
 
 @asynccontextmanager
-async def world() -> AsyncIterator[tuple[ControlPlane, CustomResourceDefinitions]]:
+async def plane_with_crds() -> AsyncIterator[tuple[ControlPlane, CustomResourceDefinitions]]:
     async with ControlPlane() as plane:
         custom = CustomResourceDefinitions(
             plane.server.objects, plane.registry, plane.clock, no_webhook, random.Random(0)

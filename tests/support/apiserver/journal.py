@@ -1,7 +1,5 @@
 """API servers with a journal, and short forms of writes and queries."""
 
-import asyncio
-import functools
 from contextlib import asynccontextmanager
 
 from kajitori.api.kinds import core
@@ -12,14 +10,6 @@ from kajitori.apiserver.requests.interfaces import User
 from kajitori.apiserver.server import ApiServer, ApiServerConfig
 from kajitori.kit.clock import VirtualClock
 from kajitori.storage.memory import MemoryStorage
-
-
-def asynchronous(test):
-    @functools.wraps(test)
-    def run(*args, **kwargs):
-        asyncio.run(test(*args, **kwargs))
-
-    return run
 
 
 @asynccontextmanager

@@ -8,7 +8,7 @@ from typing import Any
 
 from kajitori.api.resource import Resource
 from tests.support.apiserver.every_kind import DOCUMENTS, NAMES, WIDGETS
-from tests.support.apiserver.secured_server import Identity, World
+from tests.support.apiserver.secured_server import Identity, SecuredCluster
 
 VERBS = {
     "get": ("GET", ""),
@@ -22,26 +22,26 @@ VERBS = {
 _RBAC = "/apis/rbac.authorization.k8s.io/v1"
 
 
-async def populate(world: World) -> None:
+async def populate(cluster: SecuredCluster) -> None:
     """Creates the two users and a custom kind."""
     verbs = {"changer": ["get", "update", "patch", "bind", "escalate"], "maker": ["*"]}
     for name, allowed in verbs.items():
         rule = {"verbs": allowed, "apiGroups": ["*"], "resources": ["*"]}
-        await world.make(f"{_RBAC}/clusterroles", {"metadata": {"name": name}, "rules": [rule]})
+        await cluster.make(f"{_RBAC}/clusterroles", {"metadata": {"name": name}, "rules": [rule]})
         subject = {"apiGroup": "rbac.authorization.k8s.io", "kind": "User", "name": name}
         role = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": name}
         bound = {"metadata": {"name": name}, "roleRef": role, "subjects": [subject]}
-        await world.make(f"{_RBAC}/clusterrolebindings", bound)
-        world.identities[name] = Identity(world.certificate(name))
-    await world.make("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", WIDGETS)
-    await world.clock.settle()
+        await cluster.make(f"{_RBAC}/clusterrolebindings", bound)
+        cluster.identities[name] = Identity(cluster.certificate(name))
+    await cluster.make("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", WIDGETS)
+    await cluster.clock.settle()
 
 
-def _document(world: World, resource: Resource, subresource: str, name: str) -> dict[str, Any]:
+def _document(cluster: SecuredCluster, resource: Resource, subresource: str, name: str) -> dict[str, Any]:
     if subresource == "scale":
         return {"apiVersion": "autoscaling/v1", "kind": "Scale", "metadata": {"name": name}, "spec": {"replicas": 1}}
     if resource.plural == "certificatesigningrequests":
-        wanted = {"spec": world.signing_request()["spec"]}
+        wanted = {"spec": cluster.signing_request()["spec"]}
     else:
         wanted = DOCUMENTS.get((resource.group, resource.plural), {})
     namespace = {"namespace": "team"} if resource.namespaced else {}
@@ -55,16 +55,16 @@ def _path(resource: Resource, subresource: str, name: str) -> str:
     return "/".join(filter(None, (home, resource.plural, name, subresource)))
 
 
-async def _codes(world: World, resource: Resource, subresource: str, verb: str) -> str:
+async def _codes(cluster: SecuredCluster, resource: Resource, subresource: str, verb: str) -> str:
     method, content_type = VERBS[verb]
     name = NAMES.get(resource.plural, "missing")
     path = _path(resource, subresource, "" if verb == "create" and not subresource else name)
     body: Any = None
     if content_type:
-        body = [] if verb == "json" else _document(world, resource, subresource, name)
+        body = [] if verb == "json" else _document(cluster, resource, subresource, name)
     query = "" if verb == "get" else "?dryRun=All" + ("&fieldManager=m" if verb != "delete" else "")
     responses = [
-        await world.ask(user, method, path + query, body, content_type=content_type) for user in ("changer", "maker")
+        await cluster.ask(user, method, path + query, body, content_type=content_type) for user in ("changer", "maker")
     ]
     return " ".join(str(response.status) for response in responses)
 
@@ -74,13 +74,13 @@ def _title(resource: Resource, subresource: str) -> str:
     return f"{kind}/{subresource}" if subresource else kind
 
 
-async def table_of(world: World) -> str:
-    await populate(world)
+async def table_of(cluster: SecuredCluster) -> str:
+    await populate(cluster)
     rows = {"not there yet": [verb.ljust(7) for verb in VERBS]}
-    for resource in sorted(world.server.registry, key=lambda resource: (resource.group, resource.plural)):
+    for resource in sorted(cluster.server.registry, key=lambda resource: (resource.group, resource.plural)):
         parts = [part.name for part in resource.subresources if {"update", "patch"} & {*part.verbs}]
         for part in ["", *parts] if "update" in resource.verbs else []:
             if part != "proxy":
-                rows[_title(resource, part)] = [await _codes(world, resource, part, verb) for verb in VERBS]
+                rows[_title(resource, part)] = [await _codes(cluster, resource, part, verb) for verb in VERBS]
     width = max(map(len, rows)) + 2
     return "".join(f"{title.ljust(width)}{'  '.join(codes).rstrip()}\n" for title, codes in rows.items())

@@ -1,8 +1,7 @@
 """A secured server with two namespaces, a pod on node-1, and all kinds of credentials, for tests of permissions."""
 
-import asyncio
 import base64
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -40,7 +39,7 @@ def _der(pair: pki.Pair) -> bytes:
     return x509.load_pem_x509_certificate(pair.certificate).public_bytes(serialization.Encoding.DER)
 
 
-class World:
+class SecuredCluster:
     """A server with two namespaces, a pod on node-1, and everybody's credentials."""
 
     def __init__(self, server: ApiServer, keys: pki_files.Pki, clock: VirtualClock) -> None:
@@ -188,18 +187,10 @@ DEPLOYMENT = {
 
 
 @asynccontextmanager
-async def world(folder: Path) -> AsyncIterator[World]:
+async def secured_cluster(folder: Path) -> AsyncIterator[SecuredCluster]:
     clock = VirtualClock()
     async with secured_server(folder, clock) as secured:
-        made = World(secured.server, secured.keys, clock)
+        made = SecuredCluster(secured.server, secured.keys, clock)
         await made.populate()
         await clock.settle()
         yield made
-
-
-def within(folder: Path, scenario: Callable[[World], Awaitable[None]]) -> None:
-    async def run() -> None:
-        async with world(folder) as made:
-            await scenario(made)
-
-    asyncio.run(run())

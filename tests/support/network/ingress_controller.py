@@ -2,7 +2,7 @@
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
 
@@ -44,24 +44,14 @@ class Bench:
         return [event["reason"] for event in events if event["involvedObject"]["name"] == name]
 
 
-def during(directory: Path, monkeypatch: pytest.MonkeyPatch, scenario: Callable[[Bench], Awaitable[None]]) -> None:
+@contextlib.asynccontextmanager
+async def running_controller(directory: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Bench]:
     install_fake_envoy(monkeypatch)
-
-    @contextlib.asynccontextmanager
-    async def bench() -> AsyncIterator[Bench]:
-        async with ControlPlane() as plane:
-            spec = {"controller": "kajitori.io/ingress"}
-            meta = {"name": "kajitori"}
-            await plane.add(
-                {"apiVersion": "networking.k8s.io/v1", "kind": "IngressClass", "metadata": meta, "spec": spec}
-            )
-            made = Bench(plane, directory)
-            await plane.virtual.advance(1)
-            yield made
-            await made.stop()
-
-    async def main() -> None:
-        async with bench() as made:
-            await scenario(made)
-
-    asyncio.run(main())
+    async with ControlPlane() as plane:
+        spec = {"controller": "kajitori.io/ingress"}
+        meta = {"name": "kajitori"}
+        await plane.add({"apiVersion": "networking.k8s.io/v1", "kind": "IngressClass", "metadata": meta, "spec": spec})
+        made = Bench(plane, directory)
+        await plane.virtual.advance(1)
+        yield made
+        await made.stop()

@@ -28,7 +28,7 @@ class Connection(NamedTuple):
     port: int
 
 
-class World:
+class PlainCluster:
     """The cluster's objects as plain values."""
 
     def __init__(self) -> None:

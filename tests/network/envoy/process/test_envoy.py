@@ -4,7 +4,8 @@ import asyncio
 import os
 import signal
 import socket
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from pathlib import Path
 
 import pytest
@@ -24,35 +25,33 @@ from kajitori.network.ingress.compiler import compile_ingress
 from tests.support.network.ingresses import WEB, WEB_SLICE, ingress
 
 
-def during(directory: Path, scenario: Callable[[Envoy, Envoy, int], Awaitable[None]], pod: int = 1) -> None:
-    """Run this with a ready Envoy, one with other settings that has yet to start, and the port of both. `pod` is the
+@asynccontextmanager
+async def two_envoys(directory: Path, pod: int = 1) -> AsyncIterator[tuple[Envoy, Envoy, int]]:
+    """Yields a ready Envoy, one with other settings that has yet to start, and the port of both. `pod` is the
     port of the application."""
     with socket.create_server(("127.0.0.1", 0)) as one, socket.create_server(("127.0.0.1", 0)) as two:
         listen = ListenConfig(("127.0.0.1",), one.getsockname()[1], two.getsockname()[1])
 
-    async def main() -> None:
-        clock = SystemClock()
-        prepare(directory)
-        feed = Feed(clock)
-        feed.always(fallback_certificate(directory, lambda: self_signed(clock.now())))
-        piece = {**WEB_SLICE, "ports": [{"name": "http", "port": pod}], "endpoints": [{"addresses": ["127.0.0.1"]}]}
-        lookup = Lookup(lambda _: WEB, lambda _: [piece], lambda _: None)
-        feed.write(compile_ingress([ingress("web", "/")], lookup, listen))
-        first, second = (
-            Envoy(EnvoyConfig(directory, listen, concurrency=1, node_name=name), clock) for name in ("one", "two")
-        )
-        async with serving(directory, feed.open_stream):
-            try:
-                await first.start()
-                await scenario(first, second, listen.http_port)
-            finally:
-                await second.stop()
-
-    asyncio.run(main())
+    clock = SystemClock()
+    prepare(directory)
+    feed = Feed(clock)
+    feed.always(fallback_certificate(directory, lambda: self_signed(clock.now())))
+    piece = {**WEB_SLICE, "ports": [{"name": "http", "port": pod}], "endpoints": [{"addresses": ["127.0.0.1"]}]}
+    lookup = Lookup(lambda _: WEB, lambda _: [piece], lambda _: None)
+    feed.write(compile_ingress([ingress("web", "/")], lookup, listen))
+    first, second = (
+        Envoy(EnvoyConfig(directory, listen, concurrency=1, node_name=name), clock) for name in ("one", "two")
+    )
+    async with serving(directory, feed.open_stream):
+        try:
+            await first.start()
+            yield first, second, listen.http_port
+        finally:
+            await second.stop()
 
 
-def test_an_envoy_serves_until_one_with_other_settings_is_ready(tmp_path: Path) -> None:
-    async def scenario(first: Envoy, second: Envoy, port: int) -> None:
+async def test_an_envoy_serves_until_one_with_other_settings_is_ready(tmp_path: Path) -> None:
+    async with two_envoys(tmp_path) as (first, second, port):
         starting = asyncio.ensure_future(second.start())
         while not starting.done():
             _, writer = await asyncio.open_connection("127.0.0.1", port)  # fails if nobody listens
@@ -62,14 +61,12 @@ def test_an_envoy_serves_until_one_with_other_settings_is_ready(tmp_path: Path) 
         assert [process.pid for process in read_record(tmp_path)[0]] == [second.pid]
         await asyncio.wait_for(first.ended(), 10)
 
-    during(tmp_path, scenario)
 
-
-def test_an_envoy_that_is_replaced_finishes_its_requests(tmp_path: Path) -> None:
+async def test_an_envoy_that_is_replaced_finishes_its_requests(tmp_path: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as pod:
         pod.setblocking(False)
 
-        async def scenario(first: Envoy, second: Envoy, port: int) -> None:
+        async with two_envoys(tmp_path, pod.getsockname()[1]) as (_first, second, port):
             loop = asyncio.get_running_loop()
             reader, writer = await asyncio.open_connection("127.0.0.1", port)
             writer.write(b"GET / HTTP/1.1\r\nhost: shop.test\r\n\r\n")
@@ -85,11 +82,11 @@ def test_an_envoy_that_is_replaced_finishes_its_requests(tmp_path: Path) -> None
             await starting
             connection.close()
 
-        during(tmp_path, scenario, pod.getsockname()[1])
 
-
-def test_envoy_keeps_serving_when_its_successor_cannot_start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(first: Envoy, second: Envoy, port: int) -> None:
+async def test_envoy_keeps_serving_when_its_successor_cannot_start(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with two_envoys(tmp_path) as (first, second, port):
         monkeypatch.setattr("kajitori.network.envoy.process.envoy.find_envoy", lambda: Path("/bin/false"))
         for _ in range(2):
             with pytest.raises(NetworkError, match="Envoy exited"):
@@ -97,17 +94,13 @@ def test_envoy_keeps_serving_when_its_successor_cannot_start(tmp_path: Path, mon
             assert port in (await second.opened()).values()
         assert [process.pid for process in read_record(tmp_path)[0]] == [first.pid]
 
-    during(tmp_path, scenario)
 
-
-def test_an_envoy_that_hangs_is_replaced(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_an_envoy_that_hangs_is_replaced(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("kajitori.network.envoy.process.admin._TIMEOUT_S", 0.2)
     monkeypatch.setattr("kajitori.network.envoy.process.envoy._STOP_TIMEOUT_S", 0.2)
 
-    async def scenario(first: Envoy, second: Envoy, port: int) -> None:
+    async with two_envoys(tmp_path) as (first, second, _port):
         os.kill(first.pid, signal.SIGSTOP)
         await second.start()
         assert [process.pid for process in read_record(tmp_path)[0]] == [second.pid]
         await asyncio.wait_for(first.ended(), 10)
-
-    during(tmp_path, scenario)

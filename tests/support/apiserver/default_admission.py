@@ -27,7 +27,7 @@ class Unreachable:
         raise CallFailed("there are no webhooks here")
 
 
-class World:
+class DefaultAdmission:
     """A namespace `default` with its service account."""
 
     def __init__(self) -> None:
