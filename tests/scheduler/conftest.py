@@ -33,7 +33,7 @@ def make_pod(name: str = "p", cpu: str = "", memory: str = "", labels: Any = Non
     return {"metadata": metadata, "spec": {"containers": [container], **spec}}
 
 
-class World:
+class Placer:
     """Nodes and pods; `place` makes a decision and keeps the result."""
 
     def __init__(self) -> None:
@@ -63,13 +63,13 @@ class World:
 
 
 @pytest.fixture
-def world() -> World:
-    return World()
+def placer() -> Placer:
+    return Placer()
 
 
 @pytest.fixture(scope="session")
-def new_world() -> type[World]:
-    return World
+def new_placer() -> type[Placer]:
+    return Placer
 
 
 @pytest.fixture(scope="session")

@@ -78,56 +78,56 @@ class Choice:
         return count - 1
 
 
-def _compare(world, case):
+def _compare(placer, case):
     """Yields the plugins that rejected each pod; "" for a pod that got a node."""
     nodes, pods, leaving = case.nodes(), case.pods(), case.sample(range(14), case.randint(0, 4))
     running = {name: [] for name in nodes}
     for node in nodes.values():
-        world.nodes.put_node(node)
+        placer.nodes.put_node(node)
     reference = Reference(nodes, running)
     for number, pod in enumerate(pods):
         best, reasons = reference.decide(pod)
         choice = Choice()
-        decision = world.profile.decide(PodView(pod), world.cluster, choice)
+        decision = placer.profile.decide(PodView(pod), placer.cluster, choice)
         if best:
             assert decision.node in best
             assert choice.count == len(best)
-            world.nodes.put_pod(PodView(pod), decision.node)
+            placer.nodes.put_pod(PodView(pod), decision.node)
             running[decision.node].append(pod)
         else:
             assert decision.message == availability(len(nodes), reasons)
         yield from decision.plugins or [""]
         if number in leaving:
             gone = pods[number // 2]
-            world.nodes.remove_pod(gone["metadata"]["uid"])
+            placer.nodes.remove_pod(gone["metadata"]["uid"])
             for there in running.values():
                 there[:] = [p for p in there if p is not gone]
 
 
-def test_decisions_are_those_of_the_reference(new_world):
-    seen = Counter(plugin for seed in range(200) for plugin in _compare(new_world(), Case(seed)))
+def test_decisions_are_those_of_the_reference(new_placer):
+    seen = Counter(plugin for seed in range(200) for plugin in _compare(new_placer(), Case(seed)))
     assert len(seen) == 7, seen
     assert seen[""] > 500
 
 
-def test_cached_results_equal_those_of_a_fresh_table(new_world):
+def test_cached_results_equal_those_of_a_fresh_table(new_placer):
     for case in map(Case, range(40)):
-        _compare_with_fresh(new_world, case.nodes(), case.pods())
+        _compare_with_fresh(new_placer, case.nodes(), case.pods())
 
 
-def _compare_with_fresh(new_world, nodes, pods):
+def _compare_with_fresh(new_placer, nodes, pods):
     """The same placements, once with all results cached, and once given to a new table all at once."""
-    world, placed = new_world(), []
+    placer, placed = new_placer(), []
     for node in nodes.values():
-        world.nodes.put_node(node)
+        placer.nodes.put_node(node)
     for pod in pods:
-        fresh = new_world()
+        fresh = new_placer()
         for node in nodes.values():
             fresh.nodes.put_node(node)
         for there, where in placed:
             fresh.run(there, where)
-        decision = world.decide(pod)
+        decision = placer.decide(pod)
         assert decision == fresh.decide(pod)
         if decision.node:
-            world.run(pod, decision.node)
+            placer.run(pod, decision.node)
             placed.append((pod, decision.node))

@@ -1,7 +1,5 @@
 """A result that is cached for one pod is never used for a pod that differs in any field."""
 
-import pytest
-
 from kajitori.api.kinds import apps, core
 from kajitori.api.meta import ObjectKey
 from kajitori.scheduler.feasibility.default_selectors import DefaultSelectors
@@ -42,29 +40,28 @@ def test_cached_view_equals_a_new_one():
             assert getattr(spec_view(spec), name) == getattr(SpecView(spec), name), (name, spec)
 
 
-def test_cached_rows_equal_computed_ones(world, pod):
+def test_cached_rows_equal_computed_ones(placer, pod):
     for number, effect in enumerate(["NoSchedule", "PreferNoSchedule"] * 4):
         taints = [{"key": "team", "value": "a", "effect": effect}]
-        world.node(f"n{number}", labels={"zone": "abc"[number % 3], "disk": "ssd"}, taints=taints)
+        placer.node(f"n{number}", labels={"zone": "abc"[number % 3], "disk": "ssd"}, taints=taints)
     spec = SPEC | {"hostUsers": True}
     with checking_rows():
         for _ in range(3):
-            assert world.place(pod(labels={"app": "web"}, **spec))
+            assert placer.place(pod(labels={"app": "web"}, **spec))
             for other in vary(spec):
                 if "In2" not in repr(other):  # the API rejects that operator
-                    world.decide(pod(labels={"app": "web"}, **other))
+                    placer.decide(pod(labels={"app": "web"}, **other))
 
 
-@pytest.mark.anyio
-async def test_cached_default_selector_equals_a_new_one(world, monkeypatch):
+async def test_cached_default_selector_equals_a_new_one(placer, monkeypatch):
     owners = {apps.REPLICA_SET: {ObjectKey("team", "web"): {"spec": {"selector": {"matchLabels": {"hash": "1"}}}}}}
-    monkeypatch.setattr(type(world.cluster), "objects", lambda _, kind: owners[kind])
+    monkeypatch.setattr(type(placer.cluster), "objects", lambda _, kind: owners[kind])
 
     def create():
-        selectors = DefaultSelectors(world.cluster)
+        selectors = DefaultSelectors(placer.cluster)
         service = {"metadata": {"namespace": "team", "name": "s"}, "spec": {"selector": {"app": "web"}}}
         selectors.object_changed(core.SERVICE, None, service)
-        return lambda metadata: selectors.selector(world.view({"metadata": metadata, "spec": SPEC}))
+        return lambda metadata: selectors.selector(placer.view({"metadata": metadata, "spec": SPEC}))
 
     owner = {"kind": "ReplicaSet", "name": "web", "controller": True}
     metadata = {"namespace": "team", "name": "p", "uid": "u", "labels": {"app": "web"}, "ownerReferences": [owner]}

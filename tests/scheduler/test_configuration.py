@@ -83,13 +83,13 @@ def test_no_profiles_means_the_default_one():
     assert _names(found["default-scheduler"].scores) == _names(usual.scores)
 
 
-def test_custom_plugin_with_arguments(world, pod):
+def test_custom_plugin_with_arguments(placer, pod):
     name = f"{__name__}:Coloured"
     points = {"disabled": [{"name": "NodeUnschedulable"}], "enabled": [{"name": name}]}
-    world.profile = _profile({name: {"colour": "red"}}, multiPoint=points)
-    world.node("a", unschedulable=True, labels={"colour": "red"})
-    world.node("b", labels={"colour": "green"})
-    assert world.decide(pod()).node == "a"
+    placer.profile = _profile({name: {"colour": "red"}}, multiPoint=points)
+    placer.node("a", unschedulable=True, labels={"colour": "red"})
+    placer.node("b", labels={"colour": "green"})
+    assert placer.decide(pod()).node == "a"
 
 
 def test_all_plugins_can_be_disabled_and_some_reenabled():
@@ -125,55 +125,55 @@ def test_one_plugin_sorts_the_queue_of_all_profiles():
         configuration_of({"profiles": profiles})
 
 
-def test_weights_are_one_unless_given_once_a_plugin_is_named(world, pod):
+def test_weights_are_one_unless_given_once_a_plugin_is_named(placer, pod):
     """TaintToleration's own weight is 3; when it is named without a weight, it has 1."""
-    world.node("roomy", cpu="64", memory="64Gi", taints=[{"key": "k", "effect": "PreferNoSchedule"}])
-    world.node("clean", cpu="1", memory="1Gi")
+    placer.node("roomy", cpu="64", memory="64Gi", taints=[{"key": "k", "effect": "PreferNoSchedule"}])
+    placer.node("clean", cpu="1", memory="1Gi")
     only = [{"name": "NodeResourcesFit", "weight": 2}, {"name": "TaintToleration"}]
-    world.profile = _profile(score={"disabled": [{"name": "*"}], "enabled": only})
-    assert world.decide(pod(cpu="900m", memory="900Mi")).node == "roomy"
+    placer.profile = _profile(score={"disabled": [{"name": "*"}], "enabled": only})
+    assert placer.decide(pod(cpu="900m", memory="900Mi")).node == "roomy"
     only[1]["weight"] = 3
-    world.profile = _profile(score={"disabled": [{"name": "*"}], "enabled": only})
-    assert world.decide(pod(cpu="900m", memory="900Mi")).node == "clean"
+    placer.profile = _profile(score={"disabled": [{"name": "*"}], "enabled": only})
+    assert placer.decide(pod(cpu="900m", memory="900Mi")).node == "clean"
 
 
-def test_bin_packing(world, pod):
+def test_bin_packing(placer, pod):
     for name in "ab":
-        world.node(name)
-    world.run(pod(cpu="1", memory="1Gi"), "b")
+        placer.node(name)
+    placer.run(pod(cpu="1", memory="1Gi"), "b")
     strategy = {"type": "MostAllocated", "resources": [{"name": "cpu", "weight": 1}, {"name": "memory", "weight": 1}]}
-    world.profile = _profile({"NodeResourcesFit": {"scoringStrategy": strategy}})
-    assert [world.place(pod(cpu="1", memory="1Gi")) for _ in range(3)] == ["b", "b", "b"]
-    assert world.place(pod(cpu="1", memory="1Gi")) == "a"
+    placer.profile = _profile({"NodeResourcesFit": {"scoringStrategy": strategy}})
+    assert [placer.place(pod(cpu="1", memory="1Gi")) for _ in range(3)] == ["b", "b", "b"]
+    assert placer.place(pod(cpu="1", memory="1Gi")) == "a"
 
 
-def test_added_affinity_applies_to_all_pods(world, pod):
-    world.node("a")
-    world.node("b", labels={"pool": "batch"})
+def test_added_affinity_applies_to_all_pods(placer, pod):
+    placer.node("a")
+    placer.node("b", labels={"pool": "batch"})
     term = {"matchExpressions": [{"key": "pool", "operator": "In", "values": ["batch"]}]}
     required = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}
-    world.profile = _profile({"NodeAffinity": {"addedAffinity": required}})
-    assert world.decide(pod()).node == "b"
-    rejection = world.decide(pod(nodeSelector={"kubernetes.io/hostname": "a"}))
+    placer.profile = _profile({"NodeAffinity": {"addedAffinity": required}})
+    assert placer.decide(pod()).node == "b"
+    rejection = placer.decide(pod(nodeSelector={"kubernetes.io/hostname": "a"}))
     assert rejection.message == (
         "0/2 nodes are available: 1 node(s) didn't match Pod's node affinity/selector, "
         "1 node(s) didn't match scheduler-enforced node affinity."
     )
 
 
-def test_default_hard_spread_constraints(world, pod):
+def test_default_hard_spread_constraints(placer, pod):
     for name, zone in (("a", "1"), ("b", "2")):
-        world.node(name, labels={ZONE: zone}, cpu="64" if name == "a" else "2")
+        placer.node(name, labels={ZONE: zone}, cpu="64" if name == "a" else "2")
     constraint = {"maxSkew": 1, "topologyKey": ZONE, "whenUnsatisfiable": "DoNotSchedule"}
     arguments = {"defaultConstraints": [constraint], "defaultingType": "List"}
-    world.profile = _profile({"PodTopologySpread": arguments})
+    placer.profile = _profile({"PodTopologySpread": arguments})
     group = pod(labels={"app": "x"}, affinity={"podAffinity": _required({"app": "x"})})
-    selector = world.view(group).required_affinity[0].selector
-    world.cluster.default_selector = lambda view: selector if view.labels.get("app") == "x" else None
-    assert {world.place(pod(cpu="1", labels={"app": "x"})) for _ in range(4)} == {"a", "b"}
-    assert world.place(pod(cpu="1", labels={"app": "x"})) == "a"
-    assert "topology spread constraints" in world.decide(pod(cpu="1", labels={"app": "x"})).message
-    assert world.decide(pod(cpu="1")).node == "a"
+    selector = placer.view(group).required_affinity[0].selector
+    placer.cluster.default_selector = lambda view: selector if view.labels.get("app") == "x" else None
+    assert {placer.place(pod(cpu="1", labels={"app": "x"})) for _ in range(4)} == {"a", "b"}
+    assert placer.place(pod(cpu="1", labels={"app": "x"})) == "a"
+    assert "topology spread constraints" in placer.decide(pod(cpu="1", labels={"app": "x"})).message
+    assert placer.decide(pod(cpu="1")).node == "a"
 
 
 def _required(labels):
@@ -181,26 +181,26 @@ def _required(labels):
     return {"requiredDuringSchedulingIgnoredDuringExecution": [term]}
 
 
-def test_the_preferences_of_existing_pods_can_be_ignored(world, pod):
+def test_the_preferences_of_existing_pods_can_be_ignored(placer, pod):
     for name in "ab":
-        world.node(name, cpu="4" if name == "a" else "3")
+        placer.node(name, cpu="4" if name == "a" else "3")
     term = {"labelSelector": {"matchLabels": {"app": "y"}}, "topologyKey": "kubernetes.io/hostname"}
     preferred = {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "podAffinityTerm": term}]}
-    world.run(pod(affinity={"podAffinity": preferred}), "b")
+    placer.run(pod(affinity={"podAffinity": preferred}), "b")
     asking = pod(cpu="1", labels={"app": "y"})
-    assert world.decide(asking).node == "b"
-    world.profile = _profile({"InterPodAffinity": {"ignorePreferredTermsOfExistingPods": True}})
-    assert world.decide(asking).node == "a"
+    assert placer.decide(asking).node == "b"
+    placer.profile = _profile({"InterPodAffinity": {"ignorePreferredTermsOfExistingPods": True}})
+    assert placer.decide(asking).node == "a"
 
 
-def test_hard_pod_affinity_weight(world, pod):
+def test_hard_pod_affinity_weight(placer, pod):
     for name in "ab":
-        world.node(name, cpu="4" if name == "a" else "3")
-    world.run(pod(labels={"app": "x"}, affinity={"podAffinity": _required({"app": "y"})}), "b")
+        placer.node(name, cpu="4" if name == "a" else "3")
+    placer.run(pod(labels={"app": "x"}, affinity={"podAffinity": _required({"app": "y"})}), "b")
     asking = pod(cpu="1", labels={"app": "y"})
-    assert world.decide(asking).node == "b"
-    world.profile = _profile({"InterPodAffinity": {"hardPodAffinityWeight": 0}})
-    assert world.decide(asking).node == "a"
+    assert placer.decide(asking).node == "b"
+    placer.profile = _profile({"InterPodAffinity": {"hardPodAffinityWeight": 0}})
+    assert placer.decide(asking).node == "a"
 
 
 def test_arguments_reach_the_other_plugins():
@@ -215,15 +215,15 @@ def test_arguments_reach_the_other_plugins():
     assert profile.of(PostFilter)[-1]._enough.of(1000) == 7
 
 
-def test_resources_managed_by_an_extender_are_ignored(world, pod):
+def test_resources_managed_by_an_extender_are_ignored(placer, pod):
     managed = [{"name": "example.com/gpu", "ignoredByScheduler": True}]
     extender = {"urlPrefix": "http://127.0.0.1:1/x", "filterVerb": "filter", "managedResources": managed}
     found = configuration_of({"extenders": [extender]})
-    world.profile = found.profiles["default-scheduler"]
-    world.node("a")
+    placer.profile = found.profiles["default-scheduler"]
+    placer.node("a")
     asking = pod()
     asking["spec"]["containers"][0]["resources"] = {"requests": {"example.com/gpu": "1"}}
-    assert world.decide(asking).node == "a"
+    assert placer.decide(asking).node == "a"
     assert found.extenders[0].managed_resources == ("example.com/gpu",)
 
 
@@ -295,7 +295,7 @@ def test_arguments_are_read_strictly(name, arguments, message):
         _profile({name: arguments}, multiPoint={"enabled": [{"name": name}]})
 
 
-def test_the_examples_of_the_manual_are_right(world, pod, tmp_path, monkeypatch):
+def test_the_examples_of_the_manual_are_right(placer, pod, tmp_path, monkeypatch):
     page = (Path(__file__).parents[2] / "docs/guides/scheduler.md").read_text()
     blocks = [block.partition("\n") for block in page.split("```")[1::2]]
     at = next(number for number, block in enumerate(blocks) if block[0] == "python")
@@ -303,10 +303,10 @@ def test_the_examples_of_the_manual_are_right(world, pod, tmp_path, monkeypatch)
     assert list(configuration_of(whole).profiles) == ["default-scheduler", "packing"]
     (tmp_path / "colors.py").write_text(plugin)
     monkeypatch.syspath_prepend(tmp_path)
-    world.profile = configuration_of({"profiles": [part]}).profiles["default-scheduler"]
-    world.node("a", labels={"color": "green"})
-    world.node("b", labels={"color": "blue"})
-    assert world.decide(pod()).node == "b"
+    placer.profile = configuration_of({"profiles": [part]}).profiles["default-scheduler"]
+    placer.node("a", labels={"color": "green"})
+    placer.node("b", labels={"color": "blue"})
+    assert placer.decide(pod()).node == "b"
 
 
 def test_an_extender_has_a_timeout_of_five_seconds_and_reads_its_key_from_a_file(tmp_path):

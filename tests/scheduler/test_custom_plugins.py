@@ -39,10 +39,10 @@ class Unfinished(Score, PostFilter):
 
 
 @pytest.fixture
-def asked(world):
+def asked(placer):
     for name in "abc":
-        world.node(name)
-    return PodView(make_pod()), world.cluster
+        placer.node(name)
+    return PodView(make_pod()), placer.cluster
 
 
 def test_all_views_of_a_decision_agree(asked):
@@ -70,15 +70,15 @@ def test_mistakes_name_the_plugin_and_the_fix(asked):
         Profile(steps=by_step([Unfinished()])).remedy(pod, Decision(), cluster, random.Random(1))
 
 
-def test_a_broken_score_matters_only_with_a_choice_as_upstream(asked, world):
-    world.profile = Profile([NotFirst()], [Unfinished()])
+def test_a_broken_score_matters_only_with_a_choice_as_upstream(asked, placer):
+    placer.profile = Profile([NotFirst()], [Unfinished()])
     with pytest.raises(PluginError, match="define the method score"):
-        world.decide(make_pod())
-    world.nodes.remove_node("c")
-    assert world.decide(make_pod()).node == "b"
+        placer.decide(make_pod())
+    placer.nodes.remove_node("c")
+    assert placer.decide(make_pod()).node == "b"
 
 
-def test_a_late_tracker_learns_what_exists_even_if_one_of_its_hooks_fails(asked, world):
+def test_a_late_tracker_learns_what_exists_even_if_one_of_its_hooks_fails(asked, placer):
     seen = []
 
     class Late(Tracker):
@@ -94,9 +94,9 @@ def test_a_late_tracker_learns_what_exists_even_if_one_of_its_hooks_fails(asked,
         def pod_added(self, pod, row):
             seen.append((pod.name, row))
 
-    world.run(make_pod(), "b")
-    world.cluster.objects(SERVICE)["key"] = {}
-    assert world.cluster.tracker(Late) is world.cluster.tracker(Late)
+    placer.run(make_pod(), "b")
+    placer.cluster.objects(SERVICE)["key"] = {}
+    assert placer.cluster.tracker(Late) is placer.cluster.tracker(Late)
     assert seen == [(SERVICE, None, {}), 0, 1, 2, ("p", 1)]
 
 

@@ -25,7 +25,7 @@ from kajitori.scheduler.framework import (
     Reserve,
     Unschedulable,
 )
-from tests.support.scheduler.live import node, pod, running, scenario
+from tests.support.scheduler.live import node, pod, running
 
 
 class Licences(PreEnqueue, Reserve, PostBind):
@@ -53,7 +53,6 @@ class Licences(PreEnqueue, Reserve, PostBind):
         self.bound.append((pod.name, node))
 
 
-@scenario
 async def test_reservation_of_one_pod_excludes_another():
     plugin = Licences()
     never = pod("never")
@@ -86,7 +85,6 @@ class Seats(Reserve):
         pass
 
 
-@scenario
 async def test_failed_reservation_does_not_block_another_pod():
     plugin, pods = Seats(), [pod(f"{team}-{n}") for team in ("red", "blue") for n in range(3)]
     for each in pods:
@@ -117,7 +115,6 @@ class Together(Permit):
         await self.complete.wait()
 
 
-@scenario
 async def test_permit_lets_pods_wait_for_each_other_with_their_reservations():
     profile = Profile().with_plugins(Together())
     async with running(node("a", cpu="2"), pod("first"), profile=profile) as cluster:
@@ -149,15 +146,12 @@ class Preparing(PreBind):
         (Preparing(), "SchedulerError", 'running PreBind plugin "Preparing": no disk'),
     ],
 )
-def test_failed_step_releases_the_reservation_and_reports_the_reason(plugin, reason, message):
-    async def run():
-        async with running(node("a"), pod("p"), profile=Profile().with_plugins(plugin)) as cluster:
-            condition = condition_of(await cluster.get("p"), "PodScheduled")
-            assert (condition["reason"], condition["message"]) == (reason, message)
-            assert "nominatedNodeName" not in (await cluster.get("p"))["status"]
-            assert cluster.scheduler._cluster.nodes.node_of_pod((await cluster.get("p"))["metadata"]["uid"]) == ""
-
-    asyncio.run(run())
+async def test_failed_step_releases_the_reservation_and_reports_the_reason(plugin, reason, message):
+    async with running(node("a"), pod("p"), profile=Profile().with_plugins(plugin)) as cluster:
+        condition = condition_of(await cluster.get("p"), "PodScheduled")
+        assert (condition["reason"], condition["message"]) == (reason, message)
+        assert "nominatedNodeName" not in (await cluster.get("p"))["status"]
+        assert cluster.scheduler._cluster.nodes.node_of_pod((await cluster.get("p"))["metadata"]["uid"]) == ""
 
 
 class SmallestFirst(QueueSort):
@@ -167,7 +161,6 @@ class SmallestFirst(QueueSort):
         return pod.requests["cpu"]
 
 
-@scenario
 async def test_custom_queue_sort():
     profile = Profile().without("PrioritySort").with_plugins(SmallestFirst())
     async with running(profile=profile) as cluster:
@@ -206,15 +199,12 @@ class Faulty(PreEnqueue, Reserve, PostBind):
 @pytest.mark.parametrize(
     ("step", "node_name"), [("holds_back", "a"), ("reserve", ""), ("unreserve", "a"), ("post_bind", "a")]
 )
-def test_plugin_exception_in_a_step_affects_at_most_its_pod(step, node_name):
-    async def run():
-        profile = Profile().with_plugins(Faulty(step))
-        async with running(node("a"), pod("unlucky"), pod("p"), profile=profile) as cluster:
-            await cluster.plane.client.delete(core.POD, "p", "default", grace_period_s=0)
-            await cluster.add(pod("later"))
-            assert await cluster.placed() == {"unlucky": node_name, "later": "a"}
-
-    asyncio.run(run())
+async def test_plugin_exception_in_a_step_affects_at_most_its_pod(step, node_name):
+    profile = Profile().with_plugins(Faulty(step))
+    async with running(node("a"), pod("unlucky"), pod("p"), profile=profile) as cluster:
+        await cluster.plane.client.delete(core.POD, "p", "default", grace_period_s=0)
+        await cluster.add(pod("later"))
+        assert await cluster.placed() == {"unlucky": node_name, "later": "a"}
 
 
 class Elsewhere(Bind):
@@ -231,7 +221,6 @@ class Elsewhere(Bind):
         return True
 
 
-@scenario
 async def test_first_bind_plugin_that_binds_ends_the_chain():
     profile = Profile()
     profile = profile.without("DefaultBinder").with_plugins(Elsewhere(), *profile.of(Bind))
@@ -247,12 +236,12 @@ class Advice(PostFilter):
         return Remedy(f"ask for a larger node than {len(cluster.nodes)} have")
 
 
-def test_custom_post_filter_plugin(world, pod):
-    world.node("a", cpu="1")
-    view = world.view(pod(cpu="2"))
+def test_custom_post_filter_plugin(placer, pod):
+    placer.node("a", cpu="1")
+    view = placer.view(pod(cpu="2"))
     profile = Profile().without("DefaultPreemption").with_plugins(Advice())
-    rejection = profile.decide(view, world.cluster, None)
-    found = profile.remedy(view, rejection, world.cluster, None)
+    rejection = profile.decide(view, placer.cluster, None)
+    found = profile.remedy(view, rejection, placer.cluster, None)
     assert found.message == "no new claims to deallocate, ask for a larger node than 1 have"
 
 
@@ -288,7 +277,7 @@ def _extender(**settings):
     return (ExtenderSettings(ClusterAccess(server="http://extender.test"), **settings),)
 
 
-def test_extender_filters_prioritizes_and_binds(wire):
+async def test_extender_filters_prioritizes_and_binds(wire):
     def keep(question):
         names = question["NodeNames"]
         return {"nodenames": [n for n in names if n != "a"], "FailedNodes": {"a": "extender says no"}}
@@ -300,67 +289,54 @@ def test_extender_filters_prioritizes_and_binds(wire):
     )
     verbs = {"filter_verb": "filter", "prioritize_verb": "prioritize", "bind_verb": "bind"}
 
-    async def run():
-        extenders = _extender(**verbs, weight=5, knows_nodes=True)
-        async with running(node("a", cpu="64"), node("b"), node("c"), pod("p"), extenders=extenders) as cluster:
-            assert [target for target, _ in seen.asked] == ["/filter", "/prioritize", "/bind"]
-            assert seen.asked[2][1]["Node"] == "c"
-            condition = condition_of(await cluster.get("p"), "PodScheduled")
-            assert (condition["reason"], condition["message"]) == ("SchedulerError", "binding rejected: no seat")
-
-    asyncio.run(run())
+    extenders = _extender(**verbs, weight=5, knows_nodes=True)
+    async with running(node("a", cpu="64"), node("b"), node("c"), pod("p"), extenders=extenders) as cluster:
+        assert [target for target, _ in seen.asked] == ["/filter", "/prioritize", "/bind"]
+        assert seen.asked[2][1]["Node"] == "c"
+        condition = condition_of(await cluster.get("p"), "PodScheduled")
+        assert (condition["reason"], condition["message"]) == ("SchedulerError", "binding rejected: no seat")
 
 
-def test_extender_that_rejects_all_nodes_is_quoted(wire):
+async def test_extender_that_rejects_all_nodes_is_quoted(wire):
     wire(
         filter=lambda question: {"FailedNodes": {n["metadata"]["name"]: "no seat" for n in question["Nodes"]["items"]}}
     )
 
-    async def run():
-        async with running(node("a"), node("b"), pod("p"), extenders=_extender(filter_verb="filter")) as cluster:
-            message = condition_of(await cluster.get("p"), "PodScheduled")["message"]
-            assert message.startswith("0/2 nodes are available: 2 no seat. no new claims to deallocate, preemption: ")
-
-    asyncio.run(run())
+    async with running(node("a"), node("b"), pod("p"), extenders=_extender(filter_verb="filter")) as cluster:
+        message = condition_of(await cluster.get("p"), "PodScheduled")["message"]
+        assert message.startswith("0/2 nodes are available: 2 no seat. no new claims to deallocate, preemption: ")
 
 
-def test_extender_chooses_preemption_victims(wire):
+async def test_extender_chooses_preemption_victims(wire):
     def choose(question):
         victims = question["NodeNameToMetaVictims"]
         return {"nodeNameToMetaVictims": {"b": victims["b"]}}
 
     seen = wire(preempt=choose)
 
-    async def run():
-        extenders = _extender(preempt_verb="preempt", knows_nodes=True, managed_resources=("cpu",))
-        pods = [pod("on-a", priority=0, nodeName="a"), pod("on-b", priority=5, nodeName="b")]
-        nodes = [node("a", cpu="1"), node("b", cpu="1")]
-        async with running(*nodes, *pods, extenders=extenders) as cluster:
-            await cluster.add(pod("high", priority=100))
-            assert sorted(seen.asked[0][1]["NodeNameToMetaVictims"]) == ["a", "b"]
-            assert (await cluster.get("high"))["status"]["nominatedNodeName"] == "b"
-
-    asyncio.run(run())
+    extenders = _extender(preempt_verb="preempt", knows_nodes=True, managed_resources=("cpu",))
+    pods = [pod("on-a", priority=0, nodeName="a"), pod("on-b", priority=5, nodeName="b")]
+    nodes = [node("a", cpu="1"), node("b", cpu="1")]
+    async with running(*nodes, *pods, extenders=extenders) as cluster:
+        await cluster.add(pod("high", priority=100))
+        assert sorted(seen.asked[0][1]["NodeNameToMetaVictims"]) == ["a", "b"]
+        assert (await cluster.get("high"))["status"]["nominatedNodeName"] == "b"
 
 
 @pytest.mark.parametrize(("ignorable", "node_name"), [(True, "a"), (False, "")])
-def test_an_extender_that_fails_stops_its_pods_unless_it_may_be_ignored(wire, ignorable, node_name):
+async def test_an_extender_that_fails_stops_its_pods_unless_it_may_be_ignored(wire, ignorable, node_name):
     wire(filter=lambda _: WireResponse(500, {}, b""))
 
-    async def run():
-        extenders = _extender(filter_verb="filter", ignorable=ignorable, managed_resources=("cpu",))
-        free = pod("free")
-        free["spec"]["containers"][0]["resources"] = {}
-        async with running(node("a"), pod("p"), free, extenders=extenders) as cluster:
-            assert await cluster.placed() == {"p": node_name, "free": "a"}
-            if not ignorable:
-                message = condition_of(await cluster.get("p"), "PodScheduled")["message"]
-                assert message == "failed filter with extender at URL http://extender.test, code 500"
-
-    asyncio.run(run())
+    extenders = _extender(filter_verb="filter", ignorable=ignorable, managed_resources=("cpu",))
+    free = pod("free")
+    free["spec"]["containers"][0]["resources"] = {}
+    async with running(node("a"), pod("p"), free, extenders=extenders) as cluster:
+        assert await cluster.placed() == {"p": node_name, "free": "a"}
+        if not ignorable:
+            message = condition_of(await cluster.get("p"), "PodScheduled")["message"]
+            assert message == "failed filter with extender at URL http://extender.test, code 500"
 
 
-@scenario
 async def test_one_process_serves_several_schedulers_and_counts_them_apart():
     class OnlyB(Licences):
         name = "OnlyB"

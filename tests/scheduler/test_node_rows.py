@@ -84,28 +84,28 @@ def test_the_best_node_is_the_one_of_a_whole_decision():
     assert profile.best_node(PodView(make_pod()), core.cluster, np.arange(8) == 5) == "f"
 
 
-def test_a_plugin_can_read_one_nodes_amounts_and_the_rows_that_have_changed(world):
+def test_a_plugin_can_read_one_nodes_amounts_and_the_rows_that_have_changed(placer):
     for name in "ab":
-        world.node(name)
-    nodes, row, before = world.nodes, world.nodes.row("b"), world.nodes.revision
-    world.run(make_pod(cpu="1"), "b")
+        placer.node(name)
+    nodes, row, before = placer.nodes, placer.nodes.row("b"), placer.nodes.revision
+    placer.run(make_pod(cpu="1"), "b")
     assert (nodes.amounts_at("cpu", row), nodes.amounts_at("example.com/gpu", row)) == ((4000, 1000), (0, 0))
     assert (nodes.rows_changed_since(before), nodes.rows_changed_since(nodes.revision)) == ({row}, set())
 
 
-def test_a_label_column_that_was_evicted_is_computed_again_with_the_present_labels(world, monkeypatch):
+def test_a_label_column_that_was_evicted_is_computed_again_with_the_present_labels(placer, monkeypatch):
     monkeypatch.setattr(node_table, "LABELS_MAX", 1)
-    world.node("a", labels={"x": "1"})
-    world.node("b", labels={"y": "1"})
+    placer.node("a", labels={"x": "1"})
+    placer.node("b", labels={"y": "1"})
     for key, name in ("xa", "yb", "xa"):
-        column = world.nodes.label_column(key)
-        assert [world.nodes.names[row] for row in (column == world.nodes.value_id(key, "1")).nonzero()[0]] == [name]
-        assert list(world.nodes._label_columns) == [key]
+        column = placer.nodes.label_column(key)
+        assert [placer.nodes.names[row] for row in (column == placer.nodes.value_id(key, "1")).nonzero()[0]] == [name]
+        assert list(placer.nodes._label_columns) == [key]
 
 
-def test_a_pod_that_is_relabelled_before_its_node_is_known_arrives_with_the_new_labels(world):
+def test_a_pod_that_is_relabelled_before_its_node_is_known_arrives_with_the_new_labels(placer):
     view = PodView(document := make_pod(labels={"app": "old"}))
-    world.nodes.put_pod(view, "late")
-    changed = world.nodes.relabel_pod(view, document | {"metadata": document["metadata"] | {"labels": {"app": "new"}}})
-    world.node("late")
-    assert world.nodes.pods[world.nodes.row("late")] == {view.uid: changed} and changed.labels == {"app": "new"}
+    placer.nodes.put_pod(view, "late")
+    changed = placer.nodes.relabel_pod(view, document | {"metadata": document["metadata"] | {"labels": {"app": "new"}}})
+    placer.node("late")
+    assert placer.nodes.pods[placer.nodes.row("late")] == {view.uid: changed} and changed.labels == {"app": "new"}

@@ -5,7 +5,7 @@ from collections import Counter
 from kajitori.api.kinds import core
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.framework import PreBind
-from tests.support.scheduler.live import BOUND, STORAGE_CLASS, claim, node, pod, running, scenario, volume, with_claim
+from tests.support.scheduler.live import BOUND, STORAGE_CLASS, claim, node, pod, running, volume, with_claim
 
 LOW, MEDIUM, HIGH = 1, 50, 100
 
@@ -35,7 +35,6 @@ async def nominate(cluster, name, where):
     await cluster.clock.advance(0.1)
 
 
-@scenario
 async def test_highest_priority_pod_takes_capacity_freed_for_another():
     low = [pod(f"low-{n}", priority=LOW) for n in range(4)]
     async with running(node("a", cpu="5"), *low) as cluster:
@@ -50,7 +49,6 @@ async def test_highest_priority_pod_takes_capacity_freed_for_another():
         assert (placed["high"], placed["medium"]) == ("a", "")
 
 
-@scenario
 async def test_pod_that_fits_beside_the_victims_does_not_wait_for_them():
     async with running(node("a", cpu="2"), pod("low", priority=LOW)) as cluster:
         await cluster.add(pod("medium", cpu="2", priority=MEDIUM))
@@ -61,7 +59,6 @@ async def test_pod_that_fits_beside_the_victims_does_not_wait_for_them():
         assert await nominations(cluster) == {}
 
 
-@scenario
 async def test_nomination_is_cleared_when_its_node_is_deleted():
     taint = {"key": "k", "value": "v", "effect": "NoSchedule"}
     for others in ([], [node("closed", taints=[taint])]):
@@ -83,7 +80,6 @@ class NotReady(PreBind):
         raise OSError("not ready")
 
 
-@scenario
 async def test_nomination_is_cleared_when_pre_bind_fails():
     profile = Profile().with_plugins(NotReady())
     async with running(node("a", cpu="1"), pod("low", priority=LOW), profile=profile) as cluster:
@@ -93,7 +89,6 @@ async def test_nomination_is_cleared_when_pre_bind_fails():
         assert await nominations(cluster) == {}
 
 
-@scenario
 async def test_node_with_fewer_victims_beats_an_externally_nominated_one():
     there = [pod("one", cpu="2", priority=LOW, nodeName="a"), pod("two", cpu="2", priority=LOW, nodeName="a")]
     there.append(pod("three", cpu="3", priority=LOW, nodeName="b"))
@@ -109,7 +104,6 @@ async def test_node_with_fewer_victims_beats_an_externally_nominated_one():
         assert await cluster.node_of("high") == "b"
 
 
-@scenario
 async def test_nomination_to_an_undersized_node_blocks_no_pod():
     async with running(node("a")) as cluster:
         await cluster.add(pod("large", cpu="5", priority=LOW, schedulingGates=[{"name": "example.com/wait"}]))
@@ -121,7 +115,6 @@ async def test_nomination_to_an_undersized_node_blocks_no_pod():
         assert await nominations(cluster) == {}
 
 
-@scenario
 async def test_nomination_does_not_block_a_higher_priority_pod():
     async with running(node("a")) as cluster:
         await cluster.add(pod("low", cpu="4", priority=LOW, schedulingGates=[{"name": "example.com/wait"}]))
@@ -133,7 +126,6 @@ async def test_nomination_does_not_block_a_higher_priority_pod():
         assert await nominations(cluster) == {}
 
 
-@scenario
 async def test_pending_pods_do_not_take_the_preemptors_capacity():
     async with running(node("a", cpu="5"), *(pod(f"there-{n}", priority=MEDIUM) for n in range(5))) as cluster:
         await cluster.add(*(pod(f"waiting-{n}", priority=MEDIUM) for n in range(5)))
@@ -147,7 +139,6 @@ async def test_pending_pods_do_not_take_the_preemptors_capacity():
         assert not any(where for name, where in placed.items() if name.startswith("waiting"))
 
 
-@scenario
 async def test_read_write_once_pod_claim_goes_to_the_higher_priority_pod():
     alone = {"accessModes": ["ReadWriteOncePod"]}
     claims = [claim(name, volumeName=f"pv-{name}", **alone) for name in ("one", "two")]
@@ -165,7 +156,6 @@ async def test_read_write_once_pod_claim_goes_to_the_higher_priority_pod():
         assert await cluster.node_of("high") == "a"
 
 
-@scenario
 async def test_no_eviction_for_a_pod_that_would_still_not_fit():
     """This holds for a pod whose required neighbours are missing, and for one that a node does not accept."""
     term = {"labelSelector": {"matchLabels": {"app": "friend"}}, "topologyKey": "kubernetes.io/hostname"}
@@ -180,7 +170,6 @@ async def test_no_eviction_for_a_pod_that_would_still_not_fit():
         assert await cluster.placed() == {"low": "a", "lonely": "", "elsewhere": ""}
 
 
-@scenario
 async def test_preemption_also_satisfies_spread_constraints():
     """Evicting one pod of low priority would free enough capacity, but only without two of them are the nodes even."""
     app = {"app": "web"}
@@ -198,7 +187,6 @@ async def test_preemption_also_satisfies_spread_constraints():
         assert Counter((await cluster.placed()).values()) == {"a": 1, "b": 2}
 
 
-@scenario
 async def test_victim_still_waiting_for_its_volume_is_requeued():
     """It is not on its node yet: it need not be deleted, and its capacity is free at once."""
     async with running(node("a", cpu="1"), STORAGE_CLASS, claim(), with_claim("low")) as cluster:
@@ -213,7 +201,6 @@ async def test_victim_still_waiting_for_its_volume_is_requeued():
         assert event["message"].endswith("on node a (in kube-scheduler memory).")
 
 
-@scenario
 async def test_victim_deleted_while_waiting_frees_its_capacity_for_all():
     async with running(node("a", cpu="1"), STORAGE_CLASS, claim(), with_claim("low")) as cluster:
         await cluster.add(pod("next"))

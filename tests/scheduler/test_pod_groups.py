@@ -1,7 +1,5 @@
 """Gang scheduling: the cycle in the core, and the whole way through the API."""
 
-import asyncio
-
 import pytest
 
 from kajitori.api.errors import Forbidden, Invalid, NotFound
@@ -87,48 +85,39 @@ def test_victims_are_evicted_only_if_the_whole_gang_then_fits(size, victims):
     assert len(placed(drain(core))) == victims
 
 
-def test_a_deployment_starts_as_a_gang_and_its_group_is_protected():
-    async def run():
-        async with simulated_cluster(2, feature_gates="GenericWorkload=true,GangScheduling=true") as cluster:
-            client = cluster.client
-            templated = group(2, podGroupTemplateRef={"workload": {"workloadName": "w", "podGroupTemplateName": "t"}})
-            with pytest.raises(Forbidden, match='PodGroup rejected: Workload "w" not found'):
-                await client.create(POD_GROUP, templated)
-            with pytest.raises(Invalid, match=r"spec\.priority: Forbidden: needs the feature gate WorkloadAware"):
-                await client.create(POD_GROUP, group(2, priority=1))
-            spec = {"podGroupTemplates": [{"name": "t", "schedulingPolicy": {"basic": {}}}]}
-            await client.create(WORKLOAD, {"metadata": {"name": "w"}, "spec": spec}, "default")
-            await cluster.apply(
-                [pod("other", cpu="3"), templated, workload("Deployment", "web", 2, cpu="3", **IN_GANG)]
-            )
-            await cluster.advance(2)
-            assert (
-                condition_of(await client.get(POD_GROUP, "gang", "default"), "PodGroupScheduled")["status"] == "False"
-            )
-            assert (await explain(client, "deploy", "web", "default")).summary == "has 0 of 2 pods ready"
-            with pytest.raises(Invalid, match="field is immutable"):
-                await cluster.apply(group(1, podGroupTemplateRef=templated["spec"]["podGroupTemplateRef"]))
+async def test_a_deployment_starts_as_a_gang_and_its_group_is_protected():
+    async with simulated_cluster(2, feature_gates="GenericWorkload=true,GangScheduling=true") as cluster:
+        client = cluster.client
+        templated = group(2, podGroupTemplateRef={"workload": {"workloadName": "w", "podGroupTemplateName": "t"}})
+        with pytest.raises(Forbidden, match='PodGroup rejected: Workload "w" not found'):
+            await client.create(POD_GROUP, templated)
+        with pytest.raises(Invalid, match=r"spec\.priority: Forbidden: needs the feature gate WorkloadAware"):
+            await client.create(POD_GROUP, group(2, priority=1))
+        spec = {"podGroupTemplates": [{"name": "t", "schedulingPolicy": {"basic": {}}}]}
+        await client.create(WORKLOAD, {"metadata": {"name": "w"}, "spec": spec}, "default")
+        await cluster.apply([pod("other", cpu="3"), templated, workload("Deployment", "web", 2, cpu="3", **IN_GANG)])
+        await cluster.advance(2)
+        assert condition_of(await client.get(POD_GROUP, "gang", "default"), "PodGroupScheduled")["status"] == "False"
+        assert (await explain(client, "deploy", "web", "default")).summary == "has 0 of 2 pods ready"
+        with pytest.raises(Invalid, match="field is immutable"):
+            await cluster.apply(group(1, podGroupTemplateRef=templated["spec"]["podGroupTemplateRef"]))
 
-            await client.delete(kinds.POD, "other", "default")
-            await cluster.advance(5)
-            await client.delete(POD_GROUP, "gang", "default")
-            await cluster.advance(1)
-            assert (await explain(client, "deploy", "web", "default")).ok
-            assert condition_of(await client.get(POD_GROUP, "gang", "default"), "PodGroupScheduled")["status"] == "True"
-            await cluster.apply(workload("Deployment", "web", 0, cpu="3", **IN_GANG))
-            await cluster.advance(5)
-            with pytest.raises(NotFound):
-                await client.get(POD_GROUP, "gang", "default")
-
-    asyncio.run(run())
+        await client.delete(kinds.POD, "other", "default")
+        await cluster.advance(5)
+        await client.delete(POD_GROUP, "gang", "default")
+        await cluster.advance(1)
+        assert (await explain(client, "deploy", "web", "default")).ok
+        assert condition_of(await client.get(POD_GROUP, "gang", "default"), "PodGroupScheduled")["status"] == "True"
+        await cluster.apply(workload("Deployment", "web", 0, cpu="3", **IN_GANG))
+        await cluster.advance(5)
+        with pytest.raises(NotFound):
+            await client.get(POD_GROUP, "gang", "default")
 
 
-def test_without_the_gate_the_field_is_dropped():
-    async def run():
-        async with simulated_cluster(0) as cluster:
-            return await cluster.apply([pod("p", **IN_GANG), workload("Deployment", "web", 0, **IN_GANG)])
-
-    assert "schedulingGroup" not in str([each["spec"] for each in asyncio.run(run())])
+async def test_without_the_gate_the_field_is_dropped():
+    async with simulated_cluster(0) as cluster:
+        result = await cluster.apply([pod("p", **IN_GANG), workload("Deployment", "web", 0, **IN_GANG)])
+    assert "schedulingGroup" not in str([each["spec"] for each in result])
 
 
 class FailsForOne(Reserve):

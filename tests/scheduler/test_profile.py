@@ -24,21 +24,21 @@ class LastInTheAlphabet(Score):
         return np.array([float(ord(name[0]) - ord("a")) if name else 0.0 for name in cluster.nodes.names])
 
 
-def test_custom_filter_plugin(world, pod):
-    world.profile = Profile().with_plugins(OnlyGreen())
-    world.node("a", labels={"colour": "red"})
-    rejection = world.decide(pod())
+def test_custom_filter_plugin(placer, pod):
+    placer.profile = Profile().with_plugins(OnlyGreen())
+    placer.node("a", labels={"colour": "red"})
+    rejection = placer.decide(pod())
     assert rejection.message == "0/1 nodes are available: 1 node(s) weren't green."
     assert rejection.wakes_on == Change.ANY
-    world.node("b", labels={"colour": "green"})
-    assert world.decide(pod()).node == "b"
+    placer.node("b", labels={"colour": "green"})
+    assert placer.decide(pod()).node == "b"
 
 
-def test_custom_score_plugin(world, pod):
-    world.profile = Profile().with_plugins(LastInTheAlphabet())
+def test_custom_score_plugin(placer, pod):
+    placer.profile = Profile().with_plugins(LastInTheAlphabet())
     for name in ("a", "z", "m"):
-        world.node(name, cpu="4" if name == "z" else "64")
-    assert world.decide(pod(cpu="1")).node == "z"
+        placer.node(name, cpu="4" if name == "z" else "64")
+    assert placer.decide(pod(cpu="1")).node == "z"
 
 
 class Boastful(Score):
@@ -48,32 +48,32 @@ class Boastful(Score):
         return np.where(feasible, 101.0, -5.0)
 
 
-def test_a_score_beyond_the_range_is_rejected(world, pod):
-    world.profile = Profile().with_plugins(Boastful())
-    world.node("a")
-    world.node("b")
+def test_a_score_beyond_the_range_is_rejected(placer, pod):
+    placer.profile = Profile().with_plugins(Boastful())
+    placer.node("a")
+    placer.node("b")
     words = r'plugin "Boastful" returns an invalid score 101, it should in the range of \[0, 100\] after normalizing'
     with pytest.raises(ValueError, match=words):
-        world.decide(pod())
+        placer.decide(pod())
 
 
-def test_disabled_plugin_has_no_effect(world, pod):
-    world.node("a", unschedulable=True)
-    assert not world.decide(pod()).node
-    world.profile = world.profile.without("NodeUnschedulable")
-    assert world.decide(pod()).node == "a"
+def test_disabled_plugin_has_no_effect(placer, pod):
+    placer.node("a", unschedulable=True)
+    assert not placer.decide(pod()).node
+    placer.profile = placer.profile.without("NodeUnschedulable")
+    assert placer.decide(pod()).node == "a"
 
 
-def test_weights_decide_between_preferences(world, pod):
-    world.node("roomy", cpu="64")
-    world.node("near", cpu="2", labels={"near": "yes"})
+def test_weights_decide_between_preferences(placer, pod):
+    placer.node("roomy", cpu="64")
+    placer.node("near", cpu="2", labels={"near": "yes"})
     preferred = [{"weight": 1, "preference": {"matchExpressions": [{"key": "near", "operator": "Exists"}]}}]
     asking = pod(cpu="1", affinity={"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": preferred}})
-    assert world.decide(asking).node == "near"
-    world.profile = world.profile.with_weights(NodeAffinity=0)
-    assert world.decide(asking).node == "roomy"
+    assert placer.decide(asking).node == "near"
+    placer.profile = placer.profile.with_weights(NodeAffinity=0)
+    assert placer.decide(asking).node == "roomy"
 
 
-def test_an_unknown_plugin_is_named(world):
+def test_an_unknown_plugin_is_named(placer):
     with pytest.raises(ValueError, match=r"no such scheduler plugin: Nope; available plugins: .*NodeResourcesFit"):
         Profile().without("Nope")

@@ -1,6 +1,5 @@
 """Changes after which a waiting pod is tried again, and others: a missed wake-up costs five minutes."""
 
-import asyncio
 from dataclasses import dataclass
 from typing import ClassVar
 
@@ -213,13 +212,13 @@ async def _after(setting, waiting, change):
 
 
 @pytest.mark.parametrize("scenario", HELPS)
-def test_relevant_change_requeues_the_pod(scenario):
-    assert asyncio.run(_after(*HELPS[scenario]))[2]
+async def test_relevant_change_requeues_the_pod(scenario):
+    assert (await _after(*HELPS[scenario]))[2]
 
 
 @pytest.mark.parametrize("scenario", IN_VAIN)
-def test_irrelevant_change_causes_no_attempt(scenario):
-    before, after, where = asyncio.run(_after(*IN_VAIN[scenario]))
+async def test_irrelevant_change_causes_no_attempt(scenario):
+    before, after, where = await _after(*IN_VAIN[scenario])
     assert (after, where) == (before, "")
 
 
@@ -242,25 +241,18 @@ class Green(Filter):
         return passes_now(self, pod, event, cluster)
 
 
-def test_equivalent_pending_pods_are_checked_once():
-    async def run():
-        plugin = Green()
-        colours = {"green": 20, "red": 20, "broken": 2}
-        pods = [
-            labelled(pod(f"{colour}-{n}"), colour=colour) for colour, count in colours.items() for n in range(count)
-        ]
-        async with running(node("a", cpu="99"), *pods, profile=Profile().with_plugins(plugin)) as cluster:
-            await cluster.clock.advance(20)
-            plugin.asked = 0
-            await cluster.plane.client.patch(core.NODE, "a", {"metadata": {"labels": {"colour": "green"}}})
-            await cluster.clock.advance(0.1)
-            assert plugin.asked == 2 + colours["broken"]
-            await cluster.clock.advance(2)
-            assert {name for name, where in (await cluster.placed()).items() if where} == {
-                f"green-{n}" for n in range(20)
-            }
-
-    asyncio.run(run())
+async def test_equivalent_pending_pods_are_checked_once():
+    plugin = Green()
+    colours = {"green": 20, "red": 20, "broken": 2}
+    pods = [labelled(pod(f"{colour}-{n}"), colour=colour) for colour, count in colours.items() for n in range(count)]
+    async with running(node("a", cpu="99"), *pods, profile=Profile().with_plugins(plugin)) as cluster:
+        await cluster.clock.advance(20)
+        plugin.asked = 0
+        await cluster.plane.client.patch(core.NODE, "a", {"metadata": {"labels": {"colour": "green"}}})
+        await cluster.clock.advance(0.1)
+        assert plugin.asked == 2 + colours["broken"]
+        await cluster.clock.advance(2)
+        assert {name for name, where in (await cluster.placed()).items() if where} == {f"green-{n}" for n in range(20)}
 
 
 class Counting(Filter):
@@ -275,27 +267,24 @@ class Counting(Filter):
         self.tried.append(pod.name)
 
 
-def test_capacity_for_one_pod_does_not_requeue_all():
-    async def run():
-        counting = Counting()
-        there = [pod(f"there-{n}", nodeName="a") for n in range(4)]
-        waiting = [pod(f"waiting-{n:02}") for n in range(30)]
-        large = pod("large", cpu="2", priority=-1)
-        async with running(node("a"), *there, profile=Profile().with_plugins(counting)) as cluster:
-            await cluster.add(*waiting, large)
-            await cluster.clock.advance(20)
-            came = []
-            for number in range(3):
-                counting.tried.clear()
-                await cluster.plane.client.delete(core.POD, f"there-{number}", "default", grace_period_s=0)
-                await cluster.clock.advance(12)
-                assert len(counting.tried) <= 4
-                came.append(sorted(n for n, where in (await cluster.placed()).items() if where and n > "waiting"))
-            assert [len(names) for names in came] == [1, 2, 3]
-            await cluster.plane.client.patch(
-                core.NODE, "a", {"status": {"allocatable": {"cpu": "32"}}}, subresource="status"
-            )
+async def test_capacity_for_one_pod_does_not_requeue_all():
+    counting = Counting()
+    there = [pod(f"there-{n}", nodeName="a") for n in range(4)]
+    waiting = [pod(f"waiting-{n:02}") for n in range(30)]
+    large = pod("large", cpu="2", priority=-1)
+    async with running(node("a"), *there, profile=Profile().with_plugins(counting)) as cluster:
+        await cluster.add(*waiting, large)
+        await cluster.clock.advance(20)
+        came = []
+        for number in range(3):
+            counting.tried.clear()
+            await cluster.plane.client.delete(core.POD, f"there-{number}", "default", grace_period_s=0)
             await cluster.clock.advance(12)
-            assert [name for name, where in (await cluster.placed()).items() if not where] == ["large"]
-
-    asyncio.run(run())
+            assert len(counting.tried) <= 4
+            came.append(sorted(n for n, where in (await cluster.placed()).items() if where and n > "waiting"))
+        assert [len(names) for names in came] == [1, 2, 3]
+        await cluster.plane.client.patch(
+            core.NODE, "a", {"status": {"allocatable": {"cpu": "32"}}}, subresource="status"
+        )
+        await cluster.clock.advance(12)
+        assert [name for name, where in (await cluster.placed()).items() if not where] == ["large"]

@@ -28,7 +28,7 @@ def _budget(rng):
     return {"metadata": metadata, "spec": spec, "status": {"disruptionsAllowed": rng.randint(0, 1)}}
 
 
-def _crowded(world, pod, rng):
+def _crowded(placer, pod, rng):
     """Fill different nodes with different pods, with some capacity reserved for others; returns a new pod."""
     numbers = iter(range(1000))
 
@@ -40,38 +40,41 @@ def _crowded(world, pod, rng):
     for number in range(12):
         name = f"n{number}"
         taints = [{"key": "k", "effect": "NoSchedule"}] if rng.random() < 0.1 else []
-        world.node(name, cpu=str(rng.randint(2, 4)), pods=str(rng.randint(3, 8)), taints=taints)
+        placer.node(name, cpu=str(rng.randint(2, 4)), pods=str(rng.randint(3, 8)), taints=taints)
         for _ in range(rng.randint(3, 8)):
-            world.run(one(), name)
+            placer.run(one(), name)
         if rng.random() < 0.4:
             promised = PodView(one(**({"affinity": SHY} if rng.random() < 0.3 else {})))
-            world.cluster.nominated[promised.uid] = Nomination(promised, name)
-    world.cluster.budgets = {"budget": _budget(rng)}
+            placer.cluster.nominated[promised.uid] = Nomination(promised, name)
+    placer.cluster.budgets = {"budget": _budget(rng)}
     return PodView(one())
 
 
-def _outcome(world, pod, seed, *plugins):
+def _outcome(placer, pod, seed, *plugins):
     """The decision, and the victims on each node."""
-    coming, profile = _crowded(world, pod, random.Random(seed)), world.profile.with_plugins(*plugins)
-    assert (free_resources(profile.filters, coming, world.cluster) is None) is bool(plugins)
-    decision = profile.decide(coming, world.cluster, random.Random(seed))
+    coming, profile = _crowded(placer, pod, random.Random(seed)), placer.profile.with_plugins(*plugins)
+    assert (free_resources(profile.filters, coming, placer.cluster) is None) is bool(plugins)
+    decision = profile.decide(coming, placer.cluster, random.Random(seed))
     if decision.node:
         return decision.node
-    remedy = profile.remedy(coming, decision, world.cluster, random.Random(seed))
+    remedy = profile.remedy(coming, decision, placer.cluster, random.Random(seed))
     return decision.message, decision.preemptible, remedy.message, remedy.node, [pod.name for pod in remedy.victims]
 
 
 @pytest.mark.parametrize("seed", range(60))
-def test_resource_fast_path_equals_the_full_dry_run(new_world, pod, seed):
-    assert _outcome(new_world(), pod, seed) == _outcome(new_world(), pod, seed, LooksAtPods())
+def test_resource_fast_path_equals_the_full_dry_run(new_placer, pod, seed):
+    assert _outcome(new_placer(), pod, seed) == _outcome(new_placer(), pod, seed, LooksAtPods())
 
 
-def test_pod_with_non_resource_constraints_needs_the_full_dry_run(world, pod):
-    world.node("a")
-    assert free_resources(world.profile.filters, world.view(pod(cpu="1")), world.cluster) is not None
-    assert free_resources(world.profile.filters, world.view(pod(cpu="1", affinity=SHY)), world.cluster) is None
-    world.run(pod("shy", affinity=SHY), "a")
-    assert free_resources(world.profile.filters, world.view(pod(cpu="1", labels={"app": "x"})), world.cluster) is None
+def test_pod_with_non_resource_constraints_needs_the_full_dry_run(placer, pod):
+    placer.node("a")
+    assert free_resources(placer.profile.filters, placer.view(pod(cpu="1")), placer.cluster) is not None
+    assert free_resources(placer.profile.filters, placer.view(pod(cpu="1", affinity=SHY)), placer.cluster) is None
+    placer.run(pod("shy", affinity=SHY), "a")
     assert (
-        free_resources(world.profile.filters, world.view(pod(cpu="1", labels={"app": "y"})), world.cluster) is not None
+        free_resources(placer.profile.filters, placer.view(pod(cpu="1", labels={"app": "x"})), placer.cluster) is None
+    )
+    assert (
+        free_resources(placer.profile.filters, placer.view(pod(cpu="1", labels={"app": "y"})), placer.cluster)
+        is not None
     )

@@ -11,23 +11,23 @@ from kajitori.scheduler.plugins.resources import BalancedAllocation, ResourcesFi
 from kajitori.scheduler.plugins.strategies import Strategy
 
 
-def _score(world, plugin, document, *names):
-    scores = plugin.score(PodView(document), world.cluster, world.nodes.alive)
-    return [int(scores[world.nodes.row(name)]) for name in names]
+def _score(placer, plugin, document, *names):
+    scores = plugin.score(PodView(document), placer.cluster, placer.nodes.alive)
+    return [int(scores[placer.nodes.row(name)]) for name in names]
 
 
-def test_balance_score_is_the_pods_improvement(world, pod):
+def test_balance_score_is_the_pods_improvement(placer, pod):
     for name in "ab":
-        world.node(name, cpu="4", memory="8Gi")
-    world.run(pod(cpu="3", memory="4Gi"), "a")
-    world.run(pod(memory="6Gi"), "b")
+        placer.node(name, cpu="4", memory="8Gi")
+    placer.run(pod(cpu="3", memory="4Gi"), "a")
+    placer.run(pod(memory="6Gi"), "b")
     asking = pod(cpu="250m", memory="2Gi")
-    assert _score(world, BalancedAllocation(), asking, "a", "b") == [79, 70]
-    assert world.decide(asking).node == "b"
+    assert _score(placer, BalancedAllocation(), asking, "a", "b") == [79, 70]
+    assert placer.decide(asking).node == "b"
 
 
-def test_the_balance_of_more_than_two_resources(world, pod):
-    world.nodes.put_node(
+def test_the_balance_of_more_than_two_resources(placer, pod):
+    placer.nodes.put_node(
         {
             "metadata": {"name": "a"},
             "spec": {},
@@ -36,7 +36,7 @@ def test_the_balance_of_more_than_two_resources(world, pod):
     )
     plugin = BalancedAllocation((("cpu", 1), ("memory", 1), ("ephemeral-storage", 1), ("example.com/gpu", 1)))
     # The shares 0.5, 0 and 0 have a standard deviation of 0.2357.
-    assert _score(world, plugin, pod(cpu="2"), "a") == [50 + (50 + 76 - 100) // 2]
+    assert _score(placer, plugin, pod(cpu="2"), "a") == [50 + (50 + 76 - 100) // 2]
 
 
 @pytest.mark.parametrize(
@@ -52,47 +52,47 @@ def test_the_balance_of_more_than_two_resources(world, pod):
         (Strategy("RequestedToCapacityRatio", (("cpu", 1),), ((80, 30), (90, 0))), 30),
     ],
 )
-def test_strategies(world, pod, strategy, expected):
+def test_strategies(placer, pod, strategy, expected):
     """With the pod, 3 CPU of 4 and 2Gi of 8Gi are in use."""
-    world.node("a", cpu="4", memory="8Gi")
-    world.run(pod(cpu="2", memory="1Gi"), "a")
-    assert _score(world, ResourcesFit(strategy), pod(cpu="1", memory="1Gi"), "a") == [expected]
+    placer.node("a", cpu="4", memory="8Gi")
+    placer.run(pod(cpu="2", memory="1Gi"), "a")
+    assert _score(placer, ResourcesFit(strategy), pod(cpu="1", memory="1Gi"), "a") == [expected]
 
 
-def test_usage_counts_for_extended_resources(world, pod):
+def test_usage_counts_for_extended_resources(placer, pod):
     room = {"cpu": "4", "memory": "8Gi", "pods": "9", "example.com/gpu": "4"}
-    world.nodes.put_node({"metadata": {"name": "a"}, "spec": {}, "status": {"allocatable": room}})
+    placer.nodes.put_node({"metadata": {"name": "a"}, "spec": {}, "status": {"allocatable": room}})
     asking = pod()
     asking["spec"]["containers"][0]["resources"] = {"requests": {"example.com/gpu": "1"}}
     plugin = ResourcesFit(Strategy("MostAllocated", (("example.com/gpu", 1),)))
     for there in (1, 2, 3):
-        assert _score(world, plugin, asking, "a") == [25 * there]
-        world.run({**asking, "metadata": {**asking["metadata"], "uid": f"gpu-{there}"}}, "a")
+        assert _score(placer, plugin, asking, "a") == [25 * there]
+        placer.run({**asking, "metadata": {**asking["metadata"], "uid": f"gpu-{there}"}}, "a")
 
 
-def test_profiles_with_different_arguments_do_not_share_results(world, pod):
+def test_profiles_with_different_arguments_do_not_share_results(placer, pod):
     for name in "ab":
-        world.node(name)
-    world.run(pod(cpu="2"), "a")
+        placer.node(name)
+    placer.run(pod(cpu="2"), "a")
     packing = Profile().without("NodeResourcesFit", "NodeResourcesBalancedAllocation")
     packing = packing.with_plugins(ResourcesFit(Strategy("MostAllocated")))
     for _ in range(2):
-        assert world.decide(pod(cpu="1")).node == "b"
-        world.profile, packing = packing, world.profile
-        assert world.decide(pod(cpu="1")).node == "a"
-        world.profile, packing = packing, world.profile
+        assert placer.decide(pod(cpu="1")).node == "b"
+        placer.profile, packing = packing, placer.profile
+        assert placer.decide(pod(cpu="1")).node == "a"
+        placer.profile, packing = packing, placer.profile
 
 
-def test_ignored_resources_are_not_checked(world, pod):
-    world.node("a")
+def test_ignored_resources_are_not_checked(placer, pod):
+    placer.node("a")
     asking = pod()
     asking["spec"]["containers"][0]["resources"] = {"requests": {"example.com/gpu": "1", "other.org/x": "1"}}
     everything = np.flatnonzero(
-        ResourcesFit(ignored=frozenset({"example.com", "other.org/x"})).filter(PodView(asking), world.cluster)
+        ResourcesFit(ignored=frozenset({"example.com", "other.org/x"})).filter(PodView(asking), placer.cluster)
     )
-    assert everything.tolist() == [world.nodes.row("a")]
+    assert everything.tolist() == [placer.nodes.row("a")]
     one = ResourcesFit(ignored=frozenset({"example.com"}))
-    assert not one.filter(PodView(asking), world.cluster).any()
+    assert not one.filter(PodView(asking), placer.cluster).any()
 
 
 def _resized(document, wanted, actual, **status):

@@ -12,7 +12,7 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import condition_of
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.framework import Filter, QueueSort, Unschedulable
-from tests.support.scheduler.live import node, pod, running, scenario
+from tests.support.scheduler.live import node, pod, running
 
 
 class Failing:
@@ -35,7 +35,6 @@ class Failing:
         return checked
 
 
-@scenario
 async def test_pod_is_bound_and_gets_an_event():
     async with running(node("a"), pod("p")) as cluster:
         assert await cluster.node_of("p") == "a"
@@ -45,7 +44,6 @@ async def test_pod_is_bound_and_gets_an_event():
         assert event["action"] == "Binding"
 
 
-@scenario
 async def test_unschedulable_pod_gets_the_reason_and_is_retried_when_a_node_appears():
     async with running(node("a", cpu="1"), pod("p", cpu="2")) as cluster:
         (event,) = await cluster.events("FailedScheduling")
@@ -63,7 +61,6 @@ async def test_unschedulable_pod_gets_the_reason_and_is_retried_when_a_node_appe
         assert await cluster.node_of("p") == "b"
 
 
-@scenario
 async def test_the_condition_is_written_once():
     async with running(node("a", cpu="1"), pod("p", cpu="2")) as cluster:
         version = (await cluster.get("p"))["metadata"]["resourceVersion"]
@@ -78,7 +75,6 @@ async def test_the_condition_is_written_once():
         assert (await cluster.get("p"))["metadata"]["resourceVersion"] == after_other_message
 
 
-@scenario
 async def test_node_heartbeats_requeue_no_pods():
     async with running(node("a", cpu="1"), pod("p", cpu="2")) as cluster:
         before = (await cluster.events("FailedScheduling"))[0].get("series")
@@ -90,7 +86,6 @@ async def test_node_heartbeats_requeue_no_pods():
         assert event.get("series") == before
 
 
-@scenario
 async def test_many_pods_at_once_never_overcommit():
     nodes, pods = [node(f"n{n}", cpu="3") for n in range(4)], [pod(f"p{n}") for n in range(20)]
     async with running(*nodes) as cluster:
@@ -106,7 +101,6 @@ async def test_many_pods_at_once_never_overcommit():
         assert placed == {"n0": 3, "n1": 3, "n2": 3, "n3": 3, "": 5}
 
 
-@scenario
 async def test_pods_of_another_scheduler_are_left_alone_but_count():
     async with running(node("a", cpu="1"), pod("theirs", schedulerName="other")) as cluster:
         assert await cluster.node_of("theirs") == ""
@@ -121,7 +115,6 @@ async def test_pods_of_another_scheduler_are_left_alone_but_count():
         assert await cluster.node_of("ours") == ""
 
 
-@scenario
 async def test_a_new_scheduler_counts_what_the_old_one_bound():
     async with running(node("a", cpu="2"), pod("first"), pod("second")) as cluster:
         await cluster.stop()
@@ -130,7 +123,6 @@ async def test_a_new_scheduler_counts_what_the_old_one_bound():
         assert await cluster.placed() == {"first": "a", "second": "a", "third": ""}
 
 
-@scenario
 async def test_regained_leadership_restarts_from_the_same_cache():
     async with running(node("a", cpu="2"), pod("first"), pod("large", cpu="2")) as cluster:
         before = weakref.ref(cluster.scheduler)
@@ -142,16 +134,13 @@ async def test_regained_leadership_restarts_from_the_same_cache():
         assert await cluster.placed() == {"first": "a", "large": "", "second": "a", "third": ""}
 
 
-def test_per_plugin_scores_are_reported_on_request(caplog):
+async def test_per_plugin_scores_are_reported_on_request(caplog):
     """The scores that upstream logs at -v=10, for a node with 4 CPU and 8Gi, of which half the CPU is requested."""
     caplog.set_level("DEBUG", "kajitori.scheduler.scores")
 
-    @scenario
-    async def steps():
-        async with running(node("a"), node("b", cpu="8"), pod("p", cpu="2")) as cluster:
-            assert await cluster.node_of("p") == "b"
+    async with running(node("a"), node("b", cpu="8"), pod("p", cpu="2")) as cluster:
+        assert await cluster.node_of("p") == "b"
 
-    steps()
     reported = [record.getMessage() for record in caplog.records if record.name == "kajitori.scheduler.scores"]
     about = 'pod pod="default/p"'
     assert f'Plugin scored node for {about} plugin="NodeResourcesFit" node="a" score=73' in reported
@@ -160,7 +149,6 @@ def test_per_plugin_scores_are_reported_on_request(caplog):
     assert [line.split()[-2] for line in sums] == ['node="a"', 'node="b"']
 
 
-@scenario
 async def test_cache_dump_matches_upstreams_format():
     async with running(node("a", cpu="2"), pod("first"), pod("large", cpu="2")) as cluster:
         first, large = await cluster.get("first"), await cluster.get("large")
@@ -178,7 +166,6 @@ async def test_cache_dump_matches_upstreams_format():
         ]
 
 
-@scenario
 async def test_a_gated_pod_waits_for_its_gates():
     gated = pod("p", schedulingGates=[{"name": "example.com/wait"}])
     async with running(node("a"), gated) as cluster:
@@ -189,7 +176,6 @@ async def test_a_gated_pod_waits_for_its_gates():
         assert await cluster.node_of("p") == "a"
 
 
-@scenario
 async def test_bound_pod_loses_its_unschedulable_reason():
     async with running(pod("p")) as cluster:
         assert condition_of(await cluster.get("p"), "PodScheduled")["reason"] == "Unschedulable"
@@ -201,23 +187,19 @@ async def test_bound_pod_loses_its_unschedulable_reason():
 
 
 @pytest.mark.parametrize("error", [Conflict("no"), ServiceUnavailable("no")])
-def test_a_binding_that_fails_is_tried_again(error):
+async def test_a_binding_that_fails_is_tried_again(error):
     failures = [error]
 
     def fail(verb, resource, options):
         return failures.pop() if options.get("subresource") == "binding" and failures else None
 
-    async def run():
-        async with running(node("a"), pod("p"), client=lambda plane: Failing(plane.client, fail)) as cluster:
-            assert await cluster.node_of("p") == ""
-            await cluster.clock.advance(2)
-            assert await cluster.node_of("p") == "a"
-            assert bool(await cluster.events("FailedScheduling")) is isinstance(error, ServiceUnavailable)
-
-    asyncio.run(run())
+    async with running(node("a"), pod("p"), client=lambda plane: Failing(plane.client, fail)) as cluster:
+        assert await cluster.node_of("p") == ""
+        await cluster.clock.advance(2)
+        assert await cluster.node_of("p") == "a"
+        assert bool(await cluster.events("FailedScheduling")) is isinstance(error, ServiceUnavailable)
 
 
-@scenario
 async def test_pod_deleted_during_binding_releases_its_capacity():
     responded = asyncio.Event()
 
@@ -242,7 +224,6 @@ async def test_pod_deleted_during_binding_releases_its_capacity():
         assert await cluster.placed() == {"next": "a"}
 
 
-@scenario
 async def test_pods_of_a_node_that_vanished_count_again_when_it_returns():
     async with running(node("a", cpu="2"), pod("p", cpu="2")) as cluster:
         await cluster.plane.client.delete(core.NODE, "a")
@@ -254,7 +235,6 @@ async def test_pods_of_a_node_that_vanished_count_again_when_it_returns():
         assert await cluster.node_of("q") == ""
 
 
-@scenario
 async def test_high_priority_pod_preempts_others():
     async with running(node("a", cpu="1"), pod("low", priority=0)) as cluster:
         await cluster.add({**pod("high", priority=100)})
@@ -272,7 +252,6 @@ async def test_high_priority_pod_preempts_others():
         assert await cluster.placed() == {"high": "a", "sneaky": ""}
 
 
-@scenario
 async def test_victim_being_bound_is_deleted_before_its_capacity_is_reused():
     """The decisions follow directly: the server may have bound the first pod when the second one evicts it."""
 
@@ -302,7 +281,6 @@ class Broken(Filter):
         return None
 
 
-@scenario
 async def test_plugin_exception_affects_only_its_pod():
     unlucky = pod("unlucky")
     unlucky["metadata"]["labels"] = {"app": "unlucky"}
@@ -321,7 +299,6 @@ class Verbose(Filter):
         raise Unschedulable("no " * 1000)
 
 
-@scenario
 async def test_event_is_truncated_to_1024_characters_but_the_condition_is_not():
     async with running(node("a"), pod("p"), profile=Profile().with_plugins(Verbose())) as cluster:
         (event,) = await cluster.events("FailedScheduling")
@@ -330,7 +307,6 @@ async def test_event_is_truncated_to_1024_characters_but_the_condition_is_not():
         assert len(condition_of(await cluster.get("p"), "PodScheduled")["message"]) > 3000
 
 
-@scenario
 async def test_finished_pod_releases_its_capacity():
     async with running(node("a", cpu="1"), pod("done"), pod("next")) as cluster:
         waiting = {name for name, where in (await cluster.placed()).items() if not where}
@@ -341,7 +317,6 @@ async def test_finished_pod_releases_its_capacity():
         assert all((await cluster.placed()).values())
 
 
-@scenario
 async def test_a_nomination_outlives_the_scheduler_that_made_it():
     async with running(node("a", cpu="1"), pod("low", priority=0)) as cluster:
         await cluster.add(pod("high", priority=100))
@@ -355,7 +330,6 @@ async def test_a_nomination_outlives_the_scheduler_that_made_it():
         assert await cluster.placed() == {"high": "a", "sneaky": ""}
 
 
-@scenario
 async def test_pods_of_one_deployment_are_spread_by_default():
     labels = {"app": "web"}
     template = {"metadata": {"labels": labels}, "spec": pod("x", cpu="100m")["spec"]}
@@ -375,7 +349,6 @@ async def test_pods_of_one_deployment_are_spread_by_default():
         assert Counter((await cluster.placed()).values()) == {"a": 1, "b": 1, "c": 1}
 
 
-@scenario
 async def test_external_nomination_is_kept_while_the_pod_does_not_fit():
     async with running(node("a", cpu="1"), pod("there")) as cluster:
         await cluster.add(pod("p", cpu="1", priority=5, preemptionPolicy="Never"))
@@ -386,7 +359,6 @@ async def test_external_nomination_is_kept_while_the_pod_does_not_fit():
         assert (await cluster.get("p"))["status"]["nominatedNodeName"] == "a"
 
 
-@scenario
 async def test_terminating_pod_is_not_marked_as_preempted():
     leaving = pod("leaving", priority=0)
     leaving["metadata"]["finalizers"] = ["example.com/wait"]
@@ -404,7 +376,6 @@ async def test_terminating_pod_is_not_marked_as_preempted():
         assert "nominatedNodeName" not in high["status"]
 
 
-@scenario
 async def test_pod_counts_its_current_size_until_the_resize_completes():
     async with running(node("a", cpu="4"), pod("shrinking", cpu="3")) as cluster:
         client = cluster.plane.client
@@ -426,7 +397,6 @@ async def test_pod_counts_its_current_size_until_the_resize_completes():
         assert await cluster.node_of("next") == "a"
 
 
-@scenario
 async def test_a_pod_that_claims_devices_waits_for_them():
     claims = [{"name": "gpu", "resourceClaimName": "one-gpu"}]
     async with running(node("a"), pod("p", resourceClaims=claims)) as cluster:
@@ -452,7 +422,6 @@ async def test_a_pod_that_claims_devices_waits_for_them():
         )
 
 
-@scenario
 async def test_scheduling_bursts_yield_to_the_event_loop():
     """Renewing the lease is one of these tasks."""
     turns, seen = [0], defaultdict(set)
@@ -479,7 +448,6 @@ async def test_scheduling_bursts_yield_to_the_event_loop():
         assert max(map(len, seen.values())) <= 5
 
 
-@scenario
 async def test_hundreds_of_pods_are_decided_at_one_moment():
     async with running(node("a", cpu="64")) as cluster:
         for number in range(500):

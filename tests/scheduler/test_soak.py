@@ -142,31 +142,28 @@ def _kept_away(pod, pods, free):
 
 
 @pytest.mark.parametrize("seed", range(6))
-def test_accounting_is_consistent_after_random_events(seed):
-    async def run():
-        rng = random.Random(seed)
-        async with ControlPlane(seed=seed) as plane:
-            plane.server.install(Extension(handlers=Bindings(plane.server.objects, plane.clock).handlers()))
-            for number in range(3):
-                await plane.add(_node(f"n{number}"))
-            client, clock = Unreliable(plane.client, rng), plane.virtual
-            cache = Cache(plane.client, clock)
-            scheduler = Scheduler(client, cache, clock, EventRecorder(client, clock, NAME))
-            tasks = [asyncio.ensure_future(cache.run()), asyncio.ensure_future(scheduler.run())]
-            for number in range(50):
-                await _step(number, plane, rng)
-                if rng.random() < 0.5:
-                    await clock.advance(rng.random() * 3)
-                assert max((await _used(plane)).values(), default=0) <= ROOM
-            client.calm = True
-            for _ in range(8):
-                await clock.advance(60)
-                await _collect(plane)
+async def test_accounting_is_consistent_after_random_events(seed):
+    rng = random.Random(seed)
+    async with ControlPlane(seed=seed) as plane:
+        plane.server.install(Extension(handlers=Bindings(plane.server.objects, plane.clock).handlers()))
+        for number in range(3):
+            await plane.add(_node(f"n{number}"))
+        client, clock = Unreliable(plane.client, rng), plane.virtual
+        cache = Cache(plane.client, clock)
+        scheduler = Scheduler(client, cache, clock, EventRecorder(client, clock, NAME))
+        tasks = [asyncio.ensure_future(cache.run()), asyncio.ensure_future(scheduler.run())]
+        for number in range(50):
+            await _step(number, plane, rng)
+            if rng.random() < 0.5:
+                await clock.advance(rng.random() * 3)
+            assert max((await _used(plane)).values(), default=0) <= ROOM
+        client.calm = True
+        for _ in range(8):
             await clock.advance(60)
-            await _check(plane, scheduler)
-            assert not any(task.done() for task in tasks)
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
-
-    asyncio.run(run())
+            await _collect(plane)
+        await clock.advance(60)
+        await _check(plane, scheduler)
+        assert not any(task.done() for task in tasks)
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)

@@ -18,28 +18,28 @@ def _constraint(key, when="ScheduleAnyway", skew=1, labels=("app", "x"), **more)
     return {"maxSkew": skew, "topologyKey": key, "whenUnsatisfiable": when, "labelSelector": selector, **more}
 
 
-def _cluster(world, pod, counts, zones):
+def _cluster(placer, pod, counts, zones):
     """`counts` matching pods on nodes a, b, c ..., in zones with a name of one letter; `-` means no zone."""
     names = [chr(ord("a") + number) for number in range(len(counts))]
     for name, count, zone in zip(names, counts, zones, strict=True):
-        world.node(name, labels={} if zone == "-" else {ZONE: zone})
+        placer.node(name, labels={} if zone == "-" else {ZONE: zone})
         for _ in range(count):
-            world.run(pod(labels={"app": "x"}), name)
+            placer.run(pod(labels={"app": "x"}), name)
     return names
 
 
-def _scores(world, names, document, plugin=None, only=None):
-    feasible = world.nodes.mask_of(only or names)
-    scores = (plugin or PodTopologySpread()).score(world.view(document), world.cluster, feasible)
-    return [int(scores[world.nodes.row(name)]) for name in only or names]
+def _scores(placer, names, document, plugin=None, only=None):
+    feasible = placer.nodes.mask_of(only or names)
+    scores = (plugin or PodTopologySpread()).score(placer.view(document), placer.cluster, feasible)
+    return [int(scores[placer.nodes.row(name)]) for name in only or names]
 
 
-def test_by_default_nodes_without_a_zone_are_a_domain_of_their_own(world, pod):
-    names = _cluster(world, pod, (0, 5, 6), "11-")
-    selector = world.view(pod(topologySpreadConstraints=[_constraint(ZONE)])).spread[0].term.selector
-    world.cluster.default_selector = lambda _: selector
+def test_by_default_nodes_without_a_zone_are_a_domain_of_their_own(placer, pod):
+    names = _cluster(placer, pod, (0, 5, 6), "11-")
+    selector = placer.view(pod(topologySpreadConstraints=[_constraint(ZONE)])).spread[0].term.selector
+    placer.cluster.default_selector = lambda _: selector
     # Pods are weighted by ln(5) for nodes and ln(4) for zones; the skews add 2 and 4: 13, 21 and 12.
-    assert _scores(world, names, pod(labels={"app": "x"})) == [95, 57, 100]
+    assert _scores(placer, names, pod(labels={"app": "x"})) == [95, 57, 100]
 
 
 @pytest.mark.parametrize(
@@ -60,10 +60,10 @@ def test_by_default_nodes_without_a_zone_are_a_domain_of_their_own(world, pod):
         ((3, 0), "12", [_constraint(HOSTNAME, labels=None)], None, [100, 100]),
     ],
 )
-def test_soft_constraints(world, pod, counts, zones, constraints, only, expected):
-    names = _cluster(world, pod, counts, zones)
+def test_soft_constraints(placer, pod, counts, zones, constraints, only, expected):
+    names = _cluster(placer, pod, counts, zones)
     asking = pod(labels={"app": "x"}, topologySpreadConstraints=constraints)
-    assert _scores(world, names, asking, only=only) == expected
+    assert _scores(placer, names, asking, only=only) == expected
 
 
 HARD = "DoNotSchedule"
@@ -86,44 +86,44 @@ HARD = "DoNotSchedule"
         ((9, 0), "12", [_constraint(HOSTNAME)], "x", "ab"),
     ],
 )
-def test_hard_constraints(world, pod, counts, zones, constraints, labels, fit):
-    names = _cluster(world, pod, counts, zones)
+def test_hard_constraints(placer, pod, counts, zones, constraints, labels, fit):
+    names = _cluster(placer, pod, counts, zones)
     asking = pod(labels={"app": labels}, topologySpreadConstraints=constraints)
-    mask = PodTopologySpread().filter(world.view(asking), world.cluster)
-    assert "".join(n for n in names if mask is None or mask[world.nodes.row(n)]) == fit
+    mask = PodTopologySpread().filter(placer.view(asking), placer.cluster)
+    assert "".join(n for n in names if mask is None or mask[placer.nodes.row(n)]) == fit
 
 
-def test_a_node_that_the_pod_does_not_tolerate_counts_only_if_the_policy_says_so(world, pod):
-    _cluster(world, pod, (1,), "1")
-    world.node("b", labels={ZONE: "2"}, taints=[{"key": "k", "effect": "NoSchedule"}])
+def test_a_node_that_the_pod_does_not_tolerate_counts_only_if_the_policy_says_so(placer, pod):
+    _cluster(placer, pod, (1,), "1")
+    placer.node("b", labels={ZONE: "2"}, taints=[{"key": "k", "effect": "NoSchedule"}])
     for policy, fits in (("Ignore", False), ("Honor", True)):
         constraint = _constraint(ZONE, HARD, nodeTaintsPolicy=policy)
-        assert bool(world.decide(pod(labels={"app": "x"}, topologySpreadConstraints=[constraint])).node) is fits
+        assert bool(placer.decide(pod(labels={"app": "x"}, topologySpreadConstraints=[constraint])).node) is fits
 
 
-def test_labels_of_the_pod_narrow_what_is_counted(world, pod):
+def test_labels_of_the_pod_narrow_what_is_counted(placer, pod):
     for name in "ab":
-        world.node(name)
-    world.run(pod(labels={"app": "x", "version": "1"}), "a")
+        placer.node(name)
+    placer.run(pod(labels={"app": "x", "version": "1"}), "a")
     constraint = _constraint(HOSTNAME, HARD, matchLabelKeys=["version", "missing"])
     asking = {"labels": {"app": "x", "version": "2"}, "topologySpreadConstraints": [constraint]}
-    mask = PodTopologySpread().filter(world.view(pod(**asking)), world.cluster)
-    assert mask[world.nodes.row("a")]
+    mask = PodTopologySpread().filter(placer.view(pod(**asking)), placer.cluster)
+    assert mask[placer.nodes.row("a")]
 
 
-def test_preemption_may_help_on_a_node_that_fails_by_skew_before_it_lacks_a_label(world, pod):
+def test_preemption_may_help_on_a_node_that_fails_by_skew_before_it_lacks_a_label(placer, pod):
     selector = {"matchLabels": {"app": "x"}}
     hard = [
         {"topologyKey": key, "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule", "labelSelector": selector}
         for key in ("zone", "rack")
     ]
-    world.node("labelled", labels={"zone": "1", "rack": "1"})
-    world.node("no-rack", labels={"zone": "1"})
-    world.node("no-zone", labels={"rack": "1"})
-    world.node("cordoned", labels={"zone": "2", "rack": "2"}, unschedulable=True)
-    world.run(pod(labels={"app": "x"}), "labelled")
-    decision = world.decide(pod(labels={"app": "x"}, topologySpreadConstraints=hard))
-    assert [world.nodes.names[row] for row in decision.preemptible] == ["labelled", "no-rack"]
+    placer.node("labelled", labels={"zone": "1", "rack": "1"})
+    placer.node("no-rack", labels={"zone": "1"})
+    placer.node("no-zone", labels={"rack": "1"})
+    placer.node("cordoned", labels={"zone": "2", "rack": "2"}, unschedulable=True)
+    placer.run(pod(labels={"app": "x"}), "labelled")
+    decision = placer.decide(pod(labels={"app": "x"}, topologySpreadConstraints=hard))
+    assert [placer.nodes.names[row] for row in decision.preemptible] == ["labelled", "no-rack"]
 
 
 @pytest.mark.parametrize("counts", [(0, 0, 0, 0), (3, 0, 1, 9), (2, 1, 5, 0), (4, 4, 4, 1)])
@@ -146,9 +146,9 @@ def test_the_shortcut_for_hostnames_scores_like_the_general_formula(counts, max_
     assert PodTopologySpread().score(view, cluster, feasible).tolist() == general.tolist()
 
 
-def test_only_a_counted_pod_or_a_node_that_has_or_had_a_domain_can_help(world):
+def test_only_a_counted_pod_or_a_node_that_has_or_had_a_domain_can_help(placer):
     """Upstream's queueing hints of PodTopologySpread."""
-    plugin = next(each for each in world.profile.plugins() if each.name == "PodTopologySpread")
+    plugin = next(each for each in placer.profile.plugins() if each.name == "PodTopologySpread")
     constraint = {
         "maxSkew": 1,
         "topologyKey": "zone",
@@ -156,8 +156,8 @@ def test_only_a_counted_pod_or_a_node_that_has_or_had_a_domain_can_help(world):
         "labelSelector": {"matchLabels": {"app": "web"}},
     }
     waiting = PodView(make_pod(topologySpreadConstraints=[constraint]))
-    world.node("zoned", labels={"zone": "a"})
-    world.node("plain")
+    placer.node("zoned", labels={"zone": "a"})
+    placer.node("plain")
     for about, helps in (
         ({"pod": PodView(make_pod(labels={"app": "web"}))}, True),
         ({"pod": PodView(make_pod(labels={"app": "db"}))}, False),
@@ -166,4 +166,4 @@ def test_only_a_counted_pod_or_a_node_that_has_or_had_a_domain_can_help(world):
         ({"node": "deleted"}, True),
         ({"node": "plain", "before": make_node("plain", labels={"zone": "a"})}, True),
     ):
-        assert plugin.helped_by(waiting, Event(Change.ANY, "Any", **about), world.cluster) is helps
+        assert plugin.helped_by(waiting, Event(Change.ANY, "Any", **about), placer.cluster) is helps

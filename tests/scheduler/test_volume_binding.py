@@ -4,12 +4,11 @@ from kajitori.api.kinds import core, storage
 from kajitori.api.meta import condition_of
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.plugins.volumes import VolumeBinding
-from tests.support.scheduler.live import BINDING, STORAGE_CLASS, claim, node, pod, running, scenario, volume, with_claim
+from tests.support.scheduler.live import BINDING, STORAGE_CLASS, claim, node, pod, running, volume, with_claim
 
 STATIC = {**STORAGE_CLASS, "provisioner": "kubernetes.io/no-provisioner"}
 
 
-@scenario
 async def test_wait_for_first_consumer_claim_gets_the_node_and_the_pod_waits():
     async with running(node("a"), STORAGE_CLASS, claim(), with_claim("p")) as cluster:
         client = cluster.plane.client
@@ -24,7 +23,6 @@ async def test_wait_for_first_consumer_claim_gets_the_node_and_the_pod_waits():
         assert await cluster.node_of("p") == "a"
 
 
-@scenario
 async def test_volume_provisioned_outside_the_nodes_topology_is_rejected():
     async with running(node("a"), STORAGE_CLASS, claim(), with_claim("p")) as cluster:
         await cluster.add(node("b"), volume("pv", "b"))
@@ -37,7 +35,6 @@ async def test_volume_provisioned_outside_the_nodes_topology_is_rejected():
         assert await cluster.node_of("p") == "b"
 
 
-@scenario
 async def test_claim_gets_another_selected_node_if_its_node_is_deleted():
     async with running(node("a"), STORAGE_CLASS, claim(), with_claim("p")) as cluster:
         client = cluster.plane.client
@@ -48,7 +45,6 @@ async def test_claim_gets_another_selected_node_if_its_node_is_deleted():
         assert waiting["metadata"]["annotations"]["volume.kubernetes.io/selected-node"] == "b"
 
 
-@scenario
 async def test_a_provisioner_that_gives_up_lets_another_node_be_chosen():
     async with running(node("a"), STORAGE_CLASS, claim(), with_claim("p")) as cluster:
         patch = {"metadata": {"annotations": {"volume.kubernetes.io/selected-node": None}}}
@@ -58,7 +54,6 @@ async def test_a_provisioner_that_gives_up_lets_another_node_be_chosen():
         assert 'provisioning failed for PVC "data"' in message
 
 
-@scenario
 async def test_a_volume_that_exists_is_reserved_and_decides_about_the_node():
     existing = volume("pv", "b")
     async with running(node("a"), node("b"), STATIC, existing, claim(), with_claim("p")) as cluster:
@@ -71,7 +66,6 @@ async def test_a_volume_that_exists_is_reserved_and_decides_about_the_node():
         assert await cluster.node_of("p") == "b"
 
 
-@scenario
 async def test_provisioning_timeout_releases_the_reservation():
     async with running(node("a", cpu="1"), STORAGE_CLASS, claim(), with_claim("p")) as cluster:
         await cluster.clock.advance(601)
@@ -81,7 +75,6 @@ async def test_provisioning_timeout_releases_the_reservation():
         assert condition["reason"] == "SchedulerError"
 
 
-@scenario
 async def test_created_claim_requeues_its_pod():
     async with running(node("a"), STORAGE_CLASS, with_claim("p")) as cluster:
         message = condition_of(await cluster.get("p"), "PodScheduled")["message"]
@@ -94,7 +87,6 @@ async def test_created_claim_requeues_its_pod():
         assert await cluster.node_of("p") == "a"
 
 
-@scenario
 async def test_one_volume_is_not_given_to_two_pods_requeued_together():
     pods = [with_claim(f"ssd-{n}", f"data-{n}") for n in (1, 2)]
     for each in pods:
@@ -116,7 +108,6 @@ async def test_one_volume_is_not_given_to_two_pods_requeued_together():
         assert sorted((await cluster.placed()).values()) == ["a", "b"]
 
 
-@scenario
 async def test_pod_is_nominated_while_its_volume_is_provisioned():
     async with running(node("a"), STORAGE_CLASS, claim(), with_claim("p")) as cluster:
         assert (await cluster.get("p"))["status"]["nominatedNodeName"] == "a"
@@ -126,7 +117,6 @@ async def test_pod_is_nominated_while_its_volume_is_provisioned():
         assert "nominatedNodeName" not in (await cluster.get("p"))["status"]
 
 
-@scenario
 async def test_a_volume_is_free_again_when_its_pod_is_gone():
     async with running(node("a"), STATIC, volume("pv", "a"), claim(), with_claim("p")) as cluster:
         await cluster.plane.client.delete(core.POD, "p", "default", grace_period_s=0)
@@ -134,7 +124,6 @@ async def test_a_volume_is_free_again_when_its_pod_is_gone():
         assert cluster.scheduler._cluster.reserved_volumes == {}
 
 
-@scenario
 async def test_bind_timeout_is_configurable():
     profile = Profile().without("VolumeBinding").with_plugins(VolumeBinding(bind_timeout_s=5))
     async with running(node("a"), STORAGE_CLASS, claim(), with_claim("p"), profile=profile) as cluster:
@@ -143,7 +132,6 @@ async def test_bind_timeout_is_configurable():
         assert event["message"] == 'running PreBind plugin "VolumeBinding": binding volumes: context deadline exceeded'
 
 
-@scenario
 async def test_pod_is_scheduled_as_soon_as_storage_capacity_appears():
     driver = {
         "apiVersion": "storage.k8s.io/v1",
@@ -170,7 +158,6 @@ async def test_pod_is_scheduled_as_soon_as_storage_capacity_appears():
         assert waiting["metadata"]["annotations"]["volume.kubernetes.io/selected-node"] == "b"
 
 
-@scenario
 async def test_a_pod_whose_claim_was_deleted_keeps_the_better_reason():
     held = claim(storageClassName="")
     held["metadata"]["finalizers"] = ["example.com/wait"]
@@ -186,7 +173,6 @@ async def test_a_pod_whose_claim_was_deleted_keeps_the_better_reason():
             assert message == '0/1 nodes are available: persistentvolumeclaim "data" is being deleted. not found'
 
 
-@scenario
 async def test_volume_that_another_claim_got_meanwhile_is_left_to_it():
     async with running(node("a"), STATIC, volume("pv", "a"), claim()) as cluster:
         client = cluster.plane.client

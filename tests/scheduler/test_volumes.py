@@ -16,23 +16,23 @@ from kajitori.upstream.features import Features, using
 ONE_DISK = "1Gi"
 
 
-def _late(world, provisioner="kubernetes.io/no-provisioner"):
+def _late(placer, provisioner="kubernetes.io/no-provisioner"):
     found = {"provisioner": provisioner, "volumeBindingMode": "WaitForFirstConsumer"}
-    world.cluster.storage_classes[ObjectKey("", "late")] = found
+    placer.cluster.storage_classes[ObjectKey("", "late")] = found
 
 
-def _claim(world, name, size=ONE_DISK, **metadata):
+def _claim(placer, name, size=ONE_DISK, **metadata):
     spec = {
         "storageClassName": "late",
         "accessModes": ["ReadWriteOnce"],
         "resources": {"requests": {"storage": size}},
     }
     claim = {"metadata": {"name": name, "namespace": "default", **metadata}, "spec": spec}
-    world.cluster.claims[ObjectKey("default", name)] = claim
+    placer.cluster.claims[ObjectKey("default", name)] = claim
     return claim
 
 
-def _volume(world, name, node, size=ONE_DISK, phase="Available", **spec):
+def _volume(placer, name, node, size=ONE_DISK, phase="Available", **spec):
     expression = {"key": "kubernetes.io/hostname", "operator": "In", "values": [node]}
     affinity = {"required": {"nodeSelectorTerms": [{"matchExpressions": [expression]}]}}
     spec = {
@@ -43,7 +43,7 @@ def _volume(world, name, node, size=ONE_DISK, phase="Available", **spec):
         **spec,
     }
     volume = {"metadata": {"name": name}, "spec": spec, "status": {"phase": phase}}
-    world.cluster.volumes[ObjectKey("", name)] = volume
+    placer.cluster.volumes[ObjectKey("", name)] = volume
 
 
 def _using(pod, *names):
@@ -51,26 +51,26 @@ def _using(pod, *names):
     return pod(volumes=volumes)
 
 
-def test_two_claims_of_a_pod_need_two_volumes_on_one_node(world, pod):
-    _late(world)
+def test_two_claims_of_a_pod_need_two_volumes_on_one_node(placer, pod):
+    _late(placer)
     for node in "abc":
-        world.node(node)
+        placer.node(node)
     for name, node in (("a1", "a"), ("b1", "b"), ("b2", "b"), ("c1", "c")):
-        _volume(world, name, node)
-    _claim(world, "one")
-    _claim(world, "two")
+        _volume(placer, name, node)
+    _claim(placer, "one")
+    _claim(placer, "two")
     asking = _using(pod, "one", "two")
-    assert world.decide(asking).node == "b"
-    assert set(plan(PodView(asking), "b", world.cluster).taken.values()) == {"b1", "b2"}
+    assert placer.decide(asking).node == "b"
+    assert set(plan(PodView(asking), "b", placer.cluster).taken.values()) == {"b1", "b2"}
 
 
-def test_the_smallest_volume_that_is_large_enough_is_taken(world, pod):
-    _late(world)
-    world.node("a")
+def test_the_smallest_volume_that_is_large_enough_is_taken(placer, pod):
+    _late(placer)
+    placer.node("a")
     for name, size in (("huge", "9Gi"), ("small", "1Gi"), ("fair", "3Gi")):
-        _volume(world, name, "a", size)
-    _claim(world, "data", "2Gi")
-    assert plan(PodView(_using(pod, "data")), "a", world.cluster).taken == {ObjectKey("default", "data"): "fair"}
+        _volume(placer, name, "a", size)
+    _claim(placer, "data", "2Gi")
+    assert plan(PodView(_using(pod, "data")), "a", placer.cluster).taken == {ObjectKey("default", "data"): "fair"}
 
 
 @pytest.mark.parametrize(
@@ -84,48 +84,48 @@ def test_the_smallest_volume_that_is_large_enough_is_taken(world, pod):
         {"storageClassName": "else"},
     ],
 )
-def test_unsuitable_volumes_are_not_matched(world, pod, wrong):
-    _late(world)
-    world.node("a")
-    _volume(world, "pv", "a", **wrong)
-    _claim(world, "data")
-    assert world.decide(_using(pod, "data")).message == (
+def test_unsuitable_volumes_are_not_matched(placer, pod, wrong):
+    _late(placer)
+    placer.node("a")
+    _volume(placer, "pv", "a", **wrong)
+    _claim(placer, "data")
+    assert placer.decide(_using(pod, "data")).message == (
         "0/1 nodes are available: 1 node(s) didn't find available persistent volumes to bind."
     )
 
 
-def test_prebound_volume_is_the_only_choice(world, pod):
-    _late(world)
+def test_prebound_volume_is_the_only_choice(placer, pod):
+    _late(placer)
     for node in "ab":
-        world.node(node)
-    _volume(world, "free", "a")
-    _volume(world, "meant", "b", "5Gi", claimRef={"namespace": "default", "name": "data"})
-    _claim(world, "data")
-    assert world.decide(_using(pod, "data")).node == "b"
+        placer.node(node)
+    _volume(placer, "free", "a")
+    _volume(placer, "meant", "b", "5Gi", claimRef={"namespace": "default", "name": "data"})
+    _claim(placer, "data")
+    assert placer.decide(_using(pod, "data")).node == "b"
 
 
-def test_claim_with_a_selected_node_pins_all_its_pods(world, pod):
-    _late(world, "example.com/disk")
+def test_claim_with_a_selected_node_pins_all_its_pods(placer, pod):
+    _late(placer, "example.com/disk")
     for node in "ab":
-        world.node(node)
-    _claim(world, "data", annotations={"volume.kubernetes.io/selected-node": "b"})
-    assert world.decide(_using(pod, "data")).node == "b"
+        placer.node(node)
+    _claim(placer, "data", annotations={"volume.kubernetes.io/selected-node": "b"})
+    assert placer.decide(_using(pod, "data")).node == "b"
 
 
-def test_a_stale_selection_does_not_matter_where_nothing_is_provisioned(world, pod):
-    _late(world)
+def test_a_stale_selection_does_not_matter_where_nothing_is_provisioned(placer, pod):
+    _late(placer)
     for node in "ab":
-        world.node(node)
-    _volume(world, "pv", "a")
-    _claim(world, "data", annotations={"volume.kubernetes.io/selected-node": "b"})
-    assert world.decide(_using(pod, "data")).node == "a"
+        placer.node(node)
+    _volume(placer, "pv", "a")
+    _claim(placer, "data", annotations={"volume.kubernetes.io/selected-node": "b"})
+    assert placer.decide(_using(pod, "data")).node == "a"
 
 
-def test_a_claim_that_names_a_volume_without_being_bound_holds_its_pod_back(world, pod):
-    _late(world)
-    world.node("a")
-    _claim(world, "data")["spec"]["volumeName"] = "taken"
-    assert world.decide(_using(pod, "data")).message == (
+def test_a_claim_that_names_a_volume_without_being_bound_holds_its_pod_back(placer, pod):
+    _late(placer)
+    placer.node("a")
+    _claim(placer, "data")["spec"]["volumeName"] = "taken"
+    assert placer.decide(_using(pod, "data")).message == (
         "0/1 nodes are available: pod has unbound immediate PersistentVolumeClaims."
     )
 
@@ -142,149 +142,148 @@ def test_a_claim_that_names_a_volume_without_being_bound_holds_its_pod_back(worl
         ({"rbd": {"monitors": ["a"], "image": "x"}}, {"rbd": {"monitors": ["b"], "image": "x"}}, False),
     ],
 )
-def test_disk_is_used_twice_on_a_node_only_if_read_only(world, pod, source, other, clash):
-    world.node("a")
-    world.run(pod(volumes=[{"name": "v", **source}]), "a")
-    decision = world.decide(pod(volumes=[{"name": "v", **other}]))
+def test_disk_is_used_twice_on_a_node_only_if_read_only(placer, pod, source, other, clash):
+    placer.node("a")
+    placer.run(pod(volumes=[{"name": "v", **source}]), "a")
+    decision = placer.decide(pod(volumes=[{"name": "v", **other}]))
     assert bool(decision.node) is not clash
     if clash:
         assert decision.message == "0/1 nodes are available: 1 node(s) had no available disk."
 
 
-def test_legacy_zone_labels_match_the_new_ones(world, pod):
-    world.node("a", labels={"topology.kubernetes.io/zone": "1"})
-    world.node("b", labels={"topology.kubernetes.io/zone": "2"})
-    _late(world)
-    claim = _claim(world, "data", annotations={"pv.kubernetes.io/bind-completed": "yes"})
+def test_legacy_zone_labels_match_the_new_ones(placer, pod):
+    placer.node("a", labels={"topology.kubernetes.io/zone": "1"})
+    placer.node("b", labels={"topology.kubernetes.io/zone": "2"})
+    _late(placer)
+    claim = _claim(placer, "data", annotations={"pv.kubernetes.io/bind-completed": "yes"})
     claim["spec"]["volumeName"] = "pv"
     labels = {"failure-domain.beta.kubernetes.io/zone": "2"}
-    world.cluster.volumes[ObjectKey("", "pv")] = {"metadata": {"name": "pv", "labels": labels}, "spec": {}}
-    assert world.decide(_using(pod, "data")).node == "b"
+    placer.cluster.volumes[ObjectKey("", "pv")] = {"metadata": {"name": "pv", "labels": labels}, "spec": {}}
+    assert placer.decide(_using(pod, "data")).node == "b"
 
 
-def _capacity(world, name, topology, room, **more):
+def _capacity(placer, name, topology, room, **more):
     document = {"metadata": {"name": name}, "storageClassName": "late", "nodeTopology": topology, "capacity": room}
-    world.cluster.storage_capacities[ObjectKey("drivers", name)] = {**document, **more}
+    placer.cluster.storage_capacities[ObjectKey("drivers", name)] = {**document, **more}
 
 
 def _on(node):
     return {"matchLabels": {"kubernetes.io/hostname": node}}
 
 
-def _driver(world, reports=True):
-    _late(world, "disk.example.com")
-    world.cluster.csi_drivers[ObjectKey("", "disk.example.com")] = {"spec": {"storageCapacity": reports}}
+def _driver(placer, reports=True):
+    _late(placer, "disk.example.com")
+    placer.cluster.csi_drivers[ObjectKey("", "disk.example.com")] = {"spec": {"storageCapacity": reports}}
 
 
-def test_volume_is_provisioned_only_where_the_driver_has_capacity(world, pod):
-    _driver(world)
+def test_volume_is_provisioned_only_where_the_driver_has_capacity(placer, pod):
+    _driver(placer)
     for node in "abcd":
-        world.node(node)
-    _claim(world, "data", size="100Gi")
-    assert world.decide(_using(pod, "data")).message == (
+        placer.node(node)
+    _claim(placer, "data", size="100Gi")
+    assert placer.decide(_using(pod, "data")).message == (
         "0/4 nodes are available: 4 node(s) did not have enough free storage."
     )
-    _capacity(world, "small", _on("a"), "1Gi")
-    _capacity(world, "in-pieces", _on("b"), "1Ti", maximumVolumeSize="50Gi")
-    _capacity(world, "nowhere", None, "1Ti")
-    _capacity(world, "of-others", _on("c"), "1Ti", storageClassName="other")
-    assert not world.decide(_using(pod, "data")).node
-    _capacity(world, "large", {"matchExpressions": [{"key": "new", "operator": "Exists"}]}, "1Ti")
-    world.node("d", labels={"new": ""})
-    assert world.decide(_using(pod, "data")).node == "d"
+    _capacity(placer, "small", _on("a"), "1Gi")
+    _capacity(placer, "in-pieces", _on("b"), "1Ti", maximumVolumeSize="50Gi")
+    _capacity(placer, "nowhere", None, "1Ti")
+    _capacity(placer, "of-others", _on("c"), "1Ti", storageClassName="other")
+    assert not placer.decide(_using(pod, "data")).node
+    _capacity(placer, "large", {"matchExpressions": [{"key": "new", "operator": "Exists"}]}, "1Ti")
+    placer.node("d", labels={"new": ""})
+    assert placer.decide(_using(pod, "data")).node == "d"
 
 
-def test_capacity_is_checked_only_for_drivers_that_report_it(world, pod):
-    _driver(world)
+def test_capacity_is_checked_only_for_drivers_that_report_it(placer, pod):
+    _driver(placer)
     for node in "ab":
-        world.node(node)
-    _claim(world, "data")
-    _volume(world, "there-already", "b")
-    assert world.decide(_using(pod, "data")).node == "b"
-    _driver(world, reports=False)
-    world.node("b", unschedulable=True)
-    assert world.decide(_using(pod, "data")).node == "a"
+        placer.node(node)
+    _claim(placer, "data")
+    _volume(placer, "there-already", "b")
+    assert placer.decide(_using(pod, "data")).node == "b"
+    _driver(placer, reports=False)
+    placer.node("b", unschedulable=True)
+    assert placer.decide(_using(pod, "data")).node == "a"
 
 
-def _limited(world, driver, count):
+def _limited(placer, driver, count):
     drivers = [{"name": driver, "allocatable": {"count": count}}]
-    world.cluster.csi_nodes[ObjectKey("", "a")] = {"metadata": {"name": "a"}, "spec": {"drivers": drivers}}
+    placer.cluster.csi_nodes[ObjectKey("", "a")] = {"metadata": {"name": "a"}, "spec": {"drivers": drivers}}
 
 
-def test_migrated_in_tree_disks_count_against_the_csi_limit(world, pod):
-    world.node("a")
-    _limited(world, "ebs.csi.aws.com", 1)
+def test_migrated_in_tree_disks_count_against_the_csi_limit(placer, pod):
+    placer.node("a")
+    _limited(placer, "ebs.csi.aws.com", 1)
 
     def naming(disk):
         return pod(volumes=[{"name": "v", "awsElasticBlockStore": {"volumeID": disk}}])
 
     old = {"metadata": {"name": "old"}, "spec": {"awsElasticBlockStore": {"volumeID": "vol-1"}}}
-    world.cluster.volumes[ObjectKey("", "old")] = old
+    placer.cluster.volumes[ObjectKey("", "old")] = old
     bound = {"pv.kubernetes.io/bind-completed": "yes"}
-    _claim(world, "data", annotations=bound)["spec"]["volumeName"] = "old"
-    assert world.place(_using(pod, "data")) == "a"
-    assert world.decide(naming("vol-2")).message == "0/1 nodes are available: 1 node(s) exceed max volume count."
-    _limited(world, "ebs.csi.aws.com", 2)
-    assert world.place(naming("vol-2")) == "a"
+    _claim(placer, "data", annotations=bound)["spec"]["volumeName"] = "old"
+    assert placer.place(_using(pod, "data")) == "a"
+    assert placer.decide(naming("vol-2")).message == "0/1 nodes are available: 1 node(s) exceed max volume count."
+    _limited(placer, "ebs.csi.aws.com", 2)
+    assert placer.place(naming("vol-2")) == "a"
 
 
-def test_volume_being_detached_counts_against_the_limit(world, pod):
-    world.node("a")
-    _limited(world, "disk.example.com", 1)
+def test_volume_being_detached_counts_against_the_limit(placer, pod):
+    placer.node("a")
+    _limited(placer, "disk.example.com", 1)
     for name in ("old", "new"):
-        _volume(world, name, "a", csi={"driver": "disk.example.com", "volumeHandle": name})
+        _volume(placer, name, "a", csi={"driver": "disk.example.com", "volumeHandle": name})
         bound = {"pv.kubernetes.io/bind-completed": "yes"}
-        _claim(world, name, annotations=bound)["spec"]["volumeName"] = name
+        _claim(placer, name, annotations=bound)["spec"]["volumeName"] = name
     source = {"persistentVolumeName": "old"}
     attachment = {"spec": {"attacher": "disk.example.com", "nodeName": "a", "source": source}}
-    world.cluster.volume_attachments[ObjectKey("", "csi-1")] = attachment
-    assert world.decide(_using(pod, "new")).message == "0/1 nodes are available: 1 node(s) exceed max volume count."
-    assert world.decide(_using(pod, "old")).node == "a"
+    placer.cluster.volume_attachments[ObjectKey("", "csi-1")] = attachment
+    assert placer.decide(_using(pod, "new")).message == "0/1 nodes are available: 1 node(s) exceed max volume count."
+    assert placer.decide(_using(pod, "old")).node == "a"
 
 
-def test_a_driver_can_keep_pods_off_the_nodes_that_lack_it(world, pod):
-    world.node("a")
+def test_a_driver_can_keep_pods_off_the_nodes_that_lack_it(placer, pod):
+    placer.node("a")
     volume = pod(volumes=[{"name": "v", "awsElasticBlockStore": {"volumeID": "vol-1"}}])
-    world.cluster.csi_drivers[ObjectKey("", "ebs.csi.aws.com")] = {"spec": {"preventPodSchedulingIfMissing": True}}
+    placer.cluster.csi_drivers[ObjectKey("", "ebs.csi.aws.com")] = {"spec": {"preventPodSchedulingIfMissing": True}}
     message = "0/1 nodes are available: 1 ebs.csi.aws.com CSI driver is not installed on the node."
-    assert world.decide(volume).node == "a"
+    assert placer.decide(volume).node == "a"
     with using(Features(switched=frozenset({"VolumeLimitScaling"}))):
-        assert world.decide(volume).message == message
-        _limited(world, "ebs.csi.aws.com", 1)
-        assert world.decide(volume).node == "a"
+        assert placer.decide(volume).message == message
+        _limited(placer, "ebs.csi.aws.com", 1)
+        assert placer.decide(volume).node == "a"
 
 
 @pytest.mark.parametrize("allowed", "ab")
-def test_a_volume_is_provisioned_only_in_an_allowed_topology(world, pod, allowed):
-    _late(world, "disks.example")
+def test_a_volume_is_provisioned_only_in_an_allowed_topology(placer, pod, allowed):
+    _late(placer, "disks.example")
     term = {"matchLabelExpressions": [{"key": "kubernetes.io/hostname", "values": [allowed]}]}
-    world.cluster.storage_classes[ObjectKey("", "late")]["allowedTopologies"] = [term]
+    placer.cluster.storage_classes[ObjectKey("", "late")]["allowedTopologies"] = [term]
     for node in "ab":
-        world.node(node)
-    _claim(world, "data")
-    assert world.decide(_using(pod, "data")).node == allowed
+        placer.node(node)
+    _claim(placer, "data")
+    assert placer.decide(_using(pod, "data")).node == allowed
 
 
-def test_a_claim_may_use_every_node_that_any_capacity_object_selects(world):
-    _driver(world)
+def test_a_claim_may_use_every_node_that_any_capacity_object_selects(placer):
+    _driver(placer)
     for name, labels in zip(
         "abcdefg",
         ({}, {}, {"rack": "1", "ssd": ""}, {"rack": "2", "ssd": ""}, {"zone": "z"}, {"rack": "1"}, {"ssd": ""}),
         strict=True,
     ):
-        world.node(name, labels=labels)
+        placer.node(name, labels=labels)
     topologies = [
         _on("a"),
         _on("b"),
         *({"matchLabels": labels} for labels in ({"rack": "1", "ssd": ""}, {"rack": "2", "ssd": ""}, {"zone": "z"})),
     ]
     for number, topology in enumerate(topologies):
-        _capacity(world, str(number), topology, "2Gi")
-    rows = rows_with_space(_claim(world, "data"), world.cluster).nonzero()[0]
-    assert [world.nodes.names[row] for row in rows] == list("abcde")
+        _capacity(placer, str(number), topology, "2Gi")
+    rows = rows_with_space(_claim(placer, "data"), placer.cluster).nonzero()[0]
+    assert [placer.nodes.names[row] for row in rows] == list("abcde")
 
 
-@pytest.mark.anyio
 @pytest.mark.parametrize(
     ("reference", "notes"),
     [
@@ -312,16 +311,16 @@ def test_a_selected_node_is_released_unless_another_pod_shares_the_claim():
 @pytest.mark.parametrize(
     ("key", "helps"), [(("default", "data"), True), (("other", "data"), False), (("default", "other"), False)]
 )
-def test_only_a_change_of_its_own_claim_helps_a_pod(world, pod, key, helps):
+def test_only_a_change_of_its_own_claim_helps_a_pod(placer, pod, key, helps):
     event = Event(Change.ANY, "Any", claim=ObjectKey(*key))
-    assert volume_plugins.VolumeBinding().helped_by(PodView(_using(pod, "data")), event, world.cluster) is helps
+    assert volume_plugins.VolumeBinding().helped_by(PodView(_using(pod, "data")), event, placer.cluster) is helps
 
 
-def test_claims_that_are_still_to_be_provisioned_count_for_their_drivers_limit(world, pod):
-    _driver(world, reports=False)
-    world.node("a")
-    _limited(world, "disk.example.com", 1)
+def test_claims_that_are_still_to_be_provisioned_count_for_their_drivers_limit(placer, pod):
+    _driver(placer, reports=False)
+    placer.node("a")
+    _limited(placer, "disk.example.com", 1)
     for name in ("one", "two"):
-        _claim(world, name)
-    assert world.decide(_using(pod, "one")).node == "a"
-    assert "exceed max volume count" in world.decide(_using(pod, "one", "two")).message
+        _claim(placer, name)
+    assert placer.decide(_using(pod, "one")).node == "a"
+    assert "exceed max volume count" in placer.decide(_using(pod, "one", "two")).message

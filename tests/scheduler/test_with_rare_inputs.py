@@ -49,8 +49,8 @@ def test_an_error_of_one_pod_takes_its_whole_gang_back():
         *((storage.CSI_STORAGE_CAPACITY, {"capacity": "2"}, {"capacity": size}, size == "3") for size in "123"),
     ],
 )
-def test_only_more_room_for_volumes_wakes_pods(world, kind, old, new, helps):
-    assert StorageEvents(world.cluster).object_changed(kind, old, new) == (
+def test_only_more_room_for_volumes_wakes_pods(placer, kind, old, new, helps):
+    assert StorageEvents(placer.cluster).object_changed(kind, old, new) == (
         Event(Change.STORAGE, "StorageUpdate") if helps else None
     )
 
@@ -82,9 +82,9 @@ def test_a_dump_has_upstreams_format_also_for_deleted_nodes_and_nominations():
     assert summary == ["Dump of scheduling queue: activeQ:0; backoffQ:0; unschedulablePods:2"]
 
 
-def test_a_deleted_service_no_longer_spreads_its_pods(world):
+def test_a_deleted_service_no_longer_spreads_its_pods(placer):
     service = {"metadata": {"name": "a", "namespace": "default"}, "spec": {"selector": {"a": "b"}}}
-    selectors, pod = DefaultSelectors(world.cluster), PodView(make_pod(labels={"a": "b"}))
+    selectors, pod = DefaultSelectors(placer.cluster), PodView(make_pod(labels={"a": "b"}))
     for old, new in ((None, service), (service, None)):
         selectors.object_changed(core.SERVICE, old, new)
         assert (selectors.selector(pod) is None) == (new is None)
@@ -93,10 +93,10 @@ def test_a_deleted_service_no_longer_spreads_its_pods(world):
 @pytest.mark.parametrize(
     ("memory", "shares"), [("8Gi", [3 / 4, 1 / 8, 1 / 10]), ("0", [3 / 4, 1 / 10]), ("512Mi", [3 / 4, 1, 1 / 10])]
 )
-def test_balance_is_the_standard_deviation_of_the_resources_that_a_node_has(world, memory, shares):
-    world.node("a", memory=memory, pods="10")
+def test_balance_is_the_standard_deviation_of_the_resources_that_a_node_has(placer, memory, shares):
+    placer.node("a", memory=memory, pods="10")
     scores = BalancedAllocation((("cpu", 1), ("memory", 1), ("pods", 1))).score(
-        PodView(make_pod("p", "3", "1Gi")), world.cluster, world.nodes.alive
+        PodView(make_pod("p", "3", "1Gi")), placer.cluster, placer.nodes.alive
     )
     assert scores[0] == 50 + (int(100 * (1 - pstdev(shares))) - 50) // 2
 

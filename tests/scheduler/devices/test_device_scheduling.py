@@ -1,7 +1,5 @@
 """Pods with claims, through the scheduler and an API server."""
 
-import asyncio
-
 import pytest
 
 from kajitori.api.kinds.core import POD
@@ -20,9 +18,7 @@ from tests.support.devices import (
     uses,
     wanted,
 )
-from tests.support.scheduler.live import node, pod, running, scenario
-
-pytestmark = pytest.mark.anyio
+from tests.support.scheduler.live import node, pod, running
 
 GPU = "example.com/gpu"
 
@@ -46,7 +42,6 @@ def with_gpus(name, count):
     return document
 
 
-@scenario
 async def test_concurrent_pods_get_different_devices_and_the_last_waits_for_one():
     names = [f"p{number}" for number in range(5)]
     devices = [resource_slice(name, "x", "y") for name in "ab"]
@@ -68,7 +63,6 @@ async def test_concurrent_pods_get_different_devices_and_the_last_waits_for_one(
         assert await cluster.node_of("p4") == placed["p0"]
 
 
-@scenario
 async def test_pods_that_share_a_claim_go_to_its_node():
     pods = [pod(f"p{number}", "0", **uses("shared")) for number in range(6)]
     async with running(node("a"), node("b"), device_class(), resource_claim("shared"), *pods) as cluster:
@@ -78,7 +72,6 @@ async def test_pods_that_share_a_claim_go_to_its_node():
         assert len(consumers_of(await claim_named(cluster, "shared"))) == 6
 
 
-@scenario
 async def test_the_node_with_the_preferred_subrequest_wins():
     options = [{"name": size, **wanted(f'{attribute("size")} == "{size}"')} for size in ("large", "small")]
     slices = [resource_slice(name, device("x", {"size": "large" if name == "c" else "small"})) for name in "abcd"]
@@ -87,21 +80,18 @@ async def test_the_node_with_the_preferred_subrequest_wins():
         assert await cluster.node_of("p") == "c"
 
 
-def test_a_faulty_selector_fails_only_its_own_pod(caplog):
+async def test_a_faulty_selector_fails_only_its_own_pod(caplog):
     claims = resource_claim("bad", request(selector=attribute("missing"))), resource_claim("good")
     pods = pod("bad", **uses("bad")), pod("good", **uses("good"))
 
-    async def main():
-        async with running(node("a"), device_class(), resource_slice("a", "x"), *claims, *pods) as cluster:
-            assert await cluster.placed() == {"bad": "", "good": "a"}
-            return await message_of(cluster, "bad")
-
     why = "claim default/bad: selector #0: CEL runtime error: no such key: missing"
-    assert asyncio.run(main()) == f'running "DynamicResources" filter plugin: {why}'
+    async with running(node("a"), device_class(), resource_slice("a", "x"), *claims, *pods) as cluster:
+        assert await cluster.placed() == {"bad": "", "good": "a"}
+        result = await message_of(cluster, "bad")
+    assert result == f'running "DynamicResources" filter plugin: {why}'
     assert "Traceback" not in caplog.text
 
 
-@scenario
 async def test_an_unused_claim_on_a_node_that_is_gone_is_allocated_again():
     elsewhere = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["gone"]}]}
     result = {"request": "gpu", "driver": DRIVER, "pool": "gone", "device": "x"}
@@ -113,31 +103,27 @@ async def test_an_unused_claim_on_a_node_that_is_gone_is_allocated_again():
 
 
 @pytest.mark.parametrize(("outcome", "final"), [("Attached", "slow"), ("Broken", "plain"), ("", "plain")])
-def test_binding_waits_for_the_conditions_and_starts_over_after_a_failure_or_timeout(outcome, final):
+async def test_binding_waits_for_the_conditions_and_starts_over_after_a_failure_or_timeout(outcome, final):
     slow = device("slow", bindingConditions=["Attached"], bindingFailureConditions=["Broken"])
     objects = node("a"), device_class(), resource_slice("a", slow), resource_claim("c"), pod("p", **uses("c"))
 
-    async def scenario():
-        async with running(*objects) as cluster:
-            await cluster.add(resource_slice("other", "plain", allNodes=True))
-            await cluster.clock.advance(60)
-            assert await cluster.node_of("p") == ""
-            assert await cluster.events("BindingConditionsPending")
-            assert (await cluster.get("p"))["status"]["nominatedNodeName"] == "a"
-            if outcome:
-                condition = {"type": outcome, "status": "True", "reason": "R", "message": ""}
-                conditions = [condition | {"lastTransitionTime": "2030-01-01T00:00:00Z"}]
-                report = {"driver": DRIVER, "pool": "a", "device": "slow", "conditions": conditions}
-                await set_status(cluster, "c", devices=[report])
-            else:
-                await cluster.clock.advance(560)
-            assert await cluster.node_of("p") == "a"
-            assert allocated_devices(allocation_of(await claim_named(cluster, "c")))[0]["device"] == final
-
-    asyncio.run(scenario())
+    async with running(*objects) as cluster:
+        await cluster.add(resource_slice("other", "plain", allNodes=True))
+        await cluster.clock.advance(60)
+        assert await cluster.node_of("p") == ""
+        assert await cluster.events("BindingConditionsPending")
+        assert (await cluster.get("p"))["status"]["nominatedNodeName"] == "a"
+        if outcome:
+            condition = {"type": outcome, "status": "True", "reason": "R", "message": ""}
+            conditions = [condition | {"lastTransitionTime": "2030-01-01T00:00:00Z"}]
+            report = {"driver": DRIVER, "pool": "a", "device": "slow", "conditions": conditions}
+            await set_status(cluster, "c", devices=[report])
+        else:
+            await cluster.clock.advance(560)
+        assert await cluster.node_of("p") == "a"
+        assert allocated_devices(allocation_of(await claim_named(cluster, "c")))[0]["device"] == final
 
 
-@scenario
 async def test_an_extended_resource_comes_from_a_class_where_no_device_plugin_has_it():
     plugin = node("plugin")
     plugin["status"]["allocatable"][GPU] = "1"
@@ -155,7 +141,6 @@ async def test_an_extended_resource_comes_from_a_class_where_no_device_plugin_ha
         }
 
 
-@scenario
 async def test_the_claim_for_extended_resources_is_deleted_when_the_binding_fails():
     slow = device("slow", bindingConditions=["Attached"], bindingFailureConditions=["Broken"])
     objects = node("a"), device_class(extendedResourceName=GPU), resource_slice("a", slow), with_gpus("p", 1)
@@ -169,7 +154,7 @@ async def test_the_claim_for_extended_resources_is_deleted_when_the_binding_fail
 
 
 @pytest.mark.parametrize(("strategy", "expected"), [("MostAllocated", "bbaaa"), ("LeastAllocated", "aabaa")])
-def test_the_scoring_strategy_counts_the_devices_of_an_extended_resource(strategy, expected):
+async def test_the_scoring_strategy_counts_the_devices_of_an_extended_resource(strategy, expected):
     """Node a has five devices of the class. Node b has two, and four of another model."""
     arguments = {"scoringStrategy": {"type": strategy, "resources": [{"name": GPU, "weight": 1}]}}
     document = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
@@ -178,16 +163,13 @@ def test_the_scoring_strategy_counts_the_devices_of_an_extended_resource(strateg
     slices = resource_slice("a", *gpus[:5]), resource_slice("b", *gpus[3:])
     new = device_class(extendedResourceName=GPU, selectors=wanted(f'{attribute("model")} == "new"')["selectors"])
 
-    async def nodes_in_order():
-        async with running(node("a"), node("b"), new, *slices, profiles=configuration_of(document).profiles) as cluster:
-            for number in range(5):
-                await cluster.add(with_gpus(f"p{number}", 1))
-            return "".join((await cluster.placed()).values())
-
-    assert asyncio.run(nodes_in_order()) == expected
+    async with running(node("a"), node("b"), new, *slices, profiles=configuration_of(document).profiles) as cluster:
+        for number in range(5):
+            await cluster.add(with_gpus(f"p{number}", 1))
+        result = "".join((await cluster.placed()).values())
+    assert result == expected
 
 
-@scenario
 async def test_a_changed_or_deleted_slice_counts_at_once():
     first = (resource_claim("p"), pod("p", "0", **uses("p")))
     async with running(node("a"), device_class(), old := resource_slice("a"), *first) as cluster:

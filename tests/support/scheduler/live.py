@@ -96,10 +96,6 @@ async def running(*objects, client=None, **settings):
             await cluster.stop()
 
 
-def scenario(function):
-    return lambda: asyncio.run(function())
-
-
 STORAGE_CLASS = {
     "apiVersion": "storage.k8s.io/v1",
     "kind": "StorageClass",
