@@ -1,7 +1,6 @@
 """Checks the pages for users: their examples are files that are run here, and their links have a target."""
 
 import ast
-import asyncio
 import importlib
 import re
 from pathlib import Path
@@ -141,19 +140,14 @@ def test_the_definitions_of_images_can_be_built(tmp_path):
     assert {"hello:1", "probe:1", "notes-web:1"} <= {read_definition(path).name for path in definitions}
 
 
-def test_the_first_application_serves():
-    async def scenario():
-        async with simulated_cluster() as cluster:
-            await cluster.apply((ROOT / "examples" / "hello" / "app.yaml").read_text())
-            await cluster.advance(5)
-            deployment = await cluster.client.get(DEPLOYMENT, "hello", "default")
-            assert deployment["status"]["availableReplicas"] == 3
-            slices = await cluster.client.list(
-                ENDPOINT_SLICE, "default", label_selector="kubernetes.io/service-name=hello"
-            )
-            assert [len(found["endpoints"]) for found in slices.items] == [3]
-
-    asyncio.run(scenario())
+async def test_the_first_application_serves():
+    async with simulated_cluster() as cluster:
+        await cluster.apply((ROOT / "examples" / "hello" / "app.yaml").read_text())
+        await cluster.advance(5)
+        deployment = await cluster.client.get(DEPLOYMENT, "hello", "default")
+        assert deployment["status"]["availableReplicas"] == 3
+        slices = await cluster.client.list(ENDPOINT_SLICE, "default", label_selector="kubernetes.io/service-name=hello")
+        assert [len(found["endpoints"]) for found in slices.items] == [3]
 
 
 WEBSITES = """
@@ -173,20 +167,17 @@ metadata: {name: shop}
 """
 
 
-def test_the_snippets_about_controllers_work():
+async def test_the_snippets_about_controllers_work():
     page = (ROOT / "docs/tutorials/controllers.md").read_text()
     kind, election = re.findall(r"^```python\n((?:import|from kajitori).*?)^```", page, re.MULTILINE | re.DOTALL)
 
-    async def scenario():
-        async with simulated_cluster(nodes=1) as cluster:
-            names = {"ControllerManager": ControllerManager, "NamespaceExpiry": NamespaceExpiry}
-            names |= {"client": cluster.client, "clock": cluster.clock}
-            exec(kind + election, names)
-            await cluster.apply(WEBSITES)
-            assert (await cluster.client.get(names["WEBSITE"], "shop", "default"))["kind"] == "Website"
-            cluster.start(names["manager"].run())
-            await cluster.advance(5)
-            lease = await cluster.client.get(LEASE, "namespace-expiry", "kube-system")
-            assert lease["spec"]["holderIdentity"] == names["election"]._identity
-
-    asyncio.run(scenario())
+    async with simulated_cluster(nodes=1) as cluster:
+        names = {"ControllerManager": ControllerManager, "NamespaceExpiry": NamespaceExpiry}
+        names |= {"client": cluster.client, "clock": cluster.clock}
+        exec(kind + election, names)
+        await cluster.apply(WEBSITES)
+        assert (await cluster.client.get(names["WEBSITE"], "shop", "default"))["kind"] == "Website"
+        cluster.start(names["manager"].run())
+        await cluster.advance(5)
+        lease = await cluster.client.get(LEASE, "namespace-expiry", "kube-system")
+        assert lease["spec"]["holderIdentity"] == names["election"]._identity

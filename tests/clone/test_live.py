@@ -1,6 +1,5 @@
 """Copies of a running cluster."""
 
-import asyncio
 from contextlib import suppress
 from pathlib import Path
 
@@ -63,23 +62,20 @@ async def drained(cluster):
     return sorted(f"{p['metadata']['labels']['app']} {p['status']['phase']} {p['spec'].get('nodeName')}" for p in pods)
 
 
-def test_a_drain_has_the_same_result_in_the_original_and_in_the_copy(tmp_path):
-    async def scenario():
-        async with simulated_cluster(nodes=0) as original:
-            for obj in objects_in(MANIFESTS):
-                await (original.client.create(NODE, obj) if obj["kind"] == "Node" else original.apply(obj))
-            await original.advance(20)
-            for name in ("a-2", "b-1"):
-                await original.client.patch(NODE, name, {"spec": {"unschedulable": None}})
-            await original.advance(1)
-            source = await live.read_cluster(client := OnlyReads(original.client), "the original")
-            assert client.has_expired
-            async with running(build_copy(source, original.clock.now()), tmp_path) as copy:
-                await copy.advance(60)
-                assert places(await pods_of(copy.client)) == places(await pods_of(original.client))
-                return await drained(original), await drained(copy)
-
-    in_original, in_copy = asyncio.run(scenario())
+async def test_a_drain_has_the_same_result_in_the_original_and_in_the_copy(tmp_path):
+    async with simulated_cluster(nodes=0) as original:
+        for obj in objects_in(MANIFESTS):
+            await (original.client.create(NODE, obj) if obj["kind"] == "Node" else original.apply(obj))
+        await original.advance(20)
+        for name in ("a-2", "b-1"):
+            await original.client.patch(NODE, name, {"spec": {"unschedulable": None}})
+        await original.advance(1)
+        source = await live.read_cluster(client := OnlyReads(original.client), "the original")
+        assert client.has_expired
+        async with running(build_copy(source, original.clock.now()), tmp_path) as copy:
+            await copy.advance(60)
+            assert places(await pods_of(copy.client)) == places(await pods_of(original.client))
+            in_original, in_copy = await drained(original), await drained(copy)
     assert in_copy == in_original
     assert in_copy == [
         *("agent Running a-1", "agent Running a-2", "agent Running b-1", "db Running a-2", "guarded Running a-1"),
@@ -87,24 +83,21 @@ def test_a_drain_has_the_same_result_in_the_original_and_in_the_copy(tmp_path):
     ]
 
 
-def test_a_viewer_gets_a_copy_if_nodes_can_be_listed():
-    async def scenario():
-        async with simulated_cluster(nodes=1) as cluster:
-            await cluster.apply(VIEWER)
-            with pytest.raises(CloneError, match=r"cannot list the nodes of prod: .*forbidden"):
-                await live.read_cluster(cluster.client_of("viewer"), "prod")
-            await cluster.apply(SEES_NODES)
-            await cluster.advance(1)
-            return build_copy(await live.read_cluster(cluster.client_of("viewer"), "prod"), NOW_S)
-
-    copy = asyncio.run(scenario())
+async def test_a_viewer_gets_a_copy_if_nodes_can_be_listed():
+    async with simulated_cluster(nodes=1) as cluster:
+        await cluster.apply(VIEWER)
+        with pytest.raises(CloneError, match=r"cannot list the nodes of prod: .*forbidden"):
+            await live.read_cluster(cluster.client_of("viewer"), "prod")
+        await cluster.apply(SEES_NODES)
+        await cluster.advance(1)
+        copy = build_copy(await live.read_cluster(cluster.client_of("viewer"), "prod"), NOW_S)
     assert list(stored(copy, "Node")) == ["simulated-1"]
     assert "  secrets: status 403\n" in copy.report.text()
     assert "  pods.metrics.k8s.io\n" in copy.report.text()
 
 
 @pytest.mark.parametrize("failing", ["/apis/policy/v1", "poddisruptionbudgets", "customresourcedefinitions"])
-def test_a_built_in_kind_that_cannot_be_read_fails_the_copy(failing):
+async def test_a_built_in_kind_that_cannot_be_read_fails_the_copy(failing):
     class Overloaded(OnlyReads):
         async def raw(self, method, path, headers=None):
             is_down = path in (failing, "/apis/metrics.k8s.io/v1beta1")
@@ -115,9 +108,6 @@ def test_a_built_in_kind_that_cannot_be_read_fails_the_copy(failing):
                 raise TooManyRequests("overloaded")
             return await super().list(resource, *arguments, **options)
 
-    async def scenario():
-        async with simulated_cluster(nodes=0) as cluster:
-            with pytest.raises(CloneError, match=f"{failing.removeprefix('/apis/')} of prod.*overloaded"):
-                await live.read_cluster(Overloaded(cluster.client), "prod")
-
-    asyncio.run(scenario())
+    async with simulated_cluster(nodes=0) as cluster:
+        with pytest.raises(CloneError, match=f"{failing.removeprefix('/apis/')} of prod.*overloaded"):
+            await live.read_cluster(Overloaded(cluster.client), "prod")

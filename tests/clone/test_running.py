@@ -1,7 +1,7 @@
 """The copy of a managed cluster's dump, with all controllers at work."""
 
-import asyncio
 import logging
+from contextlib import asynccontextmanager
 
 import pytest
 
@@ -27,17 +27,15 @@ data: {rules.yaml: "pods: [{labels: {job: train}, runsFor: 1s}, {labels: {app: d
 
 
 @pytest.fixture
-def play(tmp_path, caplog):
-    def run(scenario, copy=None):
-        async def main():
-            async with running(copy or managed(), tmp_path) as cluster:
-                await cluster.advance(2)
-                await scenario(cluster)
-
-        asyncio.run(main())
+def running_copy(tmp_path, caplog):
+    @asynccontextmanager
+    async def start(copy=None):
+        async with running(copy or managed(), tmp_path) as cluster:
+            await cluster.advance(2)
+            yield cluster
         assert [each.getMessage() for each in caplog.records if each.levelno >= logging.WARNING] == []
 
-    return run
+    return start
 
 
 @pytest.mark.parametrize(
@@ -50,12 +48,12 @@ def play(tmp_path, caplog):
     ],
     ids=lambda kinds: "-".join(kinds) or "whole",
 )
-def test_no_pod_moves_or_changes_by_itself(play, without):
+async def test_no_pod_moves_or_changes_by_itself(running_copy, without):
     copy = managed(without=without)
     before = stored(copy, "Pod")
     original = {name_of(obj): obj for obj in read_dump(DUMP).objects if obj["kind"] == "Pod"}
 
-    async def scenario(cluster):
+    async with running_copy(copy) as cluster:
         await cluster.advance(minutes=6)
         after = await pods_of(cluster.client)
         assert places(after) == places(original)
@@ -64,11 +62,9 @@ def test_no_pod_moves_or_changes_by_itself(play, without):
         nodes = (await cluster.client.list(NODE)).items
         assert [name_of(node) for node in nodes if not condition_is(node, "Ready")] == ["lost"]
 
-    play(scenario, copy)
 
-
-def test_an_evicted_pod_follows_its_volume_within_its_zone(play):
-    async def scenario(cluster):
+async def test_an_evicted_pod_follows_its_volume_within_its_zone(running_copy):
+    async with running_copy() as cluster:
         await cluster.client.patch(NODE, "a-1", {"spec": {"unschedulable": True}})
         await evict(cluster.client, (await pods_of(cluster.client))["db-0"])
         await cluster.advance(10)
@@ -76,11 +72,9 @@ def test_an_evicted_pod_follows_its_volume_within_its_zone(play):
         assert (pod["spec"]["nodeName"], is_ready(pod)) == ("a-2", True)
         assert [each["spec"]["nodeName"] for each in (await cluster.client.list(VOLUME_ATTACHMENT)).items] == ["a-2"]
 
-    play(scenario)
 
-
-def test_the_loss_of_a_zone_moves_pods_except_those_with_a_volume_there(play):
-    async def scenario(cluster):
+async def test_the_loss_of_a_zone_moves_pods_except_those_with_a_volume_there(running_copy):
+    async with running_copy(managed(without=("Secret",))) as cluster:
         for name in ("a-1", "a-2"):
             await cluster.client.delete(NODE, name)
         await cluster.advance(60)
@@ -93,11 +87,9 @@ def test_the_loss_of_a_zone_moves_pods_except_those_with_a_volume_there(play):
         assert "nodeName" not in pods["db-0"]["spec"]
         assert "proxy-a-1" not in pods
 
-    play(scenario, managed(without=("Secret",)))
 
-
-def test_pods_return_with_their_node_as_they_were(play):
-    async def scenario(cluster):
+async def test_pods_return_with_their_node_as_they_were(running_copy):
+    async with running_copy() as cluster:
         await cluster.fail_node("a-1")
         await cluster.fail_node("a-2")
         await cluster.advance(5)
@@ -108,11 +100,10 @@ def test_pods_return_with_their_node_as_they_were(play):
         pods = await pods_of(cluster.client)
         assert [is_ready(pods[name]) for name in ("web-ready", "web-crashing", "web-lost")] == [True, False, True]
 
-    play(scenario)
 
-
-def test_a_rule_or_a_new_image_ends_the_hold_on_a_pod(play):
-    async def scenario(cluster):
+async def test_a_rule_or_a_new_image_ends_the_hold_on_a_pod(running_copy):
+    before = stored(copy := managed(), "Pod")
+    async with running_copy(copy) as cluster:
         await cluster.apply(RULES)
         image = {"spec": {"containers": [{"name": "main", "image": "plain:2"}]}}
         await cluster.client.patch(POD, "pulling", image, "shop", patch_type=PatchType.STRATEGIC)
@@ -123,12 +114,9 @@ def test_a_rule_or_a_new_image_ends_the_hold_on_a_pod(play):
         assert pods["pulling"]["status"]["podIP"] not in {pod["status"].get("podIP") for pod in before.values()}
         assert pods["db-0"]["status"]["containerStatuses"][0]["restartCount"] == 0
 
-    before = stored(copy := managed(), "Pod")
-    play(scenario, copy)
 
-
-def test_a_rollout_is_not_blocked_by_a_webhook_that_is_installed_again(play):
-    async def scenario(cluster):
+async def test_a_rollout_is_not_blocked_by_a_webhook_that_is_installed_again(running_copy):
+    async with running_copy() as cluster:
         assert (await cluster.client.list(VALIDATING_WEBHOOK_CONFIGURATION)).items == []
         await cluster.apply(
             [obj for obj in read_dump(DUMP).objects if name_of(obj) == "guard" and obj["metadata"].pop("uid")]
@@ -140,11 +128,9 @@ def test_a_rollout_is_not_blocked_by_a_webhook_that_is_installed_again(play):
         status = (await cluster.client.get(DEPLOYMENT, "web", "shop"))["status"]
         assert (status["updatedReplicas"], status["availableReplicas"]) == (3, 3)
 
-    play(scenario)
 
-
-def test_services_keep_addresses_outside_the_range_and_can_be_changed(play):
-    async def scenario(cluster):
+async def test_services_keep_addresses_outside_the_range_and_can_be_changed(running_copy):
+    async with running_copy() as cluster:
         service = await cluster.client.patch(SERVICE, "web", {"spec": {"sessionAffinity": "ClientIP"}}, "shop")
         assert (service["spec"]["clusterIPs"], service["spec"]["ports"][0]["nodePort"]) == (["172.20.3.4"], 40000)
         assert service["status"]["loadBalancer"]["ingress"] == [{"hostname": "lb.example.com"}]
@@ -155,17 +141,13 @@ def test_services_keep_addresses_outside_the_range_and_can_be_changed(play):
         assert list(map(name_of, (await cluster.client.list(SERVICE)).items)) == ["kubernetes"]
         assert list(map(name_of, (await cluster.client.list(STORAGE_CLASS)).items)) == ["gp3"]
 
-    play(scenario)
 
-
-def test_custom_resources_are_served_as_they_were_read_and_own_their_pods(play):
+async def test_custom_resources_are_served_as_they_were_read_and_own_their_pods(running_copy):
     queues = Resource(group="example.com", version="v2", kind="Queue", plural="queues")
 
-    async def scenario(cluster):
+    async with running_copy() as cluster:
         assert (await cluster.client.get(queues, "orders", "shop"))["size"] == 3
         assert (await cluster.client.raw("GET", "/apis/example.com/v1/queues"))[0] == 404
         await cluster.client.delete(queues, "orders", "shop")
         await cluster.advance(5)
         assert {"orders-0", "unread-0"} & (await pods_of(cluster.client)).keys() == {"unread-0"}
-
-    play(scenario)

@@ -40,18 +40,15 @@ def test_a_task_that_never_waits_leaves_the_host_its_turn(loop):
     assert settle(loop) is None and task.cancelled()
 
 
-def test_it_runs_within_a_callback_of_another_loop(loop):
+async def test_it_runs_within_a_callback_of_another_loop(loop):
     async def current():
         return asyncio.get_running_loop()
 
-    async def host():
-        task, seen = loop.create_task(current()), []
-        asyncio.get_running_loop().call_soon(lambda: seen.append((settle(loop), asyncio.get_running_loop())))
-        await asyncio.sleep(0)
-        assert seen == [(None, asyncio.get_running_loop())]
-        return task.result()
-
-    assert asyncio.run(host()) is loop
+    task, seen = loop.create_task(current()), []
+    asyncio.get_running_loop().call_soon(lambda: seen.append((settle(loop), asyncio.get_running_loop())))
+    await asyncio.sleep(0)
+    assert seen == [(None, asyncio.get_running_loop())]
+    assert task.result() is loop
 
 
 def test_work_for_a_thread_runs_inline_and_a_connection_fails(loop):

@@ -1,6 +1,7 @@
 """The work queue: a key waits once, is worked on by one, and fails ever more slowly."""
 
 import asyncio
+from contextlib import asynccontextmanager
 
 from hypothesis import given
 from hypothesis import strategies as st
@@ -10,36 +11,30 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.kit.workqueue import WorkQueue
 
 
-def with_queue(scenario, backoff=None):
-    async def main():
-        clock = VirtualClock()
-        queue = WorkQueue(clock, backoff)
-        await scenario(queue, clock)
-        queue.close()
-
-    asyncio.run(main())
+@asynccontextmanager
+async def work_queue(backoff=None):
+    clock = VirtualClock()
+    queue = WorkQueue(clock, backoff)
+    yield queue, clock
+    queue.close()
 
 
-def test_keys_come_in_the_order_they_were_added():
-    async def scenario(queue, clock):
+async def test_keys_come_in_the_order_they_were_added():
+    async with work_queue() as (queue, _clock):
         for key in "abc":
             queue.add(key)
         assert [await queue.get() for _ in range(3)] == ["a", "b", "c"]
 
-    with_queue(scenario)
 
-
-def test_queued_key_is_deduplicated():
-    async def scenario(queue, clock):
+async def test_queued_key_is_deduplicated():
+    async with work_queue() as (queue, _clock):
         queue.add("a")
         queue.add("a")
         assert len(queue) == 1
 
-    with_queue(scenario)
 
-
-def test_key_added_during_processing_is_requeued_when_done():
-    async def scenario(queue, clock):
+async def test_key_added_during_processing_is_requeued_when_done():
+    async with work_queue() as (queue, _clock):
         queue.add("a")
         await queue.get()
         queue.add("a")
@@ -51,22 +46,18 @@ def test_key_added_during_processing_is_requeued_when_done():
         queue.done("a")
         assert len(queue) == 0
 
-    with_queue(scenario)
 
-
-def test_a_waiting_worker_is_woken():
-    async def scenario(queue, clock):
+async def test_a_waiting_worker_is_woken():
+    async with work_queue() as (queue, clock):
         workers = [asyncio.ensure_future(queue.get()) for _ in range(2)]
         await clock.settle()
         queue.add("a")
         queue.add("b")
         assert sorted(await asyncio.gather(*workers)) == ["a", "b"]
 
-    with_queue(scenario)
 
-
-def test_a_worker_cancelled_as_it_is_woken_passes_the_key_on():
-    async def scenario(queue, clock):
+async def test_a_worker_cancelled_as_it_is_woken_passes_the_key_on():
+    async with work_queue() as (queue, clock):
         first = asyncio.ensure_future(queue.get())
         second = asyncio.ensure_future(queue.get())
         await clock.settle()
@@ -75,11 +66,9 @@ def test_a_worker_cancelled_as_it_is_woken_passes_the_key_on():
         await clock.settle()
         assert second.result() == "a"
 
-    with_queue(scenario)
 
-
-def test_of_two_delays_the_earlier_wins():
-    async def scenario(queue, clock):
+async def test_of_two_delays_the_earlier_wins():
+    async with work_queue() as (queue, clock):
         queue.add_after("a", 10)
         queue.add_after("a", 5)
         queue.add_after("a", 20)
@@ -90,19 +79,15 @@ def test_of_two_delays_the_earlier_wins():
         await clock.advance(60)
         assert len(queue) == 0
 
-    with_queue(scenario)
 
-
-def test_zero_delay_adds_immediately():
-    async def scenario(queue, clock):
+async def test_zero_delay_adds_immediately():
+    async with work_queue() as (queue, _clock):
         queue.add_after("a", 0)
         assert len(queue) == 1
 
-    with_queue(scenario)
 
-
-def test_failures_back_off_until_forgotten():
-    async def scenario(queue, clock):
+async def test_failures_back_off_until_forgotten():
+    async with work_queue(Backoff(initial_s=1, max_s=8)) as (queue, clock):
         waits = []
         for _ in range(5):
             queue.add_failed("a")
@@ -117,22 +102,18 @@ def test_failures_back_off_until_forgotten():
         queue.forget("a")
         assert queue.failures("a") == 0
 
-    with_queue(scenario, Backoff(initial_s=1, max_s=8))
 
-
-def test_closing_lets_no_timer_fire():
-    async def scenario(queue, clock):
+async def test_closing_lets_no_timer_fire():
+    async with work_queue() as (queue, clock):
         queue.add_after("a", 1)
         queue.close()
         await clock.advance(2)
         assert len(queue) == 0
 
-    with_queue(scenario)
-
 
 @given(st.lists(st.tuples(st.sampled_from(["add", "get", "done"]), st.integers(0, 3)), max_size=60))
-def test_no_key_is_processed_concurrently_or_lost(steps):
-    async def scenario(queue, clock):
+async def test_no_key_is_processed_concurrently_or_lost(steps):
+    async with work_queue() as (queue, _clock):
         working: list[int] = []
         owed: set[int] = set()
         for step, key in steps:
@@ -154,11 +135,9 @@ def test_no_key_is_processed_concurrently_or_lost(steps):
             left.add(await queue.get())
         assert left == owed
 
-    with_queue(scenario)
 
-
-def test_key_goes_to_a_remaining_waiter_when_others_are_cancelled():
-    async def scenario(queue, clock):
+async def test_key_goes_to_a_remaining_waiter_when_others_are_cancelled():
+    async with work_queue() as (queue, clock):
         workers = [asyncio.ensure_future(queue.get()) for _ in range(3)]
         await clock.settle()
         queue.add("a")
@@ -167,5 +146,3 @@ def test_key_goes_to_a_remaining_waiter_when_others_are_cancelled():
         await clock.settle()
         assert [worker.cancelled() for worker in workers] == [True, True, False]
         assert await workers[2] == "a"
-
-    with_queue(scenario)

@@ -1,26 +1,21 @@
 """Metrics of queues as a scraper sees them."""
 
-import asyncio
-
 from kajitori.kit import workqueue_metrics
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.exposition import exposition
 from kajitori.kit.workqueue import WorkQueue
 
 
-def test_queue_reports_depth_and_wait_time():
-    async def scenario():
-        clock = VirtualClock()
-        queue = WorkQueue(clock)
-        queue.add("a")
-        queue.add("b")
-        await clock.advance(2.0)
-        assert await queue.get() == "a"
-        await clock.advance(0.5)
-        queue.add_failed("a")
-        return exposition(workqueue_metrics.families({"jobs": queue}), False).decode().splitlines()
-
-    lines = asyncio.run(scenario())
+async def test_queue_reports_depth_and_wait_time():
+    clock = VirtualClock()
+    queue = WorkQueue(clock)
+    queue.add("a")
+    queue.add("b")
+    await clock.advance(2.0)
+    assert await queue.get() == "a"
+    await clock.advance(0.5)
+    queue.add_failed("a")
+    lines = exposition(workqueue_metrics.families({"jobs": queue}), False).decode().splitlines()
     for line in (
         'workqueue_depth{name="jobs"} 1',
         'workqueue_adds_total{name="jobs"} 2',

@@ -41,19 +41,16 @@ async def wait_for_a_wish(wish: asyncio.Event) -> None:
     await wish.wait()
 
 
-def test_tasks_are_shown_with_what_they_wait_for() -> None:
-    async def main() -> str:
-        wish = asyncio.Event()
-        waiting = [asyncio.create_task(wait_for_a_wish(wish)) for _ in range(3)]
-        await asyncio.sleep(0)
-        response = await Profiles(VirtualClock()).respond(f"{PREFIX}/goroutine", {"debug": ["2"]})
-        binary = await Profiles(VirtualClock()).respond(f"{PREFIX}/goroutine", {})
-        assert b"wait_for_a_wish" in read(binary.body)[6]
-        wish.set()
-        await asyncio.gather(*waiting)
-        return response.body.decode()
-
-    text = asyncio.run(main())
+async def test_tasks_are_shown_with_what_they_wait_for() -> None:
+    wish = asyncio.Event()
+    waiting = [asyncio.create_task(wait_for_a_wish(wish)) for _ in range(3)]
+    await asyncio.sleep(0)
+    response = await Profiles(VirtualClock()).respond(f"{PREFIX}/goroutine", {"debug": ["2"]})
+    binary = await Profiles(VirtualClock()).respond(f"{PREFIX}/goroutine", {})
+    assert b"wait_for_a_wish" in read(binary.body)[6]
+    wish.set()
+    await asyncio.gather(*waiting)
+    text = response.body.decode()
     assert text.startswith("3 tasks:\n    Event.wait\n")
     assert "wait_for_a_wish" in text
 
@@ -62,8 +59,8 @@ def test_tasks_are_shown_with_what_they_wait_for() -> None:
     ("path", "query", "status"),
     [("", {}, 200), ("/", {}, 200), ("/cmdline", {}, 200), ("/heap", {}, 404), ("/profile", {"seconds": ["301"]}, 400)],
 )
-def test_each_page_responds_with_its_status(path: str, query: dict[str, list[str]], status: int) -> None:
-    response = asyncio.run(Profiles(VirtualClock()).respond(PREFIX + path, query))
+async def test_each_page_responds_with_its_status(path: str, query: dict[str, list[str]], status: int) -> None:
+    response = await Profiles(VirtualClock()).respond(PREFIX + path, query)
     assert response.status == HTTPStatus(status)
 
 
@@ -84,16 +81,13 @@ def work(done: Callable[[], object]) -> None:
     done()
 
 
-def test_a_cpu_profile_finds_the_work_of_a_thread_and_is_the_only_one() -> None:
-    async def main() -> tuple[bytes, HTTPStatus]:
-        clock, loop = UntilWorked(), asyncio.get_running_loop()
-        profiles = Profiles(clock)
-        asked = asyncio.create_task(profiles.respond(f"{PREFIX}/profile", {}))
-        await asyncio.sleep(0)
-        second = await profiles.respond(f"{PREFIX}/profile", {})
-        threading.Thread(target=work, args=(lambda: loop.call_soon_threadsafe(clock.worked.set),)).start()
-        return (await asked).body, second.status
-
-    body, second = asyncio.run(main())
+async def test_a_cpu_profile_finds_the_work_of_a_thread_and_is_the_only_one() -> None:
+    clock, loop = UntilWorked(), asyncio.get_running_loop()
+    profiles = Profiles(clock)
+    asked = asyncio.create_task(profiles.respond(f"{PREFIX}/profile", {}))
+    await asyncio.sleep(0)
+    second = await profiles.respond(f"{PREFIX}/profile", {})
+    threading.Thread(target=work, args=(lambda: loop.call_soon_threadsafe(clock.worked.set),)).start()
+    body, second = (await asked).body, second.status
     assert second == HTTPStatus.INTERNAL_SERVER_ERROR
     assert b"work" in read(body)[6]

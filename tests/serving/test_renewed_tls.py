@@ -10,7 +10,7 @@ from kajitori.kubelet.server.access import server_context
 NOW_S = 1_800_000_000.0
 
 
-def test_new_handshakes_see_the_renewed_certificate_and_open_connections_go_on(tmp_path: Path) -> None:
+async def test_new_handshakes_see_the_renewed_certificate_and_open_connections_go_on(tmp_path: Path) -> None:
     issuer = pki.create_ca("test", NOW_S)
     certificate, key, ca = (tmp_path / name for name in ("node.crt", "node.key", "ca.crt"))
     ca.write_bytes(issuer.certificate)
@@ -25,27 +25,24 @@ def test_new_handshakes_see_the_renewed_certificate_and_open_connections_go_on(t
             writer.write(line)
         writer.close()
 
-    async def main() -> None:
-        write("first")
-        tls = server_context(certificate, key, ca)
-        client = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        client.check_hostname, client.verify_mode = False, ssl.CERT_NONE
-        async with await asyncio.start_server(echo, "127.0.0.1", 0, ssl=tls) as server:
-            port = server.sockets[0].getsockname()[1]
+    write("first")
+    tls = server_context(certificate, key, ca)
+    client = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    client.check_hostname, client.verify_mode = False, ssl.CERT_NONE
+    async with await asyncio.start_server(echo, "127.0.0.1", 0, ssl=tls) as server:
+        port = server.sockets[0].getsockname()[1]
 
-            async def connect() -> tuple[asyncio.StreamReader, asyncio.StreamWriter, bytes]:
-                reader, writer = await asyncio.open_connection("127.0.0.1", port, ssl=client)
-                return reader, writer, writer.get_extra_info("ssl_object").getpeercert(binary_form=True)
+        async def connect() -> tuple[asyncio.StreamReader, asyncio.StreamWriter, bytes]:
+            reader, writer = await asyncio.open_connection("127.0.0.1", port, ssl=client)
+            return reader, writer, writer.get_extra_info("ssl_object").getpeercert(binary_form=True)
 
-            reader, writer, first = await connect()
-            key.write_text("of another pair")
-            _, second_writer, second = await connect()
-            write("third")
-            _, third_writer, third = await connect()
-            assert first == second != third
-            writer.write(b"still here\n")
-            assert await reader.readline() == b"still here\n"
-            for open_ in (writer, second_writer, third_writer):
-                open_.close()
-
-    asyncio.run(main())
+        reader, writer, first = await connect()
+        key.write_text("of another pair")
+        _, second_writer, second = await connect()
+        write("third")
+        _, third_writer, third = await connect()
+        assert first == second != third
+        writer.write(b"still here\n")
+        assert await reader.readline() == b"still here\n"
+        for open_ in (writer, second_writer, third_writer):
+            open_.close()

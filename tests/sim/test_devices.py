@@ -1,7 +1,5 @@
 """Simulated nodes with DRA devices."""
 
-import asyncio
-
 import pytest
 
 from kajitori.api.kinds.core import POD
@@ -12,29 +10,26 @@ from kajitori.testing.simulated import simulated_cluster
 from tests.support.devices import DRIVER, attribute, request, resource_claim, uses
 
 
-def test_pods_run_on_shared_devices_until_the_capacity_is_used():
+async def test_pods_run_on_shared_devices_until_the_capacity_is_used():
     devices = [{"driver": DRIVER, "count": 2, "shared": True, "capacity": {"memory": "80Gi"}}]
     half = request(
         selector=f"{attribute('index')} == 1", deviceClassName=DRIVER, capacity={"requests": {"memory": "40Gi"}}
     )
 
-    async def scenario():
-        async with simulated_cluster(nodes=[{"name": "gpu", "devices": devices}]) as cluster:
-            for name in "abc":
-                await cluster.client.create(RESOURCE_CLAIM, resource_claim(name, half))
-                spec = {"containers": [{"name": "main", "image": "i"}], **uses(name)}
-                await cluster.client.create(POD, {"metadata": {"name": name}, "spec": spec}, "default")
-                await cluster.clock.advance(2)
+    async with simulated_cluster(nodes=[{"name": "gpu", "devices": devices}]) as cluster:
+        for name in "abc":
+            await cluster.client.create(RESOURCE_CLAIM, resource_claim(name, half))
+            spec = {"containers": [{"name": "main", "image": "i"}], **uses(name)}
+            await cluster.client.create(POD, {"metadata": {"name": name}, "spec": spec}, "default")
+            await cluster.clock.advance(2)
 
-            async def phases():
-                return [pod["status"]["phase"] for pod in (await cluster.client.list(POD, "default")).items]
+        async def phases():
+            return [pod["status"]["phase"] for pod in (await cluster.client.list(POD, "default")).items]
 
-            assert await phases() == ["Running", "Running", "Pending"]
-            await cluster.client.delete(POD, "a", "default")
-            await cluster.clock.advance(15)
-            assert await phases() == ["Running", "Running"]
-
-    asyncio.run(scenario())
+        assert await phases() == ["Running", "Running", "Pending"]
+        await cluster.client.delete(POD, "a", "default")
+        await cluster.clock.advance(15)
+        assert await phases() == ["Running", "Running"]
 
 
 @pytest.mark.parametrize(

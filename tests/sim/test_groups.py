@@ -54,24 +54,21 @@ def test_a_mistake_names_file_line_and_fix(tmp_path, line, message):
         checked_nodes(path)
 
 
-def test_a_pod_runs_on_the_group_that_fits_for_its_own_run_time():
+async def test_a_pod_runs_on_the_group_that_fits_for_its_own_run_time():
     container = {"name": "main", "image": "i", "resources": {"limits": {"nvidia.com/gpu": "2"}}}
     spec = {"containers": [container], "restartPolicy": "Never", "tolerations": [{"operator": "Exists"}]}
     metadata = {"name": "p", "annotations": {RUNS_FOR: "10s"}}
 
-    async def scenario():
-        async with simulated_cluster([{"name": "small", "count": 2}, GPUS | {"count": 1}]) as cluster:
-            await cluster.advance(1.75 - cluster.clock.now() % 1)
-            await cluster.apply({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})
-            for seconds, phase in ((9.9, "Running"), (0.2, "Succeeded")):
-                await cluster.advance(seconds)
-                pod = await cluster.client.get(POD, "p", "default")
-                assert (pod["spec"]["nodeName"], pod["status"]["phase"]) == ("simulated-gpu-1", phase)
-
-    asyncio.run(scenario())
+    async with simulated_cluster([{"name": "small", "count": 2}, GPUS | {"count": 1}]) as cluster:
+        await cluster.advance(1.75 - cluster.clock.now() % 1)
+        await cluster.apply({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})
+        for seconds, phase in ((9.9, "Running"), (0.2, "Succeeded")):
+            await cluster.advance(seconds)
+            pod = await cluster.client.get(POD, "p", "default")
+            assert (pod["spec"]["nodeName"], pod["status"]["phase"]) == ("simulated-gpu-1", phase)
 
 
-def test_only_a_node_whose_declaration_changed_is_replaced():
+async def test_only_a_node_whose_declaration_changed_is_replaced():
     async def nodes_after(plane, groups):
         cache = Cache(plane.client, plane.clock)
         simulation = SimulatedNodes(SimConfig(nodes=shapes_of(groups)), plane.client, cache, plane.clock)
@@ -82,15 +79,12 @@ def test_only_a_node_whose_declaration_changed_is_replaced():
         await asyncio.gather(*tasks, return_exceptions=True)
         return (await plane.client.list(NODE)).items
 
-    async def scenario():
-        async with ControlPlane() as plane:
-            before = await nodes_after(plane, [{"name": "a"}, {"name": "b", "labels": {"old": "x"}}, {"name": "c"}])
-            same, changed = await nodes_after(plane, [{"name": "a"}, {"name": "b", "cpu": 9}])
-            assert same["metadata"]["uid"] == before[0]["metadata"]["uid"]
-            assert "old" not in changed["metadata"]["labels"]
-            assert changed["status"]["allocatable"]["cpu"] == "9"
-
-    asyncio.run(scenario())
+    async with ControlPlane() as plane:
+        before = await nodes_after(plane, [{"name": "a"}, {"name": "b", "labels": {"old": "x"}}, {"name": "c"}])
+        same, changed = await nodes_after(plane, [{"name": "a"}, {"name": "b", "cpu": 9}])
+        assert same["metadata"]["uid"] == before[0]["metadata"]["uid"]
+        assert "old" not in changed["metadata"]["labels"]
+        assert changed["status"]["allocatable"]["cpu"] == "9"
 
 
 def test_up_remembers_the_groups_until_a_number_is_given(tmp_path):

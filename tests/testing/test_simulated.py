@@ -1,7 +1,5 @@
 """Whole clusters in virtual time."""
 
-import asyncio
-
 from kajitori.api.kinds.batch import JOB
 from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import condition_is
@@ -18,24 +16,18 @@ spec:
 """
 
 
-def test_a_day_has_all_its_jobs_and_its_nodes_stay_ready():
-    async def scenario():
-        async with simulated_cluster(nodes=1, heartbeat_s=600) as cluster:
-            await cluster.apply(HOURLY)
-            await cluster.advance(hours=24)
-            jobs = (await cluster.client.list(JOB)).items
-            assert len(jobs) == 24
-            assert all(condition_is(job, "Complete") for job in jobs)
-            assert condition_is(await cluster.client.get(NODE, "simulated-1"), "Ready")
-
-    asyncio.run(scenario())
+async def test_a_day_has_all_its_jobs_and_its_nodes_stay_ready():
+    async with simulated_cluster(nodes=1, heartbeat_s=600) as cluster:
+        await cluster.apply(HOURLY)
+        await cluster.advance(hours=24)
+        jobs = (await cluster.client.list(JOB)).items
+        assert len(jobs) == 24
+        assert all(condition_is(job, "Complete") for job in jobs)
+        assert condition_is(await cluster.client.get(NODE, "simulated-1"), "Ready")
 
 
-def test_former_keyword_for_seconds_still_advances_time():
-    async def scenario():
-        async with simulated_cluster(nodes=1) as cluster:
-            began_s = cluster.clock.now()
-            await cluster.advance(duration_s=3)
-            assert cluster.clock.now() >= began_s + 3
-
-    asyncio.run(scenario())
+async def test_former_keyword_for_seconds_still_advances_time():
+    async with simulated_cluster(nodes=1) as cluster:
+        began_s = cluster.clock.now()
+        await cluster.advance(duration_s=3)
+        assert cluster.clock.now() >= began_s + 3

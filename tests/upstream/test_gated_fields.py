@@ -1,6 +1,5 @@
 """The API server drops the fields of features whose gates are off. The results are those of kube-apiserver 1.36."""
 
-import asyncio
 import copy
 
 import pytest
@@ -57,15 +56,12 @@ def test_an_update_keeps_only_the_features_that_the_stored_object_uses():
     assert new == {"spec": pod_spec({"stopSignal": "SIGUSR2"}, {})}
 
 
-def test_the_server_drops_them_from_creates_and_updates_but_records_their_manager():
-    async def scenario():
-        async with simulated_cluster(nodes=0) as cluster:
-            lease = {"metadata": {"name": "l", "namespace": "default"}, "spec": {"strategy": "invalid"}}
-            created = await cluster.client.create(coordination.LEASE, lease)
-            assert created["spec"] == {}
-            assert created["metadata"]["managedFields"][0]["fieldsV1"] == {"f:spec": {"f:strategy": {}}}
-            spec = {"holderIdentity": "h", "preferredHolder": "p"}
-            updated = await cluster.client.update(coordination.LEASE, {**created, "spec": spec})
-            assert updated["spec"] == {"holderIdentity": "h"}
-
-    asyncio.run(scenario())
+async def test_the_server_drops_them_from_creates_and_updates_but_records_their_manager():
+    async with simulated_cluster(nodes=0) as cluster:
+        lease = {"metadata": {"name": "l", "namespace": "default"}, "spec": {"strategy": "invalid"}}
+        created = await cluster.client.create(coordination.LEASE, lease)
+        assert created["spec"] == {}
+        assert created["metadata"]["managedFields"][0]["fieldsV1"] == {"f:spec": {"f:strategy": {}}}
+        spec = {"holderIdentity": "h", "preferredHolder": "p"}
+        updated = await cluster.client.update(coordination.LEASE, {**created, "spec": spec})
+        assert updated["spec"] == {"holderIdentity": "h"}

@@ -1,6 +1,6 @@
 """Clusters of other Kubernetes versions, and with other gates. The results for 1.34 are those of kube-apiserver."""
 
-import asyncio
+from contextlib import asynccontextmanager
 
 import orjson
 import pytest
@@ -24,12 +24,10 @@ from tools.upstream.api_types import served_definitions
 JSON = {"content-type": "application/json"}
 
 
-def on_cluster(version, scenario, gates=""):
-    async def run():
-        async with simulated_cluster(2, kubernetes_version=version, feature_gates=gates) as cluster:
-            await scenario(cluster)
-
-    asyncio.run(run())
+@asynccontextmanager
+async def cluster_of(version, gates=""):
+    async with simulated_cluster(2, kubernetes_version=version, feature_gates=gates) as cluster:
+        yield cluster
 
 
 def named(name, **spec):
@@ -61,8 +59,8 @@ def test_the_served_kinds_follow_the_version_and_the_gates(version, gates, added
         assert all(each.definition in definitions() for each in built_in() if "list" in each.verbs)
 
 
-def test_1_34_lacks_what_came_later():
-    async def scenario(cluster):
+async def test_1_34_lacks_what_came_later():
+    async with cluster_of("1.34") as cluster:
         client = cluster.client
         assert (await get(cluster, "/version"))["gitVersion"].startswith("v1.34.3+")
         assert (await client.list(core.NODE)).items[0]["status"]["nodeInfo"]["kubeletVersion"].startswith("v1.34.3")
@@ -95,8 +93,6 @@ def test_1_34_lacks_what_came_later():
         await cluster.advance(5)
         status = (await client.get(apps.DEPLOYMENT, "web", "default"))["status"]
         assert status["availableReplicas"] == 2 and "terminatingReplicas" not in status
-
-    on_cluster("1.34", scenario)
 
 
 def test_1_34_drops_image_volumes_and_restart_rules_unless_the_object_has_them():
@@ -136,8 +132,8 @@ def test_every_new_field_of_the_preview_is_implemented_or_has_a_gate_that_is_off
     }
 
 
-def test_the_preview_rejects_its_alpha_fields_and_has_its_new_defaults():
-    async def scenario(cluster):
+async def test_the_preview_rejects_its_alpha_fields_and_has_its_new_defaults():
+    async with cluster_of("1.37") as cluster:
         client = cluster.client
         with pytest.raises(Invalid, match=r"spec\.volumes\[\*\]\.emptyDir\.mode: .* feature gate EmptyDirVolumeMode"):
             await cluster.apply(pod("p", volumes=[{"name": "v", "emptyDir": {"mode": 0}}]))
@@ -161,11 +157,10 @@ def test_the_preview_rejects_its_alpha_fields_and_has_its_new_defaults():
             autoscaler["metadata"]["generation"] == condition_of(autoscaler, "AbleToScale")["observedGeneration"] == 2
         )
 
-    on_cluster("1.37", scenario)
 
+async def test_a_claim_reports_whether_a_pod_uses_it():
+    async with cluster_of("1.36", "PersistentVolumeClaimUnusedSinceTime=true") as cluster:
 
-def test_a_claim_reports_whether_a_pod_uses_it():
-    async def scenario(cluster):
         async def unused():
             await cluster.advance(40)
             return condition_of(await cluster.client.get(core.PERSISTENT_VOLUME_CLAIM, "c", "default"), "Unused")[
@@ -180,10 +175,8 @@ def test_a_claim_reports_whether_a_pod_uses_it():
         await cluster.client.delete(core.POD, "p", "default")
         assert await unused() == "True"
 
-    on_cluster("1.36", scenario, "PersistentVolumeClaimUnusedSinceTime=true")
 
-
-def test_gang_scheduling_works_with_the_api_of_the_preview():
+async def test_gang_scheduling_works_with_the_api_of_the_preview():
     def beta(kind, name, **spec):
         return {"apiVersion": "scheduling.k8s.io/v1beta1", "kind": kind, **named(name, **spec)}
 
@@ -191,7 +184,8 @@ def test_gang_scheduling_works_with_the_api_of_the_preview():
         reference = {"workloadName": "w", "templateName": "t"}
         return beta("PodGroup", "g", schedulingPolicy={"gang": {"minCount": count}}, workloadRef=reference, **spec)
 
-    async def scenario(cluster):
+    async with cluster_of("1.37", "GenericWorkload=true") as cluster:
+
         async def state():
             await cluster.advance(15)
             pods = (await cluster.client.list(core.POD, "default")).items
@@ -215,12 +209,10 @@ def test_gang_scheduling_works_with_the_api_of_the_preview():
         placed, condition = await state()
         assert (placed, condition["status"]) == (2, "True")
 
-    on_cluster("1.37", scenario, "GenericWorkload=true")
-
 
 @pytest.mark.parametrize(("version", "keeps"), [("1.35", True), ("1.36", False)])
-def test_a_suspended_job_loses_its_start_time_only_with_the_gate(version, keeps):
-    async def scenario(cluster):
+async def test_a_suspended_job_loses_its_start_time_only_with_the_gate(version, keeps):
+    async with cluster_of(version) as cluster:
         job = workload("Job", "j", restartPolicy="Never")
         job["spec"]["activeDeadlineSeconds"] = 20
         job["spec"]["template"]["metadata"]["annotations"] = {"kajitori.dev/simulated-runs-for": "1h"}
@@ -231,11 +223,9 @@ def test_a_suspended_job_loses_its_start_time_only_with_the_gate(version, keeps)
         status = (await cluster.client.get(batch.JOB, "j", "default"))["status"]
         assert ("startTime" in status, [each["type"] for each in status["conditions"]]) == (keeps, ["Suspended"])
 
-    on_cluster(version, scenario)
 
-
-def test_the_group_of_a_data_source_is_a_subdomain():
-    async def scenario(cluster):
+async def test_the_group_of_a_data_source_is_a_subdomain():
+    async with cluster_of("1.34") as cluster:
         source = {"apiGroup": "Not_A_Group", "kind": "K", "name": "n"}
         claim = named(
             "c", accessModes=["ReadWriteOnce"], resources={"requests": {"storage": "1"}}, dataSourceRef=source
@@ -244,5 +234,3 @@ def test_the_group_of_a_data_source_is_a_subdomain():
             await cluster.client.create(core.PERSISTENT_VOLUME_CLAIM, claim)
         fields = [cause["field"] for cause in raised.value.details["causes"]]
         assert fields == ["spec.dataSource.apiGroup", "spec.dataSourceRef.apiGroup"]
-
-    on_cluster("1.34", scenario)

@@ -1,6 +1,5 @@
 """The functions of the libraries: their results and their errors."""
 
-import asyncio
 import subprocess
 import sys
 from collections.abc import Callable
@@ -87,7 +86,7 @@ def test_library_function_errors(value: Evaluate, source: str, message: str) -> 
     assert message in str(caught.value)
 
 
-def test_authorizer_checks_run_between_evaluations() -> None:
+async def test_authorizer_checks_run_between_evaluations() -> None:
     source = (
         "authorizer.path('/a').check('get').allowed() && "
         "authorizer.serviceAccount('n', 's').path('/b').check('x').errored()"
@@ -103,7 +102,7 @@ def test_authorizer_checks_run_between_evaluations() -> None:
     def evaluate() -> Any:
         return program.evaluate({"authorizer": Authorizer(responses)})
 
-    assert asyncio.run(decided(evaluate, responses, ask)) is True
+    assert await decided(evaluate, responses, ask) is True
     assert [(query.path, query.verb, query.service_account) for query in asked] == [
         ("/a", "get", None),
         ("/b", "x", ("n", "s")),

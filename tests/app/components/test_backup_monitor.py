@@ -23,7 +23,7 @@ HANGS = None
         (HANGS, ["BackupFailed"] * 2, [1, 0, 0]),
     ],
 )
-def test_a_lasting_problem_is_reported_twice_an_hour(status, reasons, failed_overdue_time):
+async def test_a_lasting_problem_is_reported_twice_an_hour(status, reasons, failed_overdue_time):
     clock, events = VirtualClock(), []
 
     async def create(_, event):
@@ -32,12 +32,9 @@ def test_a_lasting_problem_is_reported_twice_an_hour(status, reasons, failed_ove
     async def read():
         return status or await asyncio.Future()
 
-    async def run():
-        task = asyncio.create_task(monitor.run())
-        await clock.advance(3500)
-        task.cancel()
-
     monitor = BackupMonitor(SimpleNamespace(create=create), clock, read)
-    asyncio.run(run())
+    task = asyncio.create_task(monitor.run())
+    await clock.advance(3500)
+    task.cancel()
     assert events == reasons
     assert [value for family in monitor.families() for _, value in family.read()] == failed_overdue_time

@@ -1,7 +1,5 @@
 """One component's records in shared log files."""
 
-import asyncio
-
 import pytest
 
 from kajitori.api.times import parse_timestamp
@@ -23,15 +21,12 @@ def record(second, logger, text):
         (LogQuery(tail_lines=10**19, before_s=parse_timestamp("2027-01-01T00:00:03Z")), "rotated query"),
     ],
 )
-def test_a_log_has_only_its_components_records_in_order(tmp_path, query, words):
+async def test_a_log_has_only_its_components_records_in_order(tmp_path, query, words):
     (tmp_path / "node.log.1").write_text(record(1, "network.dns", "rotated"))
     other = record(3, "kubelet", "network.dns: other\n  other")
     (tmp_path / "node.log").write_text(other + record(4, "network.dns.server", "failed\n  traceback"))
     (tmp_path / "dns.log").write_text(record(2, "dns", "query"))
 
-    async def read():
-        files = [tmp_path / f"{name}.log" for name in ("node", "dns", "absent")]
-        log = read_component_log(files, "network.dns|dns", VirtualClock(), query)
-        return [each.content.split()[-1].decode() async for batch in log for each in batch]
-
-    assert asyncio.run(read()) == words.split()
+    files = [tmp_path / f"{name}.log" for name in ("node", "dns", "absent")]
+    log = read_component_log(files, "network.dns|dns", VirtualClock(), query)
+    assert [each.content.split()[-1].decode() async for batch in log for each in batch] == words.split()

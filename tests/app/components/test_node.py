@@ -21,41 +21,34 @@ def _status(heartbeat_s: float, ready: str) -> dict[str, object]:
     return {"status": {"conditions": [condition]}}
 
 
-def test_a_heartbeat_of_an_earlier_run_does_not_count() -> None:
-    async def scenario() -> None:
-        clock = VirtualClock()
-        async with ControlPlane(clock=clock) as plane:
-            node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n"}}
-            await plane.client.create(NODE, node)
-            began_s = clock.now()
-            await plane.client.patch(NODE, "n", _status(began_s - 60, "True"), subresource="status")
-            cache = Cache(plane.client, clock)
-            running = asyncio.ensure_future(cache.run())
-            waiting = asyncio.ensure_future(_node_ready(cache, "n", began_s))
-            await clock.advance(5)
-            assert not waiting.done()
-            await plane.client.patch(NODE, "n", _status(clock.now(), "False"), subresource="status")
-            await clock.advance(5)
-            assert not waiting.done()
-            await plane.client.patch(NODE, "n", _status(clock.now(), "True"), subresource="status")
-            await clock.advance(5)
-            assert waiting.done()
-            running.cancel()
-
-    asyncio.run(scenario())
+async def test_a_heartbeat_of_an_earlier_run_does_not_count() -> None:
+    clock = VirtualClock()
+    async with ControlPlane(clock=clock) as plane:
+        node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n"}}
+        await plane.client.create(NODE, node)
+        began_s = clock.now()
+        await plane.client.patch(NODE, "n", _status(began_s - 60, "True"), subresource="status")
+        cache = Cache(plane.client, clock)
+        running = asyncio.ensure_future(cache.run())
+        waiting = asyncio.ensure_future(_node_ready(cache, "n", began_s))
+        await clock.advance(5)
+        assert not waiting.done()
+        await plane.client.patch(NODE, "n", _status(clock.now(), "False"), subresource="status")
+        await clock.advance(5)
+        assert not waiting.done()
+        await plane.client.patch(NODE, "n", _status(clock.now(), "True"), subresource="status")
+        await clock.advance(5)
+        assert waiting.done()
+        running.cancel()
 
 
-def test_every_network_service_runs_on_its_own(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_every_network_service_runs_on_its_own(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A component that was not started by `Components.keep` would end the kubelet when it fails."""
-
-    async def scenario() -> None:
-        monkeypatch.setattr("kajitori.app.components.node.client_of", lambda *_: None)
-        layout = Layout(tmp_path)
-        options = ComponentOptions(data_dir=tmp_path, node="node-1")
-        node = _Node(options, layout, ClusterRecord(), VirtualClock())
-        parts = [*node._network(), *node._ingress()]
-        assert {part.cr_code.co_qualname for part in parts} == {"Components.keep"}
-        for part in (*parts, *node._waited):
-            part.close()
-
-    asyncio.run(scenario())
+    monkeypatch.setattr("kajitori.app.components.node.client_of", lambda *_: None)
+    layout = Layout(tmp_path)
+    options = ComponentOptions(data_dir=tmp_path, node="node-1")
+    node = _Node(options, layout, ClusterRecord(), VirtualClock())
+    parts = [*node._network(), *node._ingress()]
+    assert {part.cr_code.co_qualname for part in parts} == {"Components.keep"}
+    for part in (*parts, *node._waited):
+        part.close()

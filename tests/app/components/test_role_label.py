@@ -13,16 +13,13 @@ from kajitori.testing.requests import ADMIN
 from kajitori.testing.secured import secured_server
 
 
-def test_the_node_is_labelled_as_soon_as_it_has_registered(tmp_path: Path) -> None:
-    async def main() -> None:
-        clock = VirtualClock()
-        async with secured_server(tmp_path, clock) as secured:
-            client = LocalClient(secured.server, ADMIN)
-            labelling = asyncio.ensure_future(label_own_node(client, "server", clock))
-            await clock.settle()
-            await client.create(NODE, {"metadata": {"name": "server"}})
-            await clock.advance(1.0)
-            assert LABEL_ROLE_CONTROL_PLANE in labels_of(await client.get(NODE, "server"))
-            labelling.cancel()
-
-    asyncio.run(main())
+async def test_the_node_is_labelled_as_soon_as_it_has_registered(tmp_path: Path) -> None:
+    clock = VirtualClock()
+    async with secured_server(tmp_path, clock) as secured:
+        client = LocalClient(secured.server, ADMIN)
+        labelling = asyncio.ensure_future(label_own_node(client, "server", clock))
+        await clock.settle()
+        await client.create(NODE, {"metadata": {"name": "server"}})
+        await clock.advance(1.0)
+        assert LABEL_ROLE_CONTROL_PLANE in labels_of(await client.get(NODE, "server"))
+        labelling.cancel()

@@ -1,7 +1,5 @@
 """The store that a tab saves and restores."""
 
-import asyncio
-
 import orjson
 import pytest
 
@@ -19,33 +17,27 @@ def saved(*changes):
     return orjson.loads(orjson.dumps(document))
 
 
-def test_the_saved_changes_restore_the_records_and_the_revision():
-    async def scenario():
-        first = SavedStorage({})
-        for change in (Put("/a", b"1"), Put("/b", b"2"), Put("/a", b"\xff\0" + "舵".encode())):
-            await first.commit(change)
-        earlier = first.take_changes()
-        await first.commit(Delete("/b"))
-        second = SavedStorage(saved(earlier, first.take_changes()))
-        assert first.take_changes() is None
-        assert await second.scan("/") == await first.scan("/")
-        assert await second.commit(Put("/c", b"")) == await first.revision() + 1
-
-    asyncio.run(scenario())
+async def test_the_saved_changes_restore_the_records_and_the_revision():
+    first = SavedStorage({})
+    for change in (Put("/a", b"1"), Put("/b", b"2"), Put("/a", b"\xff\0" + "舵".encode())):
+        await first.commit(change)
+    earlier = first.take_changes()
+    await first.commit(Delete("/b"))
+    second = SavedStorage(saved(earlier, first.take_changes()))
+    assert first.take_changes() is None
+    assert await second.scan("/") == await first.scan("/")
+    assert await second.commit(Put("/c", b"")) == await first.revision() + 1
 
 
-def test_a_full_store_rejects_only_new_objects(monkeypatch):
+async def test_a_full_store_rejects_only_new_objects(monkeypatch):
     monkeypatch.setattr(store, "PODS_MAX", 1)
     monkeypatch.setattr(store, "BYTES_MAX", 10)
 
-    async def scenario():
-        first = SavedStorage({})
-        await first.commit(Put(f"{POD}a", b"12345"))
-        second = SavedStorage(saved(first.take_changes()))
-        for change in (Put(f"{POD}b", b""), Put("/other", b"123456")):
-            with pytest.raises(TooLarge, match="at most 1 pods"):
-                await second.commit(change)
-        for change in (Put("/other", b"1"), Put(f"{POD}a", b"x" * 20), Delete(f"{POD}a"), Put(f"{POD}b", b"x" * 9)):
+    first = SavedStorage({})
+    await first.commit(Put(f"{POD}a", b"12345"))
+    second = SavedStorage(saved(first.take_changes()))
+    for change in (Put(f"{POD}b", b""), Put("/other", b"123456")):
+        with pytest.raises(TooLarge, match="at most 1 pods"):
             await second.commit(change)
-
-    asyncio.run(scenario())
+    for change in (Put("/other", b"1"), Put(f"{POD}a", b"x" * 20), Delete(f"{POD}a"), Put(f"{POD}b", b"x" * 9)):
+        await second.commit(change)

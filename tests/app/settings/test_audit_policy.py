@@ -1,6 +1,5 @@
 """The default audit policy: what it logs, and how existing clusters get it."""
 
-import asyncio
 import errno
 import hashlib
 from collections.abc import Iterator
@@ -89,31 +88,27 @@ class Log:
     async def close(self) -> None: ...
 
 
-def test_a_server_logs_or_rejects_every_write_whatever_its_path(policy: Policy, tmp_path: Path) -> None:
+async def test_a_server_logs_or_rejects_every_write_whatever_its_path(policy: Policy, tmp_path: Path) -> None:
     """The verb of a path below /watch/ is `watch` with any method."""
+    log, clock = Log(), VirtualClock()
+    async with secured_server(tmp_path, clock, auditor=Auditor(policy, [log], clock)) as secured:
 
-    async def main() -> None:
-        log, clock = Log(), VirtualClock()
-        async with secured_server(tmp_path, clock, auditor=Auditor(policy, [log], clock)) as secured:
+        async def send(method: str, path: str, body: object) -> int:
+            log.entries.clear()
+            request = Request(method, path, Query(), {"content-type": "application/json"}, orjson.dumps(body))
+            return (await secured.server.respond(request, JANE)).status
 
-            async def send(method: str, path: str, body: object) -> int:
-                log.entries.clear()
-                request = Request(method, path, Query(), {"content-type": "application/json"}, orjson.dumps(body))
-                return (await secured.server.respond(request, JANE)).status
-
-            for _ in range(3):  # repeated bodies take a shortcut for users who are not logged
-                body = {"metadata": {"generateName": "same-"}}
-                assert await send("POST", "/api/v1/namespaces/default/configmaps", body) == 201
-                assert [entry.document()["verb"] for entry in log.entries] == ["create"]
-            for resource in BUILTIN:
-                root = f"/apis/{resource.api_version}" if resource.group else "/api/v1"
-                scope = "/namespaces/default" if resource.namespaced else ""
-                for end in ("", "/a", *(f"/a/{each.name}" for each in resource.subresources)):
-                    for method in ("POST", "PUT", "PATCH", "DELETE"):
-                        path = f"{root}/watch{scope}/{resource.plural}{end}"
-                        assert await send(method, path, {}) == 405, (method, path)
-
-    asyncio.run(main())
+        for _ in range(3):  # repeated bodies take a shortcut for users who are not logged
+            body = {"metadata": {"generateName": "same-"}}
+            assert await send("POST", "/api/v1/namespaces/default/configmaps", body) == 201
+            assert [entry.document()["verb"] for entry in log.entries] == ["create"]
+        for resource in BUILTIN:
+            root = f"/apis/{resource.api_version}" if resource.group else "/api/v1"
+            scope = "/namespaces/default" if resource.namespaced else ""
+            for end in ("", "/a", *(f"/a/{each.name}" for each in resource.subresources)):
+                for method in ("POST", "PUT", "PATCH", "DELETE"):
+                    path = f"{root}/watch{scope}/{resource.plural}{end}"
+                    assert await send(method, path, {}) == 405, (method, path)
 
 
 @pytest.mark.parametrize("earlier", EARLIER, ids=lambda path: path.name)

@@ -1,6 +1,5 @@
 """The API server's checks of the other components."""
 
-import asyncio
 import os
 from pathlib import Path
 
@@ -14,28 +13,25 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.kit.health import run_check
 
 
-def found(folder: Path, record: ClusterRecord) -> dict[str, str]:
+async def found(folder: Path, record: ClusterRecord) -> dict[str, str]:
     checks = component_checks(Layout(folder), record, lambda: "", VirtualClock())
 
-    async def ask() -> dict[str, str]:
-        return {name: await run_check(check) for name, check in checks.items()}
-
-    return asyncio.run(ask())
+    return {name: await run_check(check) for name, check in checks.items()}
 
 
-def test_running_process_is_healthy(tmp_path: Path, monkeypatch) -> None:
+async def test_running_process_is_healthy(tmp_path: Path, monkeypatch) -> None:
     write_state(Layout(tmp_path), "controllers", ComponentState(os.getpid(), 0.0, 0))
     monkeypatch.setattr(components, "is_component", lambda state, layout: state.pid == os.getpid())
-    assert found(tmp_path, ClusterRecord()) == {"scheduler": "", "controller-manager": "", "etcd-0": ""}
+    assert await found(tmp_path, ClusterRecord()) == {"scheduler": "", "controller-manager": "", "etcd-0": ""}
 
 
-def test_component_that_is_not_running_is_probed_at_upstreams_port(tmp_path: Path, monkeypatch) -> None:
+async def test_component_that_is_not_running_is_probed_at_upstreams_port(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setattr(components, "SCHEDULER_PORT", 1)
     monkeypatch.setattr(components, "CONTROLLERS_PORT", 1)
     rejected = 'Get "https://127.0.0.1:1/healthz": dial tcp 127.0.0.1:1: connect: connection refused'
-    assert found(tmp_path, ClusterRecord())["scheduler"] == rejected
+    assert (await found(tmp_path, ClusterRecord()))["scheduler"] == rejected
     write_state(Layout(tmp_path), "controllers", ComponentState(2**22 + 1, 0.0, 0))
     assert not processes.is_component(ComponentState(2**22 + 1, 0.0, 0), Layout(tmp_path))
-    says = found(tmp_path, ClusterRecord(disable=("scheduler",)))
+    says = await found(tmp_path, ClusterRecord(disable=("scheduler",)))
     assert says["scheduler"] == rejected
     assert says["controller-manager"].startswith("the process controllers (pid 4194305) is not running: see ")

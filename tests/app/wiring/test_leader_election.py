@@ -35,61 +35,55 @@ def test_schedulers_of_other_names_do_not_wait_for_the_default_one() -> None:
     assert scheduler_lease("green").name == "green"
 
 
-def test_one_of_two_leads_and_the_other_stands_by(tmp_path: Path) -> None:
+async def test_one_of_two_leads_and_the_other_stands_by(tmp_path: Path) -> None:
     options = ComponentOptions(data_dir=tmp_path, leader_elect=True)
     acting: list[str] = []
 
-    async def scenario() -> None:
-        async with ControlPlane() as plane:
+    async with ControlPlane() as plane:
 
-            def start(name: str) -> asyncio.Task[None]:
-                async def act() -> None:
-                    acting.append(name)
-                    await asyncio.Event().wait()
+        def start(name: str) -> asyncio.Task[None]:
+            async def act() -> None:
+                acting.append(name)
+                await asyncio.Event().wait()
 
-                return asyncio.create_task(lead(options, plane.client, plane.clock, LEASE_OF_SCHEDULER, act, Metrics()))
+            return asyncio.create_task(lead(options, plane.client, plane.clock, LEASE_OF_SCHEDULER, act, Metrics()))
 
-            first = start("first")
-            await plane.virtual.settle()
-            second = start("second")
-            await plane.virtual.advance(60)
-            assert acting == ["first"]
-            first.cancel()
-            await asyncio.gather(first, return_exceptions=True)
-            await plane.virtual.advance(6)
-            assert acting == ["first", "second"]
-            second.cancel()
-            await asyncio.gather(second, return_exceptions=True)
-
-    asyncio.run(scenario())
+        first = start("first")
+        await plane.virtual.settle()
+        second = start("second")
+        await plane.virtual.advance(60)
+        assert acting == ["first"]
+        first.cancel()
+        await asyncio.gather(first, return_exceptions=True)
+        await plane.virtual.advance(6)
+        assert acting == ["first", "second"]
+        second.cancel()
+        await asyncio.gather(second, return_exceptions=True)
 
 
-def test_a_lost_lease_ends_the_process_with_a_reason(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        async with ControlPlane() as plane:
-            options = ComponentOptions(data_dir=tmp_path, leader_elect=True)
-            leading = asyncio.create_task(
-                lead(
-                    options,
-                    plane.client,
-                    plane.clock,
-                    scheduler_lease("default-scheduler"),
-                    asyncio.Event().wait,
-                    Metrics(),
-                )
+async def test_a_lost_lease_ends_the_process_with_a_reason(tmp_path: Path) -> None:
+    async with ControlPlane() as plane:
+        options = ComponentOptions(data_dir=tmp_path, leader_elect=True)
+        leading = asyncio.create_task(
+            lead(
+                options,
+                plane.client,
+                plane.clock,
+                scheduler_lease("default-scheduler"),
+                asyncio.Event().wait,
+                Metrics(),
             )
-            await plane.virtual.settle()
-            lease = await plane.client.get(LEASE, "kube-scheduler", "kube-system")
-            stolen = {**lease, "spec": {**lease["spec"], "holderIdentity": "another"}}
-            await plane.client.update(LEASE, stolen)
-            await plane.virtual.advance(5)
-            with pytest.raises(CommandError, match="kube-system/kube-scheduler was not renewed"):
-                await leading
+        )
+        await plane.virtual.settle()
+        lease = await plane.client.get(LEASE, "kube-scheduler", "kube-system")
+        stolen = {**lease, "spec": {**lease["spec"], "holderIdentity": "another"}}
+        await plane.client.update(LEASE, stolen)
+        await plane.virtual.advance(5)
+        with pytest.raises(CommandError, match="kube-system/kube-scheduler was not renewed"):
+            await leading
 
-    asyncio.run(scenario())
 
-
-def test_component_in_a_shared_process_stands_by_after_losing_its_lease(tmp_path: Path) -> None:
+async def test_component_in_a_shared_process_stands_by_after_losing_its_lease(tmp_path: Path) -> None:
     """Upstream's scheduler then ends its own process, but never the controllers."""
     acting: list[str] = []
 
@@ -100,36 +94,30 @@ def test_component_in_a_shared_process_stands_by_after_losing_its_lease(tmp_path
         finally:
             acting.append("ended")
 
-    async def scenario() -> None:
-        async with ControlPlane() as plane:
-            options = ComponentOptions(data_dir=tmp_path, leader_elect=True)
-            leading = asyncio.create_task(
-                keep_leading(options, plane.client, plane.clock, LEASE_OF_SCHEDULER, act, Metrics())
-            )
-            await plane.virtual.settle()
-            lease = await plane.client.get(LEASE, "kube-scheduler", "kube-system")
-            await plane.client.update(LEASE, {**lease, "spec": {**lease["spec"], "holderIdentity": "another"}})
-            await plane.virtual.advance(10)
-            assert acting == ["began", "ended"]
-            await plane.virtual.advance(20)
-            assert acting == ["began", "ended", "began"]
-            leading.cancel()
-            await asyncio.gather(leading, return_exceptions=True)
-
-    asyncio.run(scenario())
+    async with ControlPlane() as plane:
+        options = ComponentOptions(data_dir=tmp_path, leader_elect=True)
+        leading = asyncio.create_task(
+            keep_leading(options, plane.client, plane.clock, LEASE_OF_SCHEDULER, act, Metrics())
+        )
+        await plane.virtual.settle()
+        lease = await plane.client.get(LEASE, "kube-scheduler", "kube-system")
+        await plane.client.update(LEASE, {**lease, "spec": {**lease["spec"], "holderIdentity": "another"}})
+        await plane.virtual.advance(10)
+        assert acting == ["began", "ended"]
+        await plane.virtual.advance(20)
+        assert acting == ["began", "ended", "began"]
+        leading.cancel()
+        await asyncio.gather(leading, return_exceptions=True)
 
 
-def test_single_instance_writes_no_lease(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        async with ControlPlane() as plane:
-            acted = asyncio.Event()
+async def test_single_instance_writes_no_lease(tmp_path: Path) -> None:
+    async with ControlPlane() as plane:
+        acted = asyncio.Event()
 
-            async def act() -> None:
-                acted.set()
+        async def act() -> None:
+            acted.set()
 
-            options = ComponentOptions(data_dir=tmp_path, leader_elect=False)
-            await lead(options, plane.client, plane.clock, scheduler_lease("any"), act, Metrics())
-            assert acted.is_set()
-            assert not (await plane.client.list(LEASE)).items
-
-    asyncio.run(scenario())
+        options = ComponentOptions(data_dir=tmp_path, leader_elect=False)
+        await lead(options, plane.client, plane.clock, scheduler_lease("any"), act, Metrics())
+        assert acted.is_set()
+        assert not (await plane.client.list(LEASE)).items

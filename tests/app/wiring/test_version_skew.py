@@ -1,7 +1,5 @@
 """Which versions of nodes and servers work together."""
 
-import asyncio
-
 import pytest
 
 from kajitori.app.wiring.version_skew import reject_distant_server, reject_older_server, releases_apart
@@ -27,17 +25,14 @@ def test_patch_releases_do_not_count() -> None:
     assert release_of("v1.36.2+kajitori0.1.0") == release_of("v1.36.9+kajitori0.1.7")
 
 
-def test_node_newer_than_a_server_is_rejected() -> None:
-    async def main() -> None:
-        async with ControlPlane() as plane:
-            for own in (VERSION, "v1.35.0+kajitori0.0.9"):
-                await reject_older_server(plane.client, "192.0.2.1:6443", own)
-            with pytest.raises(CommandError, match=r"192\.0\.2\.1:6443 still has .*: upgrade all servers first"):
-                await reject_older_server(plane.client, "192.0.2.1:6443", "v1.36.2+kajitori99.0.0")
-            with pytest.raises(CommandError, match=r"move all servers first, or add --kubernetes-version 1\.36$"):
-                await reject_older_server(plane.client, "192.0.2.1:6443", "v1.37.0+kajitori0.2.0")
-
-    asyncio.run(main())
+async def test_node_newer_than_a_server_is_rejected() -> None:
+    async with ControlPlane() as plane:
+        for own in (VERSION, "v1.35.0+kajitori0.0.9"):
+            await reject_older_server(plane.client, "192.0.2.1:6443", own)
+        with pytest.raises(CommandError, match=r"192\.0\.2\.1:6443 still has .*: upgrade all servers first"):
+            await reject_older_server(plane.client, "192.0.2.1:6443", "v1.36.2+kajitori99.0.0")
+        with pytest.raises(CommandError, match=r"move all servers first, or add --kubernetes-version 1\.36$"):
+            await reject_older_server(plane.client, "192.0.2.1:6443", "v1.37.0+kajitori0.2.0")
 
 
 @pytest.mark.parametrize(
@@ -56,11 +51,8 @@ def test_the_releases_between_two_versions_are_counted(one: str, other: str, rel
     assert releases_apart(one, other) == releases_apart(other, one) == releases
 
 
-def test_a_server_two_releases_away_from_another_is_rejected() -> None:
-    async def main() -> None:
-        async with ControlPlane() as plane:
-            await reject_distant_server(plane.client, "192.0.2.1:6443", VERSION)
-            with pytest.raises(CommandError, match="one release at a time"):
-                await reject_distant_server(plane.client, "192.0.2.1:6443", "v1.36.2+kajitori99.0.0")
-
-    asyncio.run(main())
+async def test_a_server_two_releases_away_from_another_is_rejected() -> None:
+    async with ControlPlane() as plane:
+        await reject_distant_server(plane.client, "192.0.2.1:6443", VERSION)
+        with pytest.raises(CommandError, match="one release at a time"):
+            await reject_distant_server(plane.client, "192.0.2.1:6443", "v1.36.2+kajitori99.0.0")

@@ -95,7 +95,7 @@ def test_values_of_secrets_and_their_copies_are_redacted():
     ]
 
 
-def test_search_is_bounded_and_accounts_for_every_point():
+async def test_search_is_bounded_and_accounts_for_every_point():
     running, most = set(), []
 
     async def run(point):
@@ -107,7 +107,7 @@ def test_search_is_bounded_and_accounts_for_every_point():
         reached = point.write if fault in (FaultType.KILL, FaultType.REJECT) else None
         return Outcome([[]], creations("a", "b"), reached=reached, failure="it failed" if fault == "kill" else "")
 
-    report = asyncio.run(Search(run, SearchOptions(jobs=2, max_runs=3)).explore())
+    report = await Search(run, SearchOptions(jobs=2, max_runs=3)).explore()
     assert max(most) == 2
     assert format_report(report, "again {}".format).splitlines() == [
         "FAILED kill:create:roles:a:1",
@@ -123,9 +123,9 @@ def test_search_is_bounded_and_accounts_for_every_point():
 @pytest.mark.parametrize(
     ("outcome", "message"), [(Outcome(failure="it failed"), "without any fault"), (Outcome(), "changed nothing")]
 )
-def test_search_needs_a_passing_test_with_writes(outcome, message):
+async def test_search_needs_a_passing_test_with_writes(outcome, message):
     with pytest.raises(CannotExplore, match=message):
-        asyncio.run(Search(lambda _: asyncio.sleep(0, outcome), SearchOptions()).explore())
+        await Search(lambda _: asyncio.sleep(0, outcome), SearchOptions()).explore()
 
 
 @pytest.mark.parametrize("copy", ["{}", "db://me:{}@db"])
@@ -175,7 +175,7 @@ def test_other_numbers_are_compared(old, new):
     assert compare_values(old, new)
 
 
-def test_runs_take_turns_after_a_port_conflict():
+async def test_runs_take_turns_after_a_port_conflict():
     running = []
 
     async def run(point):
@@ -186,16 +186,16 @@ def test_runs_take_turns_after_a_port_conflict():
         failure = "in use" if is_taken else ""
         return Outcome([[]], creations("a"), reached=point and point.write, failure=failure, has_port_conflict=is_taken)
 
-    text = format_report(asyncio.run(Search(run, SearchOptions(jobs=4)).explore()))
+    text = format_report(await Search(run, SearchOptions(jobs=4)).explore())
     assert "runs took turns" in text and text.endswith("3 passed, 0 failed, 0 not reached")
 
 
-def test_only_a_loop_that_the_fault_causes_is_a_failure():
+async def test_only_a_loop_that_the_fault_causes_is_a_failure():
     async def run(point):
         loops = ["heartbeat", "fight"] if point and point.fault is FaultType.KILL else ["heartbeat"]
         return Outcome([[]], creations("a"), reached=point and point.write, loops=loops, possible=[[FaultType.LAG]])
 
-    report = asyncio.run(Search(run, SearchOptions()).explore())
+    report = await Search(run, SearchOptions()).explore()
     assert [result.problems for result in report.results] == [["fight"], [], []]
     assert report.notes == {"Even without faults, heartbeat."}
 
@@ -239,7 +239,7 @@ def test_only_the_condition_of_a_finished_transition_may_be_absent(name, status,
 
 
 @pytest.mark.parametrize("is_killed", [False, True])
-def test_operator_that_ends_during_its_probe_is_not_ready(is_killed):
+async def test_operator_that_ends_during_its_probe_is_not_ready(is_killed):
     async def probe():
         if is_killed:
             process.record_end(None)
@@ -247,5 +247,5 @@ def test_operator_that_ends_during_its_probe_is_not_ready(is_killed):
 
     process = OperatorProcess(Activity(SystemClock()))
     process.record_start()
-    asyncio.run(process.update_readiness(probe))
+    await process.update_readiness(probe)
     assert process.is_ready is not is_killed

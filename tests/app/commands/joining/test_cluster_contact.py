@@ -60,12 +60,9 @@ async def responding(
         yield f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
 
 
-def contact(folder: Path, body: bytes, wanted: str, *, behind_s: float = 0.0) -> bytes:
-    async def main() -> bytes:
-        async with responding(folder, body, behind_s=behind_s) as address:
-            return await trusted_ca(address, wanted, Fixed())
-
-    return asyncio.run(main())
+async def contact(folder: Path, body: bytes, wanted: str, *, behind_s: float = 0.0) -> bytes:
+    async with responding(folder, body, behind_s=behind_s) as address:
+        return await trusted_ca(address, wanted, Fixed())
 
 
 def test_hash_is_of_the_ca_public_key() -> None:
@@ -74,34 +71,33 @@ def test_hash_is_of_the_ca_public_key() -> None:
     assert key_hashes(OURS.certificate + OTHER.certificate)[0] == f"sha256:{hashlib.sha256(der).hexdigest()}"
 
 
-def test_the_ca_with_the_wanted_hash_is_trusted(tmp_path: Path) -> None:
+async def test_the_ca_with_the_wanted_hash_is_trusted(tmp_path: Path) -> None:
     both = OTHER.certificate + OURS.certificate
-    assert contact(tmp_path, cluster_info(both), key_hashes(OURS.certificate)[0]) == both
+    assert await contact(tmp_path, cluster_info(both), key_hashes(OURS.certificate)[0]) == both
 
 
-def test_response_with_an_injected_ca_is_rejected(tmp_path: Path) -> None:
+async def test_response_with_an_injected_ca_is_rejected(tmp_path: Path) -> None:
     body = cluster_info(OURS.certificate + OTHER.certificate)
 
-    async def main() -> None:
+    with pytest.raises(CommandError, match="another host may be impersonating it"):
         async with responding(tmp_path, body, signer=OTHER) as address:
             await trusted_ca(address, key_hashes(OURS.certificate)[0], Fixed())
 
-    with pytest.raises(CommandError, match="another host may be impersonating it"):
-        asyncio.run(main())
 
-
-def test_another_ca_is_rejected(tmp_path: Path) -> None:
+async def test_another_ca_is_rejected(tmp_path: Path) -> None:
     with pytest.raises(CommandError, match="is not the cluster of this join command"):
-        contact(tmp_path, cluster_info(OTHER.certificate), key_hashes(OURS.certificate)[0])
+        await contact(tmp_path, cluster_info(OTHER.certificate), key_hashes(OURS.certificate)[0])
 
 
 @pytest.mark.parametrize("body", [b"hello", b"{}", cluster_info(b"nothing")])
-def test_a_server_of_another_kind_is_rejected(tmp_path: Path, body: bytes) -> None:
+async def test_a_server_of_another_kind_is_rejected(tmp_path: Path, body: bytes) -> None:
     with pytest.raises(CommandError, match="returned no valid cluster-info"):
-        contact(tmp_path, body, key_hashes(OURS.certificate)[0])
+        await contact(tmp_path, body, key_hashes(OURS.certificate)[0])
 
 
 @pytest.mark.parametrize(("behind_s", "way"), [(3600, "60 minutes ahead of"), (-7200, "120 minutes behind")])
-def test_clock_skew_that_would_invalidate_certificates_is_rejected(tmp_path: Path, behind_s: float, way: str) -> None:
+async def test_clock_skew_that_would_invalidate_certificates_is_rejected(
+    tmp_path: Path, behind_s: float, way: str
+) -> None:
     with pytest.raises(CommandError, match=way):
-        contact(tmp_path, cluster_info(OURS.certificate), key_hashes(OURS.certificate)[0], behind_s=behind_s)
+        await contact(tmp_path, cluster_info(OURS.certificate), key_hashes(OURS.certificate)[0], behind_s=behind_s)

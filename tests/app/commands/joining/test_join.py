@@ -1,7 +1,7 @@
 """A machine and a cluster that meet for the first time."""
 
-import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from dataclasses import replace
 from pathlib import Path
 
@@ -36,8 +36,9 @@ FACTS = ClusterFacts(port=7443, pod_cidr="10.1.0.0/16", service_cidr="10.2.0.0/1
 TOKEN = User("system:bootstrap:abcdef", ("system:bootstrappers", GROUP, "system:authenticated"))
 
 
-def at_a_server(folder: Path, scenario: Callable[[Secured, Client], Awaitable[None]]) -> None:
-    """Run the scenario against a whole API server; its client has the permissions of a token."""
+@asynccontextmanager
+async def at_a_server(folder: Path) -> AsyncIterator[tuple[Secured, Client]]:
+    """Yields a whole API server, and a client with the permissions of a token."""
     published = JoiningFacts(
         reached_at=SERVER,
         ca=b"",
@@ -48,11 +49,8 @@ def at_a_server(folder: Path, scenario: Callable[[Secured, Client], Awaitable[No
         dns_ip="10.2.0.10",
     )
 
-    async def main() -> None:
-        async with secured_server(folder, VirtualClock(), joining=published) as secured:
-            await scenario(secured, LocalClient(secured.server, TOKEN))
-
-    asyncio.run(main())
+    async with secured_server(folder, VirtualClock(), joining=published) as secured:
+        yield secured, LocalClient(secured.server, TOKEN)
 
 
 @pytest.mark.parametrize(
@@ -63,24 +61,20 @@ def test_a_machine_reaches_its_cluster_in_the_primary_family(pods: str, family: 
     assert replace(FACTS, pod_cidr=pods).family is family
 
 
-def test_a_token_reads_what_a_machine_needs_and_no_secrets(tmp_path: Path) -> None:
-    async def scenario(_: Secured, client: Client) -> None:
+async def test_a_token_reads_what_a_machine_needs_and_no_secrets(tmp_path: Path) -> None:
+    async with at_a_server(tmp_path) as (_, client):
         assert await read_facts(client, SERVER) == FACTS
         with pytest.raises(Forbidden):
             await client.list(SECRET, "kube-system")
         with pytest.raises(Forbidden):
             await client.list(NODE)
 
-    at_a_server(tmp_path, scenario)
 
-
-def test_wrong_kind_of_token_is_rejected_with_the_fix(tmp_path: Path) -> None:
-    async def scenario(secured: Secured, _: Client) -> None:
+async def test_wrong_kind_of_token_is_rejected_with_the_fix(tmp_path: Path) -> None:
+    async with at_a_server(tmp_path) as (secured, _):
         stranger = LocalClient(secured.server, User("system:bootstrap:abcdef", ("system:bootstrappers",)))
         with pytest.raises(CommandError, match=r"does not allow joining.*`kajitori token create`"):
             await read_facts(stranger, SERVER)
-
-    at_a_server(tmp_path, scenario)
 
 
 def node(machine_id: str, boot_id: str, ready: str) -> Object:
@@ -100,8 +94,8 @@ def node(machine_id: str, boot_id: str, ready: str) -> Object:
         (node("another's", "another's", "Unknown"), False),
     ],
 )
-def test_name_of_a_live_machine_is_rejected(tmp_path: Path, found: Object, is_taken: bool) -> None:
-    async def scenario(secured: Secured, client: Client) -> None:
+async def test_name_of_a_live_machine_is_rejected(tmp_path: Path, found: Object, is_taken: bool) -> None:
+    async with at_a_server(tmp_path) as (secured, client):
         await reject_taken_name(client, "worker")
         await secured.server.objects.create(NODE, found)
         if is_taken:
@@ -109,8 +103,6 @@ def test_name_of_a_live_machine_is_rejected(tmp_path: Path, found: Object, is_ta
                 await reject_taken_name(client, "worker")
         else:
             await reject_taken_name(client, "worker")
-
-    at_a_server(tmp_path, scenario)
 
 
 @pytest.mark.parametrize(
