@@ -1,6 +1,7 @@
-"""Copies a whole store: into an empty etcd, and into a new SQLite file. Its revisions continue from where they were.
+"""Copies a whole store into an empty etcd, or into a new SQLite file.
 
-Objects get new revisions, and the ones of before count as compacted: clients that know them list again.
+The copy continues to count from the source's revision. Every object gets a new revision, and the earlier revisions
+count as compacted, so clients that still use them must list again.
 """
 
 import asyncio
@@ -24,9 +25,10 @@ BATCHES_AT_ONCE = 8
 
 
 async def copy_to_etcd(source: Storage, target: EtcdStorage, skipped: Revision = 0) -> int:
-    """Fill an empty etcd, whose revisions begin after the source's and the skipped ones; returns the number of objects.
+    """Copy all objects into an empty etcd, and return their number.
 
-    Raises StorageError, after which the target is of no use.
+    The target's revisions begin after the source's newest revision plus `skipped`. Raises StorageError; the target then
+    holds an incomplete copy that must not be used.
     """
     calls, prefix = target.calls, target.calls.prefix
     everything = pb.RangeRequest(key=f"{prefix}/".encode(), range_end=f"{prefix}0".encode(), limit=1)
@@ -43,9 +45,9 @@ async def copy_to_etcd(source: Storage, target: EtcdStorage, skipped: Revision =
                     finished.result()  # raises the error of a batch that failed
             running.add(asyncio.ensure_future(_put(target, ((prefix + r.key, r.value) for r in batch))))
     await asyncio.gather(*running)
-    if (found := (await calls.range(everything)).count) != count:
+    if (stored_count := (await calls.range(everything)).count) != count:
         raise CannotOpen(
-            f"etcd {calls.members.chosen} has {found} objects instead of {count}: another program writes there"
+            f"etcd {calls.members.chosen} has {stored_count} objects instead of {count}: another program writes there"
         )
     # These two keys come last, so that a copy that was interrupted never has them.
     last = await _put(target, ((f"{prefix}.offset", str(revision + skipped).encode()), (f"{prefix}.revision", b"")))
@@ -56,7 +58,10 @@ async def copy_to_etcd(source: Storage, target: EtcdStorage, skipped: Revision =
 
 
 async def copy_to_sqlite(source: Storage, path: Path) -> int:
-    """Write a new file from a store that may be in use; returns the number of objects. Raises StorageError."""
+    """Copy all objects into a new SQLite file, and return their number.
+
+    The source may be in use, because it is read at a single revision. Raises StorageError.
+    """
     revision, count = await source.revision(), 0
     with unavailable(path):
         connection = open_writer(path)
@@ -78,11 +83,14 @@ async def copy_to_sqlite(source: Storage, path: Path) -> int:
 
 
 def verify_records(path: Path) -> str:
-    """The first fault in a SQLite file's structure or current records; "" for none. Raises StorageError."""
+    """Check a SQLite file's structure and the checksums of its current records.
+
+    Returns a description of the first damage, or "" if the file is intact. Raises StorageError.
+    """
     with unavailable(path), closing(open_reader(path)) as connection:
         try:
-            if found := fault(connection):
-                return found
+            if damage := fault(connection):
+                return damage
             has_checksums = any(row[1] == "checksum" for row in connection.execute("PRAGMA table_info(history)"))
             for row in connection.execute(_CURRENT.format("checksum" if has_checksums else "NULL")):
                 record_of(*row)

@@ -6,7 +6,7 @@ Objects have the keys `<prefix>/...`. The store also has keys of its own, which 
   change, whatever else is kept in the same etcd.
 - `<prefix>.offset` is added to all of etcd's revisions. A store that was moved here goes on counting where it was.
 - `<prefix>.turn.<task>` says when a periodic task was last done.
-- `<prefix>.fence` belongs to `etcd_writes`.
+- `<prefix>.fence` is written to invalidate transactions whose response was lost; see `etcd_writes`.
 """
 
 import asyncio
@@ -48,7 +48,8 @@ logger = logging.getLogger(__name__)
 # the first request has an effect.
 HISTORY_REVISIONS = 100_000
 SLACK_REVISIONS = 500
-# Every consistent read asks for the newest revision. Such a query waits so long for the one before it, to be shared.
+# Every consistent read asks for the newest revision. While one such query runs, later callers wait up to this long for
+# it to end, and then share a single new query.
 SHARED_MAX_S = 0.05
 # A watch whose member went away is resumed at another one; after this many tries in a row it ends with Unavailable.
 WATCH_TRIES = 8
@@ -83,15 +84,15 @@ class EtcdStorage:
         self._compaction: asyncio.Task[None] | None = None
 
     async def read(self, key: Key, at: Revision = LATEST) -> Record | None:
-        found = await self._range(pb.RangeRequest(key=self._key(key)), at, SOON_S)
-        return self._record(found.kvs[0]) if found.kvs else None
+        response = await self._range(pb.RangeRequest(key=self._key(key)), at, SOON_S)
+        return self._record(response.kvs[0]) if response.kvs else None
 
     async def scan(self, prefix: Key, start: Key = "", limit: int = 0, at: Revision = LATEST) -> Page:
         begin = self._key(max(prefix, start) or _SLASH)
-        found = await self._range(pb.RangeRequest(key=begin, range_end=self._end(prefix), limit=limit), at)
-        records = tuple(self._record(kv) for kv in found.kvs)
-        revision = at or found.header.revision + await self.offset()
-        return Page(records, revision, found.more, found.count - len(records))
+        response = await self._range(pb.RangeRequest(key=begin, range_end=self._end(prefix), limit=limit), at)
+        records = tuple(self._record(kv) for kv in response.kvs)
+        revision = at or response.header.revision + await self.offset()
+        return Page(records, revision, response.more, response.count - len(records))
 
     async def commit(self, change: Change, expect: Revision | None = None) -> Revision:
         """Write one change if its key has the revision `expect`, and return the new revision. Raises Conflict."""
@@ -167,11 +168,11 @@ class EtcdStorage:
 
     async def _ask_revision(self) -> Revision:
         """Read the revision of our newest change from etcd."""
-        found = await self._range(pb.RangeRequest(key=self._revision_key), LATEST, SOON_S)
-        return int(found.kvs[0].mod_revision if found.kvs else found.header.revision) + await self.offset()
+        response = await self._range(pb.RangeRequest(key=self._revision_key), LATEST, SOON_S)
+        return int(response.kvs[0].mod_revision if response.kvs else response.header.revision) + await self.offset()
 
     def known_revision(self) -> None:
-        """Always None: other servers write too."""
+        """Return None: other servers write too, so only etcd knows the newest revision."""
 
     async def compact(self, before: Revision, *, physical: bool = False) -> None:
         """Compact the revisions before `before`, unless that has been done.
@@ -189,10 +190,14 @@ class EtcdStorage:
             return
 
     async def take_turn(self, task: str, since: Revision) -> bool:
-        """Whether this server runs the task now. Of several that ask at once, one wins the compare-and-swap."""
+        """Return whether this server should run a periodic task now.
+
+        It should not if any server has run the task after revision `since`. Each run is recorded in a key with a
+        compare-and-swap, so only one of several servers that ask at once gets True.
+        """
         key = f"{self._prefix}.turn.{task}".encode()
-        found = await self._range(pb.RangeRequest(key=key))
-        last = found.kvs[0].mod_revision if found.kvs else ABSENT
+        last_run = await self._range(pb.RangeRequest(key=key))
+        last = last_run.kvs[0].mod_revision if last_run.kvs else ABSENT
         if last and last + await self.offset() > since:
             return False
         put = pb.RequestOp(request_put=pb.PutRequest(key=key))
@@ -214,8 +219,8 @@ class EtcdStorage:
     async def offset(self) -> Revision:
         """The difference between the store's revisions and etcd's, which never changes while the store is in use."""
         if self._offset is None:
-            found = await self.calls.range(pb.RangeRequest(key=offset_key(self._prefix)), SOON_S)
-            self._offset = int(found.kvs[0].value) if found.kvs else 0
+            response = await self.calls.range(pb.RangeRequest(key=offset_key(self._prefix)), SOON_S)
+            self._offset = int(response.kvs[0].value) if response.kvs else 0
         return self._offset
 
     @property
@@ -224,7 +229,10 @@ class EtcdStorage:
         return self._offset
 
     async def _range(self, request: pb.RangeRequest, at: Revision = LATEST, timeout_s: float = 0.0) -> pb.RangeResponse:
-        """Send a range request at a revision of the store. Errors name the store's revisions, not etcd's."""
+        """Send a range request that reads at the store's revision `at`.
+
+        A `timeout_s` of 0 selects the default timeout. Errors name the store's revisions, not etcd's.
+        """
         offset = await self.offset()
         if at:
             # etcd takes 0 and less for the newest revision.
@@ -275,21 +283,26 @@ class EtcdStorage:
 
         This watches all of our keys: a watch of the prefix alone might get no event that shows it has reached `until`.
         """
-        found = list[Event]()
+        past_events = list[Event]()
         async with aclosing(self._watched(prefix, self._end(""), after)) as revisions:
             async for revision, events in revisions:
                 if revision <= until:
-                    found += events
-                if revision >= until or len(found) >= limit:
-                    return found
+                    past_events += events
+                if revision >= until or len(past_events) >= limit:
+                    return past_events
         raise self.calls.unreachable(self.calls.members.chosen, "the member closed the watch")
 
     async def _watched(
         self, prefix: Key, end: bytes, after: Revision, *, is_live: bool = False
     ) -> AsyncGenerator[tuple[Revision, list[Event]], None]:
-        """The transactions of one stream after a revision of the store, each with its events of the prefix. The stream
-        begins at the revision key, which has the notes. Raises Compacted, MemberChanged, AioRpcError, and
-        _FellBehind if it `is_live`."""
+        """Open one watch stream, and yield the revision and the events of each transaction after `after`.
+
+        Only events of keys with `prefix` are included. The watched key range ends before `end`. It begins at the
+        revision key, because that key's value carries the `Event.note` of each change.
+
+        Raises Compacted, MemberChanged or AioRpcError. With `is_live`, it raises _FellBehind when the stream lags so
+        far that a new one would catch up faster.
+        """
         if self.calls.closed is not None:
             raise self.calls.closed
         wanted_prefix = self._key(prefix or _SLASH)
@@ -306,8 +319,8 @@ class EtcdStorage:
                 arrived = transactions.pop() if response.fragment and transactions else []
                 for changes in transactions:
                     events = [self._event(each) for each in changes if each.kv.key.startswith(wanted_prefix)]
-                    if events and (last := changes[-1].kv).key == self._revision_key:
-                        events[0].note = note_in(last.value)
+                    if events and (last_write := changes[-1].kv).key == self._revision_key:
+                        events[0].note = note_in(last_write.value)
                     yield _revision_of(changes[0]) + self._known_offset, events
                 if is_live and transactions and not response.fragment:
                     lag = self.calls.newest - _revision_of(transactions[0][0])

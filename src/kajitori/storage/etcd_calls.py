@@ -36,7 +36,8 @@ SOON_S = 1.5
 and each further try waits twice as long, so that a slow cluster is not overloaded with retries."""
 FILES_CHECK_S = 5.0
 """How often a client in use checks whether its certificates have changed."""
-HOME_LOOK_S, HOME_RESPONSE_S = 2.0, 1.0
+HOME_POLL_S, HOME_RESPONSE_S = 2.0, 1.0
+"""After a failover: how often the first ("home") member is polled, and how long it has to respond."""
 # A member that has lost the others ends the watch instead of falling silent.
 _WITH_LEADER = (("hasleader", "true"),)
 # gRPC's errors for a request that etcd did not carry out: it rejected the caller, or the request was never sent.
@@ -85,8 +86,8 @@ class Calls:
         """Runs while another member is sought. Requests wait for it."""
         self._returning: asyncio.Task[None] | None = None
         self._files_checked_s = clock.monotonic()
-        self._ending: asyncio.Future[list[None]] | None = None
-        """The end of connections with earlier certificates."""
+        self._closing_old_channels: asyncio.Future[list[None]] | None = None
+        """Closes the connections that still use the previous certificates."""
 
     async def send(
         self, method: str, request: Any, response: Callable[[bytes], T], timeout_s: float = CALL_TIMEOUT_S
@@ -110,7 +111,8 @@ class Calls:
     ) -> T:
         """Send a request that is safe to repeat, and retry it on other members if one does not respond.
 
-        The retries end when `CALL_TIMEOUT_S` have passed in all, but get at least `timeout_s`.
+        `response` parses the response's bytes. The retries stop `CALL_TIMEOUT_S` after the first attempt began, but
+        they always get at least `timeout_s`. If they time out, the first attempt's error is raised.
         """
         until_s = self._clock.monotonic() + CALL_TIMEOUT_S
         try:
@@ -126,7 +128,10 @@ class Calls:
     async def _ask_again(
         self, method: str, request: Any, response: Callable[[bytes], T], timeout_s: float, last: Unavailable
     ) -> T:
-        """Retry with doubled timeouts: once per member, and further while the outcome is unknown."""
+        """Retry a request that failed with the error `last`, doubling the timeout each time.
+
+        Every member gets one attempt. After that, the retries continue only while the error is OutcomeUnknown.
+        """
         tries = 1
         while isinstance(last, OutcomeUnknown) or tries < len(self.members.all):
             tries, timeout_s = tries + 1, 2 * timeout_s
@@ -164,8 +169,8 @@ class Calls:
         if "has been compacted" in details:
             return Compacted(at, await self._oldest(at))
         if "future revision" in details:
-            found = await self.range(pb.RangeRequest(key=f"{self.prefix}.revision".encode()))
-            return FutureRevision(at, found.header.revision)
+            response = await self.range(pb.RangeRequest(key=f"{self.prefix}.revision".encode()))
+            return FutureRevision(at, response.header.revision)
         if any(words in details for words in _TOO_LARGE):
             return TooLarge(f"etcd {member}: {details}: make the object smaller, or raise etcd's --max-request-bytes")
         if error.code() in _IMPOSSIBLE:
@@ -200,14 +205,20 @@ class Calls:
         if (now_s := self._clock.monotonic()) - self._files_checked_s < FILES_CHECK_S:
             return
         self._files_checked_s = now_s
-        if earlier := self.members.renewed():
+        if old_channels := self.members.renewed():
             logger.info("reloaded the etcd certificates")
             for stream in tuple(self._streams):
                 self._move(stream)
-            self._ending = asyncio.gather(*(channel.close(grace=CALL_TIMEOUT_S) for channel in earlier))
+            self._closing_old_channels = asyncio.gather(
+                *(channel.close(grace=CALL_TIMEOUT_S) for channel in old_channels)
+            )
 
     def leave(self, member: str) -> None:
-        """Fail over from a member that does not respond, with its streams. The first member is used again later."""
+        """Stop using a member that does not respond.
+
+        If requests currently go to it, start a failover. Otherwise only restart the watch streams that are still
+        connected to it.
+        """
         if member != self.members.chosen:
             self._move_streams(member)
         elif len(self.members.all) > 1 and self._failover is None:
@@ -242,7 +253,7 @@ class Calls:
         """Poll the first member until it responds, and then send requests there again."""
         request = pb.RangeRequest(key=f"{self.prefix}.revision".encode())
         while not self.members.at_home:
-            await self._clock.sleep(HOME_LOOK_S)
+            await self._clock.sleep(HOME_POLL_S)
             with suppress(grpc.aio.AioRpcError):
                 home = self.members.all[0]
                 await self.members.call_to(
@@ -253,7 +264,11 @@ class Calls:
     # watches
 
     async def watched(self, begin: bytes, end: bytes, after: Revision) -> AsyncGenerator[pb.WatchResponse, None]:
-        """The responses of one stream of events after a revision. Raises Compacted, MemberChanged, AioRpcError."""
+        """Open one watch stream, and yield etcd's responses with the events after revision `after`.
+
+        It watches the keys from `begin` up to, but not including, `end`. Raises Compacted, MemberChanged or
+        AioRpcError.
+        """
         create = pb.WatchCreateRequest(
             key=begin, range_end=end, start_revision=max(after, 0) + 1, prev_kv=True, fragment=True
         )
@@ -297,7 +312,10 @@ class Calls:
             self._waits.discard(wait)
 
     async def _oldest(self, at: Revision) -> Revision:
-        """The oldest revision that can be read: etcd names it when a watch begins at a compacted one."""
+        """Return etcd's oldest readable revision, given a revision `at` that has been compacted.
+
+        etcd reports it when a watch starts at a compacted revision. If that watch fails, `at` is returned.
+        """
         with suppress(MemberChanged, grpc.aio.AioRpcError):
             async with aclosing(self.watched(f"{self.prefix}.revision".encode(), b"", at - 1)) as responses:
                 async for response in responses:

@@ -47,7 +47,7 @@ class EtcdAddress:
     certificate: str = ""
     key: str = ""
     keepalive_s: float = KEEPALIVE_S
-    """How long a connection may be silent before it is tested; half as long again, and it counts as broken."""
+    """How long a connection may be silent before it is pinged. The ping times out after half of this time."""
 
     @classmethod
     def parse(cls, url: str) -> "EtcdAddress":
@@ -59,16 +59,21 @@ class EtcdAddress:
         members = tuple(member for member in hosts.split(",") if member)
         if scheme != "etcd" or not members or not all(m.rpartition(":")[2].isdigit() for m in members):
             raise CannotOpen(f"store {url!r}: not an etcd address; use etcd://host:port,host:port")
-        given = {name: values[-1] for name, values in parse_qs(query).items()}
-        if unknown := given.keys() - {"ca", "cert", "key", "keepalive"}:
+        settings = {name: values[-1] for name, values in parse_qs(query).items()}
+        if unknown := settings.keys() - {"ca", "cert", "key", "keepalive"}:
             raise CannotOpen(f"store {url!r}: unknown setting {min(unknown)!r}; choose from ca, cert and key")
         prefix = f"/{path.rstrip('/')}" if path.rstrip("/") else DEFAULT_PREFIX
-        keepalive_s = float(given.get("keepalive", KEEPALIVE_S))
-        return cls(members, prefix, given.get("ca", ""), given.get("cert", ""), given.get("key", ""), keepalive_s)
+        keepalive_s = float(settings.get("keepalive", KEEPALIVE_S))
+        return cls(
+            members, prefix, settings.get("ca", ""), settings.get("cert", ""), settings.get("key", ""), keepalive_s
+        )
 
 
 class Members:
-    """Channels to every member, opened when first used. The first member is home: requests return there."""
+    """Holds a gRPC channel to each etcd member, and knows to which one (`chosen`) requests currently go.
+
+    The first member is the preferred one, called "home": after a failover, requests return to it once it responds.
+    """
 
     def __init__(self, address: EtcdAddress) -> None:
         self.all = address.members
@@ -82,7 +87,7 @@ class Members:
         )
         self._channels: dict[str, grpc.aio.Channel] = {}
         self._chosen = 0
-        self._turns = asyncio.Semaphore(CALLS_MAX)
+        self._call_slots = asyncio.Semaphore(CALLS_MAX)
 
     @property
     def secured(self) -> bool:
@@ -138,7 +143,7 @@ class Members:
         self, method: str, request: Any, response: Callable[[bytes], T], timeout_s: float = CALL_TIMEOUT_S
     ) -> T:
         """One call to the chosen member. Raises grpc.aio.AioRpcError."""
-        async with self._turns:
+        async with self._call_slots:
             return await self.call_to(self.chosen, method, request, response, timeout_s)
 
     async def call_to(

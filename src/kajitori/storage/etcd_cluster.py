@@ -47,7 +47,7 @@ class MemberStatus:
 
     @property
     def responds(self) -> bool:
-        """Whether the member lives, perhaps with a fault."""
+        """Whether the member responded to the status request, even if it reported an error."""
         return self.size_bytes > 0
 
 
@@ -67,9 +67,9 @@ class EtcdCluster:
         return next((member for member in await self.members() if member.id == response.header.member_id), None)
 
     async def add_learner(self, peer_url: str) -> Member:
-        """Add a member that does not vote yet.
+        """Add a learner, which is a member that does not vote yet.
 
-        Raises StorageError, among others while another member is still learning.
+        Raises StorageError, for example while the cluster already has another learner.
         """
         request = pb.MemberAddRequest(peerURLs=[peer_url], isLearner=True)
         read: Callable[[bytes], pb.MemberAddResponse] = pb.MemberAddResponse.FromString
@@ -97,22 +97,22 @@ class EtcdCluster:
         if not member.client_addresses:
             return MemberStatus("has not started yet")
         try:
-            found = await self._direct(
+            response = await self._direct(
                 member.client_addresses[0], "Maintenance/Status", pb.StatusRequest(), pb.StatusResponse, STATUS_LIMIT_S
             )
         except grpc.aio.AioRpcError as error:
             return MemberStatus(f"does not respond ({error.details() or error.code().name})")
-        fault = "; ".join(found.errors) or ("" if found.leader else "has no leader")
-        is_leader = found.leader == found.header.member_id
-        return MemberStatus(fault, found.dbSize, found.dbSizeInUse, is_leader, found.version)
+        fault = "; ".join(response.errors) or ("" if response.leader else "has no leader")
+        is_leader = response.leader == response.header.member_id
+        return MemberStatus(fault, response.dbSize, response.dbSizeInUse, is_leader, response.version)
 
     async def statuses(self, members: Sequence[Member]) -> tuple[MemberStatus, ...]:
         return tuple(await asyncio.gather(*map(self.status, members)))
 
     async def defragment(self, member: Member) -> None:
         """Give free space back to the file system; the member does not respond meanwhile. Raises AioRpcError."""
-        request, place = pb.DefragmentRequest(), member.client_addresses[0]
-        await self._direct(place, "Maintenance/Defragment", request, pb.DefragmentResponse, DEFRAGMENT_LIMIT_S)
+        request, address = pb.DefragmentRequest(), member.client_addresses[0]
+        await self._direct(address, "Maintenance/Defragment", request, pb.DefragmentResponse, DEFRAGMENT_LIMIT_S)
 
     async def disarm(self) -> bool:
         """Clear the alarms that block writes to a full database. Returns whether there were any."""
@@ -129,12 +129,12 @@ class EtcdCluster:
         response = await self._calls.ask(f"Cluster/Member{verb}", request, _READ_MEMBERS)
         return tuple(map(_member, response.members))
 
-    async def _direct(self, place: str, method: str, request: Any, response: Any, limit_s: float) -> Any:
+    async def _direct(self, address: str, method: str, request: Any, response: Any, limit_s: float) -> Any:
         """Call the member at this address, without failover. Raises AioRpcError."""
         members = self._calls.members
-        return await members.call_to(place, f"/etcdserverpb.{method}", request, response.FromString, limit_s)
+        return await members.call_to(address, f"/etcdserverpb.{method}", request, response.FromString, limit_s)
 
 
-def _member(found: pb.Member) -> Member:
-    addresses = tuple(url.partition("://")[2] for url in found.clientURLs)
-    return Member(found.ID, found.name, tuple(found.peerURLs), addresses, found.isLearner)
+def _member(message: pb.Member) -> Member:
+    addresses = tuple(url.partition("://")[2] for url in message.clientURLs)
+    return Member(message.ID, message.name, tuple(message.peerURLs), addresses, message.isLearner)

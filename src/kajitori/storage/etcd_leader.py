@@ -1,7 +1,7 @@
 """Selects the member to fail over to when another one does not respond.
 
-A member is of no use without a leader. While a lost leader has no successor, the members that are left swallow writes,
-or send them on to the lost one.
+A member is useless without a leader. Until a lost leader has been replaced, the remaining members drop writes, or
+forward them to the lost leader.
 """
 
 import asyncio
@@ -12,10 +12,13 @@ from kajitori.storage.etcd_api import rpc_pb2 as pb
 from kajitori.storage.etcd_channel import Members
 
 FIRST_S, LAST_S = 0.1, 0.8
-"""How long the members have for a response. A lost member takes this long at each check, and a busy one needs it."""
+"""The first and the longest timeout for a status request; it doubles with each round.
+
+It starts short because every round may wait this long for the lost member, and grows because a busy member is slow.
+"""
 AGAIN_S = 0.1
 FOUND_MAX_S = 3.0
-"""Twice the time in which a new leader stands."""
+"""How long the search may take: twice the time that the election of a new leader needs."""
 
 
 async def find_member(members: Members, clock: Clock, lost: str) -> str:
@@ -26,16 +29,16 @@ async def find_member(members: Members, clock: Clock, lost: str) -> str:
     until_s, timeout_s = clock.monotonic() + FOUND_MAX_S, FIRST_S
     while True:
         responses: dict[str, pb.StatusResponse] = {}
-        asked = [asyncio.ensure_future(_ask(members, member, timeout_s)) for member in members.all]
+        requests = [asyncio.ensure_future(_ask(members, member, timeout_s)) for member in members.all]
         try:
-            for response in asyncio.as_completed(asked):
+            for response in asyncio.as_completed(requests):
                 member, status = await response
                 if status is not None:
                     responses[member] = status
-                if found := choose(responses, len(asked), lost):
-                    return found
+                if usable_member := choose(responses, len(requests), lost):
+                    return usable_member
         finally:
-            for each in asked:
+            for each in requests:
                 each.cancel()
         is_hopeless = timeout_s >= LAST_S and not responses.keys() - {lost}
         if is_hopeless or clock.monotonic() >= until_s:
@@ -45,14 +48,18 @@ async def find_member(members: Members, clock: Clock, lost: str) -> str:
 
 
 def choose(responses: dict[str, pb.StatusResponse], count: int, lost: str) -> str:
-    """A member that follows a leader who has responded, and whom at least half of all `count` members follow."""
-    present = {status.header.member_id for status in responses.values()}
+    """Return a voting member other than `lost` that has a working leader, or "" if there is none.
+
+    `responses` maps the addresses of the members that responded to their status. A leader counts as working if it is
+    among them, and at least half of all `count` members name it as their leader.
+    """
+    responding_ids = {status.header.member_id for status in responses.values()}
     leaders = [status.leader for status in responses.values()]
     usable = (
         member
         for member, status in responses.items()
         if member != lost and not status.isLearner
-        if status.leader in present and 2 * leaders.count(status.leader) >= count
+        if status.leader in responding_ids and 2 * leaders.count(status.leader) >= count
     )
     return next(usable, "")
 

@@ -14,7 +14,7 @@ RESPONSE_S = 1.0
 
 
 class RaftState:
-    """Reads the Raft state from all members. It keeps their last list, to show them when none responds."""
+    """Reads the Raft state from all members. It remembers the last member list, for use when no member responds."""
 
     def __init__(self, members: Members) -> None:
         self._channels = members
@@ -27,9 +27,12 @@ class RaftState:
 
     async def _ask(self) -> dict[str, Any]:
         """Get the list of members from the first address that responds, then ask each for its status."""
-        for place in dict.fromkeys((*self._channels.all, *filter(None, map(_address, self._members)))):
-            if found := await self._call(place, "Cluster/MemberList", pb.MemberListRequest(), pb.MembersResponse):
-                self._members = found.members
+        last_listed = [address for member in self._members if (address := _address(member))]
+        for client_address in dict.fromkeys((*self._channels.all, *last_listed)):  # each address once, in order
+            if response := await self._call(
+                client_address, "Cluster/MemberList", pb.MemberListRequest(), pb.MembersResponse
+            ):
+                self._members = response.members
                 break
         members = self._members
         asked = (
@@ -37,12 +40,12 @@ class RaftState:
         )
         return document(members, await asyncio.gather(*asked))
 
-    async def _call(self, place: str, method: str, request: Any, response: Any) -> Any:
+    async def _call(self, client_address: str, method: str, request: Any, response: Any) -> Any:
         """The response of the member at this address; None if there is none."""
         with suppress(grpc.aio.AioRpcError, grpc.aio.UsageError):  # the second is that of a closed channel
-            if place:
+            if client_address:
                 path = f"/etcdserverpb.{method}"
-                return await self._channels.call_to(place, path, request, response.FromString, RESPONSE_S)
+                return await self._channels.call_to(client_address, path, request, response.FromString, RESPONSE_S)
         return None
 
 

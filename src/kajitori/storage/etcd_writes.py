@@ -3,9 +3,9 @@
 A write that is not acknowledged may have been carried out, or may be on its way for minutes, in the buffers of a frozen
 member. To know for certain, every transaction has two additions:
 
-- It asks for the state of the fence, a key `<prefix>.fence` that all servers share. Once the fence is written again, no
-  earlier transaction can succeed any more.
-- It leaves a mark of its own in `<prefix>.revision`, whose history then shows which transactions have succeeded.
+- It requires that the key `<prefix>.fence`, which all servers share, still has a certain revision. That revision is a
+  fencing token: once the key is written again ("the fence is raised"), no earlier transaction can succeed any more.
+- It writes a unique ID, its mark, to `<prefix>.revision`, whose history then shows which transactions have succeeded.
   The change's note follows the mark after a space.
 
 So a write without a response raises the fence through another member, looks for its mark, and is repeated only if there
@@ -32,17 +32,18 @@ WRITE_LIMIT_S = 15.0
 
 @dataclass(slots=True, eq=False)
 class _Attempt:
-    """One try to send a transaction.
-
-    `fence` is the revision that it expects the fence to have, and `since` a revision before it was sent. `found` is the
-    revision of its mark, once that was seen. It is `settled` when its outcome is known and final.
-    """
+    """One attempt to send a write's transaction to etcd."""
 
     mark: bytes
+    """The unique value that the transaction writes to the revision key. It identifies the attempt in etcd's history."""
     fence: Revision
+    """The revision that the fence key must still have for the transaction to succeed."""
     since: Revision
-    found: Revision = ABSENT
+    """A revision from before the transaction was sent. The search for its mark begins there."""
+    committed_at: Revision = ABSENT
+    """The revision at which the mark was found; ABSENT while it has not been found."""
     settled: bool = False
+    """Whether the outcome is final: the transaction has either been committed, or can no longer be."""
 
 
 @dataclass(slots=True)
@@ -54,9 +55,9 @@ class Writes:
     _fence: Revision = ABSENT
     """The revision at which the fence was written last."""
     _raising: asyncio.Task[None] | None = None
-    _own: str = field(default_factory=lambda: uuid.uuid4().hex[:12])
+    _writer_id: str = field(default_factory=lambda: uuid.uuid4().hex[:12])
     _count: int = 0
-    _open: set[_Attempt] = field(default_factory=set)
+    _in_flight: set[_Attempt] = field(default_factory=set)
 
     @property
     def _fence_key(self) -> bytes:
@@ -69,18 +70,22 @@ class Writes:
     async def write(
         self, condition: pb.Compare | None, change: pb.RequestOp, key: bytes, note: bytes = b""
     ) -> tuple[Revision, pb.KeyValue | None]:
-        """Carry out the change if the condition holds. Returns its revision; if the condition does not hold, ABSENT and
-        what is at the key.
+        """Apply `change` to `key` exactly once, if `condition` holds.
 
-        Raises OutcomeUnknown if the outcome stays unknown, and Unavailable if nothing was written.
+        Returns the new revision and None. If the condition does not hold, it returns ABSENT and the key's current
+        value, or None for a missing key. Watchers get `note` with the change's event.
+
+        If a response is lost, the write is repeated only after etcd's history has shown that it was not applied. Raises
+        OutcomeUnknown if that cannot be determined in time, and Unavailable if nothing was written.
         """
         timeout_s = SOON_S
         until_s = self.clock.monotonic() + WRITE_LIMIT_S
         rejections = 0
         while True:
             self._count += 1
-            attempt = _Attempt(f"{self._own}.{self._count} ".encode() + note, self._fence, self.calls.newest)
-            self._open.add(attempt)
+            mark = f"{self._writer_id}.{self._count} ".encode() + note  # identifies this attempt in etcd's history
+            attempt = _Attempt(mark, fence=self._fence, since=self.calls.newest)
+            self._in_flight.add(attempt)
             try:
                 transaction = self._transaction(condition, change, key, attempt)
                 left_s = until_s - self.clock.monotonic()
@@ -88,28 +93,31 @@ class Writes:
             except OutcomeUnknown:
                 # Repeating it at once could apply the write twice, or report its own success as a conflict.
                 await self._settle(attempt, until_s)
-                if attempt.found:
-                    return attempt.found, None
+                if attempt.committed_at:
+                    return attempt.committed_at, None
                 if self.clock.monotonic() >= until_s:
                     raise Unavailable(_NOT_WRITTEN) from None
                 timeout_s *= 2
                 continue
             except Full:
                 if await self._was_applied(attempt, until_s):
-                    return attempt.found, None
+                    return attempt.committed_at, None
                 is_deletion = change.HasField("request_delete_range")
                 if condition is None or not is_deletion:
                     raise
                 return await self._delete_when_full(condition, change, key)
             except Unavailable:
+                # The write was certainly not applied, so it is safe to repeat: once for each member.
                 rejections += 1
                 if self.calls.closed is not None or rejections >= len(self.calls.members.all):
                     raise
                 continue
             finally:
-                self._open.discard(attempt)
+                self._in_flight.discard(attempt)
             if reply.succeeded:
                 return int(reply.header.revision), None
+            # A comparison failed, and etcd has read the key and the fence key instead. Writing the fence key ("raising
+            # the fence") is how any server invalidates all transactions in flight, including this one.
             at_key, at_fence = (response.response_range.kvs for response in reply.responses)
             fence = at_fence[0].mod_revision if at_fence else ABSENT
             if fence == attempt.fence:  # so it is the caller's condition that failed
@@ -126,10 +134,13 @@ class Writes:
             await within(self.clock, until_s - self.clock.monotonic(), self._find_mark(attempt))
         except (TimeoutError, StorageError) as error:
             raise OutcomeUnknown(_FULL_NOT_KNOWN) from error
-        return attempt.found != ABSENT
+        return attempt.committed_at != ABSENT
 
     async def _find_mark(self, attempt: _Attempt) -> None:
-        """Search the history for the attempt's mark, without writing, and set `attempt.found` if it is there."""
+        """Search the revision key's history for the attempt's mark, and set `attempt.committed_at` if it is there.
+
+        This writes nothing, so it also works when etcd is full.
+        """
         last = await self.calls.range(pb.RangeRequest(key=self._mark_key))
         revision, since = last.header.revision, attempt.since
         while not last.kvs and revision > since + 1:  # a deletion has removed the mark
@@ -137,14 +148,18 @@ class Writes:
             last = await self.calls.range(pb.RangeRequest(key=self._mark_key, revision=revision))
         for newest in last.kvs:
             if newest.value == attempt.mark:
-                attempt.found = newest.mod_revision
-            while not attempt.found and since < newest.mod_revision:
+                attempt.committed_at = newest.mod_revision
+            while not attempt.committed_at and since < newest.mod_revision:
                 since = await self._scan_markers({attempt.mark: attempt}, since, newest.mod_revision)
 
     async def _delete_when_full(
         self, condition: pb.Compare, change: pb.RequestOp, key: bytes
     ) -> tuple[Revision, pb.KeyValue | None]:
-        """Delete without a mark, and return the same as `write`. A lost response raises OutcomeUnknown."""
+        """Delete a key although etcd is full, and return the same as `write`.
+
+        A full etcd rejects every put, so the transaction deletes the revision key instead of writing a mark to it.
+        Without a mark, a lost response cannot be resolved, and raises OutcomeUnknown.
+        """
         unmark = pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=self._mark_key))
         read = pb.RequestOp(request_range=pb.RangeRequest(key=key))
         transaction = pb.TxnRequest(compare=[condition], success=[change, unmark], failure=[read])
@@ -156,7 +171,11 @@ class Writes:
     def _transaction(
         self, condition: pb.Compare | None, change: pb.RequestOp, key: bytes, attempt: _Attempt
     ) -> pb.TxnRequest:
-        """The change and its mark, if the fence and the condition hold; otherwise a read of the key and the fence."""
+        """Build the etcd transaction for one attempt.
+
+        If `condition` holds and the fence key is unchanged, it applies `change` and writes the attempt's mark.
+        Otherwise it reads `key` and the fence key, so that the caller can see which comparison failed.
+        """
         fence = pb.Compare(
             result=pb.Compare.EQUAL, target=pb.Compare.MOD, key=self._fence_key, mod_revision=attempt.fence
         )
@@ -166,8 +185,11 @@ class Writes:
         return pb.TxnRequest(compare=conditions, success=[change, mark], failure=reads)
 
     async def _settle(self, attempt: _Attempt, until_s: float) -> None:
-        """Find out whether the attempt has succeeded, and see to it that it does not succeed later. Raises
-        OutcomeUnknown."""
+        """Wait until the outcome of an attempt without a response is final.
+
+        Afterwards, `attempt.committed_at` is set if it was applied; if not, it can no longer be applied. Concurrent
+        callers share one `_raise_fence` task. Raises OutcomeUnknown if that fails, or takes beyond `until_s`.
+        """
         while not attempt.settled:
             if self._raising is None or self._raising.done():
                 self._raising = asyncio.ensure_future(self._raise_fence())
@@ -181,8 +203,11 @@ class Writes:
                 raise OutcomeUnknown(str(error)) from error
 
     async def _raise_fence(self) -> None:
-        """Write the fence, which makes all attempts in flight fail from now on, and look for their marks."""
-        attempts = {attempt.mark: attempt for attempt in self._open}
+        """Write the fence key, and then find out which of the attempts in flight were committed before that.
+
+        Every transaction requires the fence key to be unchanged, so none of them can succeed after this write.
+        """
+        attempts = {attempt.mark: attempt for attempt in self._in_flight}
         read: Callable[[bytes], pb.PutResponse] = pb.PutResponse.FromString
         response = await self.calls.ask("KV/Put", pb.PutRequest(key=self._fence_key), read, SOON_S)
         fence = response.header.revision
@@ -196,19 +221,23 @@ class Writes:
             attempt.settled = True
 
     async def _scan_markers(self, attempts: dict[bytes, _Attempt], since: Revision, until: Revision) -> Revision:
-        """Watch the marks from `since` to `until`, and note those of the attempts. Returns the revision reached."""
+        """Read the revision key's history from `since` to `until`, and record which attempts were committed.
+
+        `attempts` maps each mark to its attempt. Returns the revision that was reached; if the stream ended before
+        `until`, the caller continues from there.
+        """
         try:
             async with aclosing(self.calls.watched(self._fence_key, self._mark_key + b"\0", since)) as responses:
                 async for response in responses:
                     if response.compact_revision:
-                        # Attempts are younger than anything that is forgotten.
+                        # The attempts are newer than any compacted revision, so it is safe to skip those.
                         return int(response.compact_revision) - 1
                     if response.canceled:
                         raise OutcomeUnknown(f"etcd cancelled a watch: {response.cancel_reason}")
                     for event in response.events:
                         since = event.kv.mod_revision
                         if attempt := attempts.get(event.kv.value):
-                            attempt.found = since
+                            attempt.committed_at = since
                     if since >= until:
                         break
             return since

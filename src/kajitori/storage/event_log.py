@@ -17,7 +17,10 @@ NOTES_MAX = 16_384
 """Notes of events that left the ring before any watcher had them; further ones are lost."""
 
 Older = Callable[[Key, Revision], Awaitable[tuple[Sequence[Event], Revision]]]
-"""Some events of a prefix after a revision, and the revision up to which they are complete. Raises Compacted."""
+"""Reads a batch of a prefix's events after a revision from the backend's history.
+
+It returns them with the revision from which the next call continues. Raises Compacted.
+"""
 
 
 @dataclass(slots=True, eq=False)
@@ -42,7 +45,7 @@ class EventLog:
         self._oldest = newest + 1
         self._bytes = 0
         self._bytes_max = bytes_max
-        self._watched = newest
+        self._delivered_revision = newest
         self._notes: dict[Revision, bytes] = {}
         self._waiters: set[_Waiter] = set()
         self._closed: Unavailable | None = None
@@ -83,34 +86,34 @@ class EventLog:
                 events, position = await self._older(prefix, position)
                 for event in events:
                     event.note = self._note_of(event)
-                    self._watched = max(self._watched, event.revision)
+                    self._delivered_revision = max(self._delivered_revision, event.revision)
                     yield event
                 continue
-            found = self._next(prefix, position)
-            if found is None:
+            next_event = self._next(prefix, position)
+            if next_event is None:
                 position = await self._wait(prefix, max(position, self.newest))
             else:
-                position = self._watched = found.revision
-                yield found
+                position = self._delivered_revision = next_event.revision
+                yield next_event
 
     async def history(self, prefix: Key, after: Revision, until: Revision, limit: int) -> list[Event]:
-        """The events that `watch` yields up to a revision, at most the first `limit`."""
-        found: list[Event] = []
+        """Return up to `limit` events of keys with `prefix`, with revisions after `after` and up to `until`."""
+        collected: list[Event] = []
         position = max(after, FIRST)
-        while position < until and len(found) < limit:
+        while position < until and len(collected) < limit:
             if self._closed is not None:
                 raise self._closed
             is_behind_ring = position + 1 < self._oldest and position < self.newest
             if is_behind_ring:
                 events, position = await self._older(prefix, position)
-                found += [event for event in events if event.revision <= until]
+                collected += [event for event in events if event.revision <= until]
                 continue
             event = self._next(prefix, position)
             if event is None or event.revision > until:
                 break
-            found.append(event)
+            collected.append(event)
             position = event.revision
-        return found[:limit]
+        return collected[:limit]
 
     def close(self, reason: Unavailable) -> None:
         """End every watch with this error."""
@@ -120,7 +123,10 @@ class EventLog:
                 waiter.woken.set_exception(reason)
 
     def _note_of(self, event: Event) -> bytes:
-        """The note of an event from the backend's history, which may also still be in the ring."""
+        """Return the `note` for an event that was read from the backend's history, which does not store notes.
+
+        The note comes from the ring if the event is still there, or else from those that `_drop_oldest` has saved.
+        """
         held = self._ring[event.revision % len(self._ring)]
         if held is not None and held.revision == event.revision:
             return held.note
@@ -157,7 +163,7 @@ class EventLog:
             self._bytes -= _size(event)
             self._ring[slot] = None
             # The backend's history has no notes, so keep those that no watcher has had yet.
-            if event.revision > self._watched and event.note and len(self._notes) < NOTES_MAX:
+            if event.revision > self._delivered_revision and event.note and len(self._notes) < NOTES_MAX:
                 self._notes[event.revision] = event.note
         self._oldest += 1
 

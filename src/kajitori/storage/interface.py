@@ -125,8 +125,9 @@ Change = Put | Delete
 class Event:
     """One committed change. `record` is None for a deletion; `previous` is the record before it, None for a creation.
 
-    `revision` is the change's own: for a put it equals `record.modified`. A store of a single process does not
-    persist `note`, so it is empty in events that a watcher has had before, and in those from before the start.
+    `revision` is the revision of the change: for a put it equals `record.modified`. `note` is the `Put.note` or
+    `Delete.note` of the change. The memory and SQLite stores do not persist it, so it may be empty when an event is
+    read a second time, and is empty in events from before a restart.
     """
 
     key: Key
@@ -143,7 +144,7 @@ class Storage(Protocol):
     """
 
     async def read(self, key: Key, at: Revision = LATEST) -> Record | None:
-        """The record at that revision. Raises Compacted, FutureRevision."""
+        """Return the key's record as it was at revision `at`, or None. Raises Compacted, FutureRevision."""
 
     async def scan(self, prefix: Key, start: Key = "", limit: int = 0, at: Revision = LATEST) -> Page:
         """Records whose key begins with `prefix`, from `start` (inclusive), at most `limit` (0: all).
@@ -166,7 +167,10 @@ class Storage(Protocol):
         """
 
     async def history(self, prefix: Key, after: Revision, until: Revision, limit: int) -> Sequence[Event]:
-        """The events that `watch` yields up to an existing revision, at most the first `limit`. Raises Compacted."""
+        """Return up to `limit` past events of keys with `prefix`, with revisions after `after` and up to `until`.
+
+        Unlike `watch`, it does not wait for new events, so `until` must exist already. Raises Compacted.
+        """
 
     async def revision(self) -> Revision:
         """The newest committed revision."""
@@ -178,10 +182,10 @@ class Storage(Protocol):
         """Forget what was overwritten or deleted before this revision; current records stay."""
 
     async def take_turn(self, task: str, since: Revision) -> bool:
-        """Whether this process should do a periodic task now, among all that share the store.
+        """Return whether this process should run a periodic task now.
 
-        True for one of them, and for none once the task has been done after revision `since`. Always true for a process
-        that has the store to itself.
+        Of all processes that share the store, only one gets True, and none does if the task has run after revision
+        `since`. A process that has the store to itself always gets True.
         """
 
     async def size_bytes(self) -> int:

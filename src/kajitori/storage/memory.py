@@ -48,7 +48,7 @@ class MemoryStorage:
         self._closed = False
 
     def copy(self) -> "MemoryStorage":
-        """A store of its own with the present records at the same revisions, and without older versions."""
+        """Return an independent store with the current records at the same revisions, but without their history."""
         present = (record for kept in self._versions.values() if (record := kept[-1][1]) is not None)
         return MemoryStorage(self._history_revisions, present, self.known_revision())
 
@@ -60,10 +60,10 @@ class MemoryStorage:
         begin = bisect.bisect_left(self._keys, max(prefix, start))
         end_key = prefix_end(prefix)
         end = len(self._keys) if end_key is None else bisect.bisect_left(self._keys, end_key)
-        found = [r for key in self._keys[begin:end] if (r := self._record_at(key, revision)) is not None]
-        taken = found[:limit] if limit else found
-        remaining = len(found) - len(taken)
-        return Page(tuple(taken), revision, remaining > 0, remaining)
+        records = [r for key in self._keys[begin:end] if (r := self._record_at(key, revision)) is not None]
+        page_records = records[:limit] if limit else records
+        remaining = len(records) - len(page_records)
+        return Page(tuple(page_records), revision, remaining > 0, remaining)
 
     async def commit(self, change: Change, expect: Revision | None = None) -> Revision:
         """Write one change if its key has the revision `expect`, and return the new revision. Raises Conflict."""

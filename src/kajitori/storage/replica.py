@@ -30,14 +30,17 @@ _UNREACHABLE = "the API server's main process, which holds the datastore, cannot
 
 
 class ReplicaStorage:
-    """Implements `kajitori.storage.interface.Storage`. `committed` is the host's shared memory, so the newest revision
-    is known without a call. The commits of one turn of the event loop are sent together."""
+    """Implements `kajitori.storage.interface.Storage` by calling the process that has the store (the host).
+
+    The host publishes its newest revision in the shared memory `committed`, so reading it needs no call. All commits of
+    one iteration of the event loop are sent together.
+    """
 
     def __init__(self, committed: memoryview) -> None:
         self._committed = committed
         self._loop = asyncio.get_running_loop()
         self._log = EventLog(FIRST, self._older)
-        self._link = Link({EVENTS: self._take, CLOSED: lambda row: self._end(Unavailable(str(error_of(row))))})
+        self._link = Link({EVENTS: self._append_events, CLOSED: lambda row: self._end(Unavailable(str(error_of(row))))})
         self._link.lost.add_done_callback(lambda _: self._end(Unavailable(_UNREACHABLE)))
         self._closed: Unavailable | None = None
         self._rows: list[Row] = []
@@ -109,7 +112,7 @@ class ReplicaStorage:
             self._closed = reason
             self._log.close(reason)
 
-    def _take(self, after: Revision, rows: Sequence[Row]) -> None:
+    def _append_events(self, after: Revision, rows: Sequence[Row]) -> None:
         """Append the events that the host has pushed. They follow the revision `after`."""
         if after > self._log.newest:
             # The host has left events out, for example while this replica was congested.
@@ -147,9 +150,9 @@ class ReplicaStorage:
             _fail(waiting, Unavailable(f"{_UNREACHABLE} and nothing was written: {failure}"))
             return
         self._sent.add(response)
-        response.add_done_callback(partial(self._settle, waiting))
+        response.add_done_callback(partial(self._complete_commits, waiting))
 
-    def _settle(self, waiting: Sequence[asyncio.Future[Revision]], response: asyncio.Future[Any]) -> None:
+    def _complete_commits(self, waiting: Sequence[asyncio.Future[Revision]], response: asyncio.Future[Any]) -> None:
         """Give each waiting commit its revision or its error from the host's response."""
         self._sent.discard(response)
         try:

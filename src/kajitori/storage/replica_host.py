@@ -20,8 +20,9 @@ from kajitori.storage.sqlite_writer import Commit
 class ReplicaHost:
     """Runs the replicas' calls on the store, and pushes its events to them.
 
-    `committed` is the shared memory of one number. A replica with more than `buffer_bytes` of unread events gets no
-    further ones until it has caught up; it then reads the missed ones from the history. It delays no other replica.
+    `committed` is shared memory in which the newest revision is published. A replica with more than `buffer_bytes` of
+    unread events gets no further ones until it has caught up, and then reads the missed ones from the history. So a
+    slow replica delays no other.
     """
 
     def __init__(self, storage: SqliteStorage, committed: memoryview, buffer_bytes: int = BUFFER_BYTES) -> None:
@@ -47,7 +48,7 @@ class ReplicaHost:
         }
         link = Link({name: partial(self._respond, call) for name, call in calls.items()}, self._buffer_bytes)
         link.handlers["follow"] = partial(self._respond, partial(self._follow, link))
-        link.on_relief = partial(self._greet, link)
+        link.on_relief = partial(self._send_position, link)
         link.lost.add_done_callback(lambda _: self._forget(link))
         self._links.add(link)
         await link.open(end)
@@ -65,9 +66,9 @@ class ReplicaHost:
 
     async def _follow(self, link: Link) -> None:
         self._followers.add(link)
-        self._greet(link)
+        self._send_position(link)
 
-    def _greet(self, link: Link) -> None:
+    def _send_position(self, link: Link) -> None:
         """Notify a replica of the revision that the next events follow, or that the store has ended."""
         link.send(self._closed or notice(EVENTS, self._sent, ()))
 
@@ -94,7 +95,7 @@ class ReplicaHost:
         except StorageError as error:
             self._closed = notice(CLOSED, error_row(error))
         for link in self._followers:
-            self._greet(link)
+            self._send_position(link)
 
     def _announce(self, revision: Revision) -> None:
         """Publish a revision in shared memory, unless a newer one is there.
@@ -117,7 +118,7 @@ class ReplicaHost:
                 link.send(message)
 
     async def _respond(self, call: Callable[..., Awaitable[Any]], *arguments: Any) -> tuple[Row | None, Any]:
-        """Run a replica's call, and return its error and its result, of which at least one is None."""
+        """Run a replica's call. Returns `(None, result)`, or `(encoded error, None)` if it raises StorageError."""
         try:
             return None, await call(*arguments)
         except StorageError as error:

@@ -15,7 +15,10 @@ from kajitori.storage.interface import (
 Row = tuple[Any, ...]
 
 EVENTS, CLOSED = "events", "closed"
-"""The notices: the revision before some events, with their rows; and the row of the error that ends the store."""
+"""The names of the host's two notifications.
+
+EVENTS carries a revision and the encoded events that follow it. CLOSED carries the error that ended the store.
+"""
 
 
 def record_row(record: Record | None) -> Row | None:
@@ -36,7 +39,7 @@ def event_of(row: Row) -> Event:
 
 
 def error_row(error: StorageError) -> Row:
-    """An error as its type's name, its message, and the one attribute that its type has."""
+    """Encode an error as a tuple of its type's name, its message, and its `current` or `oldest` attribute, if any."""
     detail: object = None
     if isinstance(error, Conflict):
         detail = record_row(error.current)

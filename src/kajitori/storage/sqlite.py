@@ -91,8 +91,9 @@ class SqliteStorage:
     ) -> "SqliteStorage":
         """Open the file, or create it.
 
-        Commits advance the `revision_mark` in the file `mark`. Raises CannotOpen: in use by another process, of another
-        format, damaged, not writable.
+        If `mark` is given, the newest revision is also written to that file, so that lost writes can be detected (see
+        `revision_mark`). Raises CannotOpen if the store is in use by another process, has another format, is damaged,
+        or is not writable.
         """
         return cls(path, history_revisions, mark)
 
@@ -178,7 +179,7 @@ class SqliteStorage:
         stopped = self._submit(Stop())
         # A writer that still waited for the background check must run once, or Stop would never get its response.
         if self._writer.ident is None:
-            self._hand_over()
+            self._submit_gathered()
             self._writer.start()
         await stopped
         self._lock.release()
@@ -186,18 +187,18 @@ class SqliteStorage:
     async def _check_in_background(self, check: BackgroundCheck) -> None:
         """Check the rest of the file. Until that is done nothing is written, and no old revision is read."""
         logger.info("checking %s (%d MB); writes wait until that is done", self._path, _size_bytes(self._path) >> 20)
-        found = await asyncio.to_thread(check.run)
+        damage = await asyncio.to_thread(check.run)
         self._check = None
         if self._ended:
             return
-        if not found:
+        if not damage:
             self._writer.start()
             return
-        self._closed = Unavailable(damaged(self._path, found))
+        self._closed = Unavailable(damaged(self._path, damage))
         self._log.close(self._closed)
         logger.error("%s", self._closed)
         with suppress(OSError):
-            suspicion(self._path).write_text(found)
+            suspicion(self._path).write_text(damage)
 
     async def _wait_for_check(self) -> None:
         """Wait until the background check has ended. A caller that is cancelled does not cancel the check."""
@@ -232,13 +233,12 @@ class SqliteStorage:
         response: asyncio.Future[Revision] = self._loop.create_future()
         self._pending.append(response)
         if not self._gathered:
-            self._loop.call_soon(self._hand_over)
+            self._loop.call_soon(self._submit_gathered)
         self._gathered.append(request)
         return response
 
-    def _hand_over(self) -> None:
-        """Submit all requests of one turn of the event loop together, so that the writer wakes once and writes them as
-        a group."""
+    def _submit_gathered(self) -> None:
+        """Pass all requests of one iteration of the event loop to the writer, which then writes them as a group."""
         for request in self._gathered:
             self._writer.submit(request)
         self._gathered.clear()

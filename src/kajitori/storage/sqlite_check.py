@@ -12,10 +12,13 @@ AT_ONCE_BYTES = 64 << 20
 
 
 def fault(connection: apsw.Connection, table: str = "") -> str:
-    """The fault in the structure of the whole file or of one table, "" for none. May raise apsw.Error."""
+    """Run SQLite's integrity check on one table, or on the whole file if `table` is empty.
+
+    Returns a description of the damage, or "" if there is none. May raise apsw.Error.
+    """
     scope = f'"{table}"' if table else "1"
-    found = str(next(iter(connection.execute(f"PRAGMA integrity_check({scope})")))[0])
-    return "" if found == "ok" else found.splitlines()[-1]
+    report = str(next(iter(connection.execute(f"PRAGMA integrity_check({scope})")))[0])
+    return "" if report == "ok" else report.splitlines()[-1]
 
 
 class BackgroundCheck:

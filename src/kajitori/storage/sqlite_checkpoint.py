@@ -40,8 +40,10 @@ class Checkpoints:
         return apsw.SQLITE_OK
 
     def after_commit(self) -> None:
-        """Do the next step if there is one: start a checkpoint, or finish one after the other thread has done its
-        part."""
+        """Start a checkpoint in the background if the log is long, or finish one whose background part has ended.
+
+        The writer finishes it by copying the few pages that were added to the log meanwhile.
+        """
         if self._copying is None:
             if self._log_pages >= self._pages:
                 self._copying = self._thread.submit(self._copy_log)
@@ -54,8 +56,11 @@ class Checkpoints:
             _checkpoint(self._beside)
 
     def close(self) -> None:
-        """Copies the whole log, which SQLite omits at the end if another program has the file open. The writer's
-        connection stays open; its owner must close it last."""
+        """Copy the whole log into the database file, and close the second connection.
+
+        SQLite would skip this last checkpoint if another program has the file open. The writer's connection stays open;
+        its owner must close it afterwards.
+        """
         self._thread.shutdown()
         _checkpoint(self._writer, apsw.SQLITE_CHECKPOINT_TRUNCATE)
         self._writer.set_wal_hook(None)

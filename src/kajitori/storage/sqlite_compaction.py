@@ -31,15 +31,15 @@ class Compaction:
         meta = read_meta(connection)
         self.oldest: Revision = meta["oldest"]
         self._swept: Revision = meta.get("swept", self.oldest)
-        self._has_surplus = True
+        self._has_surplus_pages = True
 
     @property
     def pending(self) -> bool:
         """Whether a step has work to do: rows to delete, or free pages to give back."""
-        return self._swept < self.oldest or self._has_surplus
+        return self._swept < self.oldest or self._has_surplus_pages
 
     def bound(self, newest: Revision) -> None:
-        """Keep the history within its bound."""
+        """Compact the oldest revisions if the history up to `newest` has grown beyond its limit."""
         if newest - self.oldest >= self._history_revisions + SLACK_REVISIONS:
             self.forget(newest - self._history_revisions)
 
@@ -63,7 +63,7 @@ class Compaction:
         surplus = self._connection.pragma("freelist_count") - FREE_PAGES_KEPT
         if surplus > 0:
             self._connection.execute(f"PRAGMA incremental_vacuum({min(surplus, STEP_PAGES)})").fetchall()
-        self._has_surplus = surplus > STEP_PAGES
+        self._has_surplus_pages = surplus > STEP_PAGES
 
     def _sweep(self, through: Revision) -> None:
         """Delete the rows that a read at `through` or later cannot see: replaced records, and deletions."""

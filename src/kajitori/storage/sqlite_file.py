@@ -80,9 +80,10 @@ def _open_lock(path: Path) -> IO[str]:
 
 
 def open_writer(path: Path, *, whole: bool = True) -> apsw.Connection:
-    """The connection that writes; creates the file if there is none. Raises CannotOpen.
+    """Open the connection that writes, and create the file if it is missing. Raises CannotOpen.
 
-    Unless `whole`, only the table that finds current objects has been checked: write nothing before the rest is.
+    With `whole`, the integrity of the entire file is checked. Without it, only the small tables `meta` and `current`
+    are, and the caller must not write until it has checked the rest.
     """
     try:
         connection = _connect(path, apsw.SQLITE_OPEN_READWRITE | apsw.SQLITE_OPEN_CREATE)
@@ -125,7 +126,10 @@ def stored_revision(path: Path) -> Revision | None:
 
 
 def skip_revisions(path: Path, count: int, at_least: Revision) -> None:
-    """Verify a SQLite file and move its revision ahead. Raises StorageError."""
+    """Check a SQLite file, and advance its revision by `count`, or to `at_least` if that is higher.
+
+    Raises StorageError.
+    """
     with unavailable(path), closing(open_writer(path)) as connection:
         set_revision(connection, max(read_meta(connection)["revision"] + count, at_least))
         empty_log(connection)
@@ -162,32 +166,34 @@ def _tables(connection: apsw.Connection) -> set[str]:
 def _check_format(path: Path, connection: apsw.Connection) -> None:
     if not {"meta", "history", "current"} <= _tables(connection):
         raise CannotOpen(f"{path}: not a Kajitori store: move the file away or choose another --data-dir")
-    found = read_meta(connection).get("format")
-    if found != FORMAT:
+    file_format = read_meta(connection).get("format")
+    if file_format != FORMAT:
         raise CannotOpen(
-            f"{path}: data format {found}, but this version reads format {FORMAT}: "
+            f"{path}: data format {file_format}, but this version reads format {FORMAT}: "
             "use the version that wrote it, or choose another --data-dir"
         )
 
 
 def _check_structure(path: Path, connection: apsw.Connection, *, whole: bool) -> None:
     for table in ("",) if whole else ("meta", "current"):
-        if found := fault(connection, table):
-            raise CannotOpen(damaged(path, found))
+        if damage := fault(connection, table):
+            raise CannotOpen(damaged(path, damage))
 
 
 def _lacks_checksums(connection: apsw.Connection) -> bool:
     return "checksum" not in {column for _, column, *_ in connection.execute("PRAGMA table_info(history)")}
 
 
-def damaged(path: Path, found: str) -> str:
-    """The message for a file in which this fault was found."""
-    return f"{path}: {_explain(apsw.CorruptError(found))}"
+def damaged(path: Path, damage: str) -> str:
+    """Return the error message for a damaged file. `damage` is SQLite's description of the problem."""
+    return f"{path}: {_explain(apsw.CorruptError(damage))}"
 
 
 def suspicion(path: Path) -> Path:
-    """The file beside the store's that records damage found while the store was in use; the next opening then checks
-    everything first."""
+    """Return the path of the marker file that records damage found while the store was in use.
+
+    If that file exists, the whole store is checked before it is opened again.
+    """
     return path.with_name(path.name + ".damaged")
 
 

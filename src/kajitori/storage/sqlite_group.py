@@ -41,11 +41,11 @@ class GroupStatements:
     def current(self, keys: Sequence[Key]) -> dict[Key, Record]:
         """The records that exist at these keys, by key."""
         rows = _padded_size(len(keys))
-        found = self._connection.execute(_select(rows), (*keys, *(None,) * (rows - len(keys))))
-        return {row[0]: record_of(*row) for row in found}
+        result = self._connection.execute(_select(rows), (*keys, *(None,) * (rows - len(keys))))
+        return {row[0]: record_of(*row) for row in result}
 
     def store(self, events: Sequence[Event]) -> None:
-        """Store all of the events or, when this raises, none."""
+        """Write all events in one statement, so that either all of them are stored or none."""
         rows = _padded_size(len(events))
         values: list[object] = []
         for event in events:
@@ -53,6 +53,7 @@ class GroupStatements:
             created, value = (record.created, record.value) if record is not None else (0, None)
             previous = event.previous.modified if event.previous is not None else 0
             values += (revision, key, created, previous, value, checksum(revision, key, value))
+        # Fill the statement's remaining rows with NULL; it skips those.
         values += (None,) * (_COLUMNS * (rows - len(events)))
         self._connection.execute(_insert(rows), values)
 

@@ -36,7 +36,7 @@ _COUNT_NOW = "SELECT count(*) FROM current WHERE key >= :first AND (:end IS NULL
 _COUNT_AT = f"""
 SELECT ({_COUNT_NOW}) + coalesce(sum((value IS NULL) - (previous = 0)), 0) FROM history NOT INDEXED
 WHERE revision > :at AND key >= :first AND (:end IS NULL OR key < :end)
-"""  # it inserts a constant
+"""  # the f-string inserts only a constant, never user input
 
 _EVENTS = """
 SELECT h.revision, h.key, h.value, h.created, h.checksum, p.revision, p.value, p.created, p.checksum
@@ -70,14 +70,16 @@ class Reader:
                 "limit": limit + 1 if limit else -1,  # one more row shows whether another page follows
             }
             is_newest = revision == newest
-            found = [record_of(*row) for row in self._connection.execute(_NOW if is_newest else _AT, values)]
-            if not limit or len(found) <= limit:
-                return Page(tuple(found), revision)
+            records = [record_of(*row) for row in self._connection.execute(_NOW if is_newest else _AT, values)]
+            if not limit or len(records) <= limit:
+                return Page(tuple(records), revision)
             ((total,),) = self._connection.execute(_COUNT_NOW if is_newest else _COUNT_AT, values)
-            return Page(tuple(found[:limit]), revision, True, total - limit)
+            return Page(tuple(records[:limit]), revision, True, total - limit)
 
     def events(self, prefix: Key, after: Revision) -> tuple[Sequence[Event], Revision]:
-        """Some events of the prefix, and the revision up to which they are complete."""
+        """Return up to `REPLAY_EVENTS` events of keys with `prefix` after a revision, and the revision to continue
+        from.
+        """
         with self._snapshot(after) as (_, newest):
             values = {"after": after, "first": prefix, "end": prefix_end(prefix), "limit": REPLAY_EVENTS}
             events = [_event(*row) for row in self._connection.execute(_EVENTS, values)]
@@ -88,7 +90,10 @@ class Reader:
 
     @contextmanager
     def _snapshot(self, at: Revision) -> Iterator[tuple[Revision, Revision]]:
-        """The requested revision (the newest for LATEST) and the newest one, within a read transaction."""
+        """Open a read transaction, and yield the revision to read at and the store's newest revision.
+
+        The first is `at`, or the newest one if `at` is LATEST. Raises Compacted, FutureRevision.
+        """
         self._connection.execute("BEGIN")
         try:
             meta = read_meta(self._connection)

@@ -116,7 +116,7 @@ class Writer(threading.Thread):
         self._compaction = Compaction(connection, history_revisions)
         self._checkpoints = checkpoints
         self._compaction_failed = False
-        self._written = 0
+        self._writes_since_step = 0
         self.newest: Revision = read_meta(connection)["revision"]
         self._mark = mark
         self._marked = self.newest
@@ -162,8 +162,11 @@ class Writer(threading.Thread):
         self._connection.close()
 
     def _next_group(self) -> list[Request]:
-        """The waiting commits, up to GROUP_MAX. A request of another type ends the group as its last member. Empty when
-        there is time for compaction."""
+        """Wait for a request, and return it with the requests queued behind it, up to GROUP_MAX.
+
+        The group ends after the first request that is not a commit. If compaction has work to do and no request arrives
+        within QUIET_S, the result is an empty list.
+        """
         try:
             # After a failed step, wait for a request: on a full disk the thread would otherwise retry without end.
             pending = self._compaction.pending and not self._compaction_failed
@@ -230,18 +233,21 @@ class Writer(threading.Thread):
         return Outcome(self._compaction.oldest)
 
     def _compact_step(self, written: int, *, quiet: bool) -> None:
-        """Run the compaction that is due. An error is not raised: the next write meets a full disk itself, and this is
-        tried again after it."""
-        self._written += written
+        """Run the compaction steps that are due after `written` more commits.
+
+        One step is due per WRITES_PER_STEP commits, and one if the writer is idle (`quiet`). Errors are not raised: the
+        next write reports a full disk itself, and compaction is retried after it.
+        """
+        self._writes_since_step += written
         try:
             with unavailable(self._path):
                 self._compaction.bound(self.newest)
-                while self._compaction.pending and (quiet or self._written >= WRITES_PER_STEP):
+                while self._compaction.pending and (quiet or self._writes_since_step >= WRITES_PER_STEP):
                     self._compaction.step()
-                    self._written -= WRITES_PER_STEP
+                    self._writes_since_step -= WRITES_PER_STEP
                     quiet = False
         except Unavailable:
             self._compaction_failed = True
         else:
             self._compaction_failed = False
-        self._written = max(0, min(self._written, WRITES_PER_STEP))
+        self._writes_since_step = max(0, min(self._writes_since_step, WRITES_PER_STEP))
