@@ -72,7 +72,11 @@ class Outboxes(NamedTuple):
 
 
 class WatchGroup:
-    """A single `Watcher` of a kind that stands for all its members. `on_empty` is called when the last one has left."""
+    """Shares one log of encoded events among all watches (members) with the same selection and output format.
+
+    The kind's cache sees the whole group as a single `Watcher`. Lines are delivered in rounds, each of which visits
+    every member once. `on_empty` is called when the last member has left.
+    """
 
     def __init__(self, selection: Selection, line: Line, outboxes: Outboxes, on_empty: Callable[[], None]) -> None:
         self.selection = selection
@@ -89,9 +93,9 @@ class WatchGroup:
         self._round_until = 0
         self._is_scheduled = False
         """Whether the group is in an outbox."""
-        self._cut: Sequence[bytes] = ()
-        """The last result of `lines`. It is valid for the position `_cut_at` while the log ends at `_cut_end`."""
-        self._cut_at = self._cut_end = 0
+        self._batch: Sequence[bytes] = ()
+        """The last result of `lines`. It is valid for the position `_batch_at` while the log ends at `_batch_end`."""
+        self._batch_at = self._batch_end = 0
 
     # Called by members
 
@@ -107,13 +111,15 @@ class WatchGroup:
             self._on_empty()
 
     def lines(self, at: int) -> Sequence[bytes]:
-        """The next lines after a position that is not the end. All members that ask for the same lines get the same
-        object."""
-        if at != self._cut_at or self.end != self._cut_end:
+        """Return the next batch of encoded lines for a member at position `at`, which must be before `end`.
+
+        The batch is cached, so that members at the same position share one list.
+        """
+        if at != self._batch_at or self.end != self._batch_end:
             first_held = self.end - len(self._lines)
-            self._cut = self._next(at - first_held)
-            self._cut_at, self._cut_end = at, self.end
-        return self._cut
+            self._batch = self._next(at - first_held)
+            self._batch_at, self._batch_end = at, self.end
+        return self._batch
 
     def _next(self, first: int) -> Sequence[bytes]:
         """The encoded lines from this index of `_lines` on, until they reach `WRITE_BYTES`."""
@@ -188,6 +194,7 @@ class WatchGroup:
 
     @property
     def has_single_line(self) -> bool:
+        """Whether the next member to be served is exactly one line behind, so that there is nothing to batch yet."""
         if self._round is None:
             return self.end - self._round_until == 1
         return bool(self._round) and self.end - self._round[-1].at == 1
@@ -225,9 +232,9 @@ class WatchGroup:
 
     def _drop_delivered(self) -> None:
         """Drop the lines that every member has received."""
-        first = self.end - len(self._lines)
-        served = min((member.at for member in self._members), default=self.end) - first
-        if served > 0:
-            self._bytes -= sum(map(len, self._lines[:served]))
-            del self._lines[:served]
-            self._cut, self._cut_end = (), 0
+        first_held = self.end - len(self._lines)
+        delivered_count = min((member.at for member in self._members), default=self.end) - first_held
+        if delivered_count > 0:
+            self._bytes -= sum(map(len, self._lines[:delivered_count]))
+            del self._lines[:delivered_count]
+            self._batch, self._batch_end = (), 0

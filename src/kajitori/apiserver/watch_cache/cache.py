@@ -50,7 +50,7 @@ class Recorder(Protocol):
     def take(self, event: Event) -> None: ...
 
     def skip(self, revision: int) -> None:
-        """The events up to this revision are lost."""
+        """Record that the events up to this revision were missed, because the cache was rebuilt."""
 
 
 class WatchCache:
@@ -116,7 +116,7 @@ class WatchCache:
         return self._of_prefix(key[: plural_end + 1])
 
     def existing(self, prefix: str) -> KindCache | None:
-        """The cache of the kind with this prefix in the store, also of one that is not served."""
+        """Return the cache of the kind with this key prefix, or None. The API need not serve the kind currently."""
         return self._kinds.get(prefix)
 
     def _of_prefix(self, prefix: str) -> KindCache:
@@ -145,7 +145,7 @@ class WatchCache:
             del self._kinds[kind.prefix]
 
     def group(self, kind: KindCache, selection: Selection, line: Line) -> WatchGroup:
-        """The group for a watcher that starts at the current revision."""
+        """Return the group that a new watcher joins to get all events after the current revision."""
         self.deliver()  # or the new watcher would get pending events twice: in its backlog, and from the group
         return kind.group(selection, line, self._outboxes)
 
@@ -223,7 +223,7 @@ class WatchCache:
     def _apply(self, kind: KindCache, key: str, record: Record | None, revision: int) -> None:
         """Apply one change to its kind, and schedule its delivery to the watchers.
 
-        Reads see a change at once. Watchers get it in the next turn of the event loop, together with all others that
+        Reads see a change at once. Watchers get it in the next event loop iteration, with all others that
         have arrived: the client that wrote gets its response before hundreds of watchers get the event.
         """
         event = kind.apply(key, record, revision, self._clock.monotonic())
@@ -235,8 +235,10 @@ class WatchCache:
         self._undelivered.append((kind, event))
 
     def deliver(self) -> None:
-        """Sends all known changes to the watchers at once. This must precede a bookmark, which promises that they have
-        them."""
+        """Pass all applied events to their watchers now.
+
+        Call this before sending a bookmark, which promises that the watcher has received all earlier events.
+        """
         undelivered, self._undelivered = self._undelivered, []
         for kind, event in undelivered:
             kind.deliver(event)
@@ -245,19 +247,19 @@ class WatchCache:
         """Read all objects again, apply the differences, and end every watch with 410."""
         records, revision = await self._everything()
         self.deliver()
-        seen: dict[KindCache, set[str]] = {kind: set() for kind in self._kinds.values()}
+        stored_keys_by_kind: dict[KindCache, set[str]] = {kind: set() for kind in self._kinds.values()}
         for kind in self._kinds.values():
             kind.forget_history(revision)
         for record in records:
             kind = self._of_key(record.key)
             key = record.key[len(kind.prefix) :]
-            seen.setdefault(kind, set()).add(key)
-            held = kind.get(key)
-            if held is None or held.revision != record.modified:
+            stored_keys_by_kind.setdefault(kind, set()).add(key)
+            cached_entry = kind.get(key)
+            if cached_entry is None or cached_entry.revision != record.modified:
                 self._apply(kind, key, record, revision)
-        for kind, kept in seen.items():
+        for kind, stored_keys in stored_keys_by_kind.items():
             for key in kind.held_keys():
-                if key not in kept:
+                if key not in stored_keys:
                     self._apply(kind, key, None, revision)
             kind.forget_history(revision)
         self.revision = revision

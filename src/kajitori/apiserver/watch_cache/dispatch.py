@@ -33,7 +33,10 @@ BUSY_S = 0.005
 
 class Sender(Protocol):
     def send(self, limit: int) -> int:
-        """Serves at most `limit` watchers; returns how many. If there are fewer, the sender is done."""
+        """Write pending events to at most `limit` watchers, and return to how many.
+
+        A result below `limit` means that the sender has finished its round.
+        """
 
     @property
     def has_single_line(self) -> bool:
@@ -41,9 +44,10 @@ class Sender(Protocol):
 
 
 class Outbox:
-    """Serves its senders in rounds, a few watchers per turn.
+    """Delivers the pending events of its senders without blocking the event loop for long.
 
-    Holds every sender at most twice: in the current round and in the next.
+    A round serves every waiting sender once, `WATCHERS_PER_TURN` watchers in each iteration of the event loop. A sender
+    is queued at most twice: in the current round and in the next.
     """
 
     def __init__(self, clock: Clock) -> None:
@@ -67,9 +71,9 @@ class Outbox:
         self._served = 0
         is_busy = self._clock.monotonic() < self._busy_until_s
         self._pauses_left = PAUSES_MAX if is_busy else 0
-        self._turn()
+        self._serve_batch()
 
-    def _turn(self) -> None:
+    def _serve_batch(self) -> None:
         """Serve up to `WATCHERS_PER_TURN` watchers, then let the event loop run other work."""
         senders, limit = self._round, WATCHERS_PER_TURN
         while senders and limit:
@@ -84,11 +88,12 @@ class Outbox:
             self._end_round()
 
     def _yield(self, *, with_delay: bool) -> None:
+        """Schedule the next batch: for the next event loop iteration, or after `PAUSE_S` so that events accumulate."""
         if with_delay:
             self._pauses_left -= 1
-            self._clock.call_later(PAUSE_S, self._turn)
+            self._clock.call_later(PAUSE_S, self._serve_batch)
         else:
-            asyncio.get_running_loop().call_soon(self._turn)
+            asyncio.get_running_loop().call_soon(self._serve_batch)
 
     def _end_round(self) -> None:
         if self._served > MANY and shortcuts.is_on("watch-pauses"):

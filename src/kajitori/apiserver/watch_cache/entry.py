@@ -46,7 +46,10 @@ class Entry:
         self._object: Object | None = None
 
     def index(self, resource: Resource | None) -> Object | None:
-        """Reads labels and selectable fields. Returns the object if it had to be decoded for that; it is not kept."""
+        """Extract the labels and selectable fields from the body, for matching selectors.
+
+        Returns the decoded object so that the caller can reuse it, or None if no decoding was necessary.
+        """
         readers = resource.selectable_fields if resource is not None else {}
         if not readers and _LABELS not in self.body:
             return None
@@ -85,8 +88,11 @@ class Entry:
 
 
 class CachedEvent:
-    """One change. `entry` is None for a deletion, `previous` None for a creation. Its bytes are built once for each
-    event type."""
+    """One change of an object. `entry` is None for a deletion, and `previous` is None for a creation.
+
+    Its watch event is encoded once for each event type: the same change can be ADDED for one selector, and MODIFIED for
+    another.
+    """
 
     __slots__ = ("_lines", "at_s", "entry", "previous", "revision")
 
@@ -110,7 +116,10 @@ class CachedEvent:
         return len(shown.body) if shown is not None else 0
 
     def body(self, type: str) -> bytes:
-        """The object as events of this type show it: a deletion shows the last state, at the deletion's revision."""
+        """Return the object's JSON for a watch event of this type.
+
+        A DELETED event shows the previous state, with this change's revision as its resourceVersion.
+        """
         if type != DELETED:
             assert self.entry is not None
             return self.entry.body

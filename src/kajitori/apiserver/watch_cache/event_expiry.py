@@ -21,10 +21,10 @@ EVENTS_KEPT_S = 3600.0
 
 
 class Expiry:
-    """Deletes a kind's objects `kept_s` after their last write. The queue is bounded by the number of writes within the
-    time that is kept.
+    """Deletes each object of a kind `kept_s` seconds after its last write.
 
-    For objects from before this process began, the event itself says when it was last written.
+    It watches the kind, and queues one deadline per write, so the queue holds at most the writes of `kept_s` seconds.
+    For Events that exist at the start, the time of the last write is taken from their own timestamps.
     """
 
     selection = Selection()
@@ -37,13 +37,13 @@ class Expiry:
         self._prefix = prefix_of(resource)
         self._kept_s = kept_s
         self._due: list[tuple[float, str, int]] = []
-        """A heap, by wall time."""
+        """A heap of (wall-clock time of expiry, key, revision of the write)."""
         self._written = asyncio.Event()
-        found = [
+        existing = [
             (min(_written_s(entry.copy()), clock.now()) + kept_s, key_of(entry), entry.revision)
             for entry in self._kind.range()
         ]
-        self._due.extend(sorted(found))
+        self._due.extend(sorted(existing))
         if self._due:
             self._written.set()
         self._kind.add_watcher(self)

@@ -110,7 +110,7 @@ class KindCache:
         return not (self._entries or self._subscribers or self._key_subscribers)
 
     def bind(self, resource: Resource) -> None:
-        """Indexes the objects by the selectable fields of this declaration."""
+        """Set the kind's resource declaration. If its selectable fields have changed, index all entries again."""
         changed = self.resource is None or self.resource.selectable_fields is not resource.selectable_fields
         self.resource = resource
         if changed and resource.selectable_fields:
@@ -152,11 +152,14 @@ class KindCache:
 
     @property
     def earlier_events_max(self) -> int:
-        """How many events from before `oldest` may be added; none once some have been dropped."""
+        """How many events from before `oldest` may still be added to the history.
+
+        It is 0 once the history has dropped an event for being too old or too large.
+        """
         return 0 if self._trimmed else max(HISTORY_EVENTS - len(self._history), 0)
 
     def entry_of(self, record: Record) -> Entry:
-        """The entry for a current or an earlier record."""
+        """Return an entry for a record of the store: the cached one if it has the same revision, or else a new one."""
         key = record.key[len(self.prefix) :]
         held = self._entries.get(key)
         if held is not None and held.revision == record.modified:
@@ -165,7 +168,7 @@ class KindCache:
         return entry
 
     def add_earlier(self, events: Sequence[CachedEvent], after: int) -> None:
-        """Adds all events after a revision, up to `oldest`."""
+        """Prepend events to the history. They must be all events after revision `after`, up to `oldest`."""
         assert not self._trimmed and after < self._oldest
         self._history.extendleft(reversed(events))
         self._charge(sum(event.size for event in events))
@@ -174,7 +177,7 @@ class KindCache:
     # Changing
 
     def load(self, record: Record) -> None:
-        """Takes in a record while starting, without an event. Records come in key order."""
+        """Add an object during the initial load, without an event. Records come in key order."""
         key = record.key[len(self.prefix) :]
         entry, _ = self._entry(key, record)
         self._entries[key] = entry
@@ -286,10 +289,11 @@ class KindCache:
             watcher.expire(f"too old resource version: the watch cache was rebuilt at {revision}")
 
     def retention(self, size: int, count: int) -> Callable[[], int]:
-        """Returns a function that estimates the memory that only a running response still holds.
+        """Return a function that estimates how many bytes a running response keeps from being freed.
 
-        The response refers to `count` current objects of `size` bytes. It keeps them alive when the cache replaces
-        them.
+        The response refers to `count` cached objects with `size` bytes in total. That costs 8 bytes per reference. Once
+        the cache replaces an object, only the response keeps the old version in memory. So the estimate adds the bytes
+        that the cache has replaced since this call, up to `size`.
         """
         before = self._replaced_bytes
         return lambda: 8 * count + min(size, self._replaced_bytes - before)
@@ -308,15 +312,15 @@ class KindCache:
         return sum(watcher.count for watcher in self.watchers())
 
     def group(self, selection: Selection, line: Line, outboxes: Outboxes) -> WatchGroup:
-        """The group of all watchers that get the same changes in the same form."""
-        asked = (selection, line)
-        group = self._groups.get(asked)
+        """Return the group of the watchers with this selection and line encoder, and create it if necessary."""
+        group_key = (selection, line)
+        group = self._groups.get(group_key)
         if group is None:
 
             def remove() -> None:
-                self.remove_watcher(self._groups.pop(asked))
+                self.remove_watcher(self._groups.pop(group_key))
 
-            group = self._groups[asked] = WatchGroup(selection, line, outboxes, remove)
+            group = self._groups[group_key] = WatchGroup(selection, line, outboxes, remove)
             self.add_watcher(group)
         return group
 
@@ -338,7 +342,11 @@ class KindCache:
             self._triggered.pop(trigger, None)
 
     def _candidate_watchers(self, event: CachedEvent) -> Iterator[_BySelection]:
-        """The watchers that an event may concern: the broad ones, and those for its name, node or namespace."""
+        """Yield the watchers that an event may concern, grouped by selection.
+
+        First come those that are not limited to one name, node or namespace. Then come those that are limited to the
+        name, node or namespace of the old or the new object.
+        """
         yield self._broad
         if not self._triggered:
             return

@@ -48,7 +48,10 @@ class Selection:
         return not terms or self.fields.matches(entry.fields)
 
     def required_label(self) -> tuple[str, frozenset[str]]:
-        """A label and the values of which every selected object has one. The key is empty if there is no such label."""
+        """Return a label key and a set of values, such that every selected object has that label with one of them.
+
+        For `app in (a, b)`, that is `("app", {"a", "b"})`. The key is empty if the selector has no such requirement.
+        """
         for requirement in self.labels.requirements:
             if requirement.operator == IN:
                 return requirement.key, frozenset(requirement.values)
@@ -66,7 +69,10 @@ class Selection:
         return DELETED if was_in else None
 
     def trigger(self) -> Trigger | None:
-        """A field and value that every event for this selection has; None if there is no such field."""
+        """Return a field and the value that it has in every selected object, such as `("spec.nodeName", "node-1")`.
+
+        The cache indexes watchers by it. Returns None if the selection fixes none of the `TRIGGER_FIELDS`.
+        """
         values = {"metadata.name": self.name, "metadata.namespace": self.namespace}
         for path in TRIGGER_FIELDS:
             value = values.get(path) or self.fields.required(path)

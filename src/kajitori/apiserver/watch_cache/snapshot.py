@@ -12,8 +12,11 @@ def key_of(entry: Entry) -> str:
 
 
 class Snapshot:
-    """The entries of one namespace or all, from a key on. It is valid until the cache changes; then make another one
-    for the same revision. Raises TooOld."""
+    """Iterates over a kind's entries as they were at `revision`, from the key `start` on.
+
+    An empty `namespace` means all namespaces. A snapshot is valid only until the cache changes; after that, make a new
+    one for the same revision. Raises TooOld.
+    """
 
     def __init__(self, kind: KindCache, revision: int, namespace: str, start: str) -> None:
         self._kind, self._namespace, self._start = kind, namespace, start

@@ -32,10 +32,10 @@ LAST_BOOKMARK_S = 2.0
 
 
 class WatchStream:
-    """One client's watch.
+    """Sends one client's watch: first the `backlog`, as fast as the client reads, and then new events.
 
-    First sends `backlog`, which has all events up to now, as fast as the peer reads; then the lines of its group. An
-    entry in the backlog is sent as ADDED. With `initial_end`, a bookmark marks the end of the backlog.
+    The backlog covers everything up to now. Each item is an existing object, which is sent as ADDED, or a past event
+    with its type. With `initial_end`, a bookmark marks the end of the backlog.
     """
 
     def __init__(
@@ -65,7 +65,7 @@ class WatchStream:
         self._bookmark_line = bookmark_line
         self._timeout_s = timeout_s
         self._bookmarks = bookmarks
-        self._initial_revision = cache.revision if initial_end else 0
+        self._initial_end_revision = cache.revision if initial_end else None  # None: no such bookmark
         self._sink: Sink | None = None
         self._timer: Timer | None = None
         self._stop_bookmarks: Callable[[], None] | None = None
@@ -97,28 +97,36 @@ class WatchStream:
             if sink.writable:
                 sink.write(self._error)
                 self._end()
-        elif self.is_live or self._send_backlog(sink):
+        elif self.is_live:
             self.catch_up()
+        else:
+            is_backlog_sent = self._send_backlog(sink)
+            if is_backlog_sent:
+                self.catch_up()
 
     def _send_backlog(self, sink: Sink) -> bool:
-        """Sends the backlog; returns whether all of it was written."""
+        """Write the existing objects or past events with which the watch begins, while the connection takes them.
+
+        Returns True when all are written; the watch is then live and gets new events.
+        """
         while sink.writable:
             if not self._backlog:
-                if self._initial_revision:
-                    sink.write(self._bookmark_bytes(self._initial_revision, initial_end=True))
+                if self._initial_end_revision:
+                    # The client asked for `sendInitialEvents`: this bookmark shows that it has all existing objects.
+                    sink.write(self._bookmark_bytes(self._initial_end_revision, initial_end=True))
                 self.is_live = True
                 return True
-            found = self._backlog.popleft()
-            if isinstance(found, Entry):
-                event, type = CachedEvent(found.revision, found, None), ADDED
+            item = self._backlog.popleft()
+            if isinstance(item, Entry):  # an existing object is sent as if it had just been created
+                event, type = CachedEvent(item.revision, entry=item, previous=None), ADDED
             else:
-                event, type = found
+                event, type = item
             sink.write(self._line(event, type))
-            event.forget_lines()
+            event.forget_lines()  # the event caches its encoded line, which would stay in memory with the history
         return False
 
     def retained(self) -> int:
-        """Estimates the bytes of earlier states that are kept in memory for this watch."""
+        """Estimate the bytes that stay in memory only because this watch has not sent them yet."""
         if self._ended or self._error:
             return 0
         return self._group.bytes_per_member + (self._retention() if self._backlog else 0)
