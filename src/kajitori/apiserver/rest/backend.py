@@ -25,7 +25,7 @@ from kajitori.storage.interface import Conflict, Delete, Key, Put, Revision, Sto
 
 WATCH_TIMEOUT_S = 1800
 HookTable = Mapping[tuple[str, str], Sequence[RestHooks]]
-"""By (group, plural) of the stored version."""
+"""The hooks of each kind, by the group and the plural name of its stored version."""
 
 
 @dataclass(slots=True)
@@ -38,12 +38,13 @@ class Backend:
     clock: Clock
     rng: random.Random = field(default_factory=BlockRandom)
     authorizer: Authorizer | None = None
-    """Decides when a request turns out to need a further permission; None allows everything."""
+    """Checks a further permission that a request turns out to need, such as `create` for an apply. None allows all."""
     admission: Sequence[AdmissionPlugin] = ()
     hooks: HookTable = field(default_factory=dict)
     stale: Collection[str] = ()
-    """Keys of records to write again even when nothing changes, because the store would now keep them in another
-    form."""
+    """The keys of records that an update must rewrite even if the object is unchanged, because their stored form is
+    outdated.
+    """
     offloader: Offloader = field(default_factory=Offloader)
     tracks_fields: bool = True
     """Whether a created object gets managedFields. Without them, it has none until its first server-side apply."""
@@ -51,7 +52,7 @@ class Backend:
     """A watch without its own timeout ends after one to two times this."""
     copies: Copies = field(default_factory=Copies)
     notes: Notes | None = None
-    """None if no journal reads them."""
+    """Encodes the origin of each write for the change journal. None if no journal is kept."""
     budget: MemoryBudget = field(default_factory=lambda: MemoryBudget(SystemClock()))
 
     def hooks_of(self, resource: Resource) -> Sequence[RestHooks]:
@@ -61,8 +62,11 @@ class Backend:
 
 @dataclass(slots=True)
 class Current:
-    """The state of an object: its stored bytes with resourceVersion, and its revision. `shown` is the same document in
-    the version of the request, where a webhook converts it."""
+    """The state of an object that a write starts from.
+
+    `body` is the stored JSON with its resourceVersion. `shown` is set only for kinds with a conversion webhook: it is
+    the same object, converted to the request's API version.
+    """
 
     body: bytes
     revision: int
@@ -71,7 +75,7 @@ class Current:
     """The result of `decode`, where it is known before the first attempt."""
 
     def decode(self, resource: Resource) -> Object:
-        """A private copy in the given version."""
+        """Return the object in the API version of `resource`, as a copy that the caller may change."""
         if self.shown is None and resource.shown is not None:  # the last write's response has cached the conversion
             converted: Object = orjson.loads(resource.shown(self.body))
             return converted
@@ -79,7 +83,7 @@ class Current:
 
 
 def in_version(resource: Resource, stored: Object) -> Object:
-    """Turn a decoded stored object into one of this version. Takes `stored` over."""
+    """Convert a decoded stored object to the API version of `resource`. This may modify `stored` in place."""
     if resource.from_stored is not None:
         stored = resource.from_stored(stored)
     stored["kind"], stored["apiVersion"] = resource.kind, resource.api_version
@@ -87,7 +91,7 @@ def in_version(resource: Resource, stored: Object) -> Object:
 
 
 def stored_bytes(resource: Resource, obj: Object) -> bytes:
-    """The bytes to store for an object of this version. Takes the resourceVersion out of `obj`."""
+    """Encode an object in the version in which its kind is stored. This removes the resourceVersion from `obj`."""
     if resource.stored_as is not None:
         obj["metadata"].pop("resourceVersion", None)
         converted = resource.to_stored(obj) if resource.to_stored is not None else {**obj}
@@ -110,7 +114,10 @@ async def remove(backend: Backend, key: Key, expect: Revision, origin: Origin | 
 
 
 def shown_bytes(resource: Resource, value: bytes, revision: int, obj: Object) -> bytes:
-    """The response to a write. It equals the response of a read, and is mostly the bytes that were stored."""
+    """Return the body of the response to a write that has stored `value` at `revision`.
+
+    It is what a later read returns: the stored object with its resourceVersion, in the request's API version.
+    """
     if resource.stored_as is None:
         stored = with_revision(value, revision)
         show = resource.shown_after_write or resource.shown
@@ -120,7 +127,7 @@ def shown_bytes(resource: Resource, value: bytes, revision: int, obj: Object) ->
 
 
 def cached(backend: Backend, resource: Resource, namespace: str, name: str) -> Current | None:
-    """The object's state in the watch cache, which may be a moment old; None if it is not there."""
+    """Return the object's state from the watch cache, which can lag behind the store; None if it is not there."""
     key = f"{namespace}/{name}" if resource.namespaced else name
     entry = backend.cache.kind(resource).get(key)
     if entry is None:
@@ -154,7 +161,7 @@ class Missing(NotFound):
 
 
 def not_found(resource: Resource, name: str) -> StatusError:
-    """The rejection when no object has this name. Some names are rejected because no object can have them."""
+    """Return the error for a missing object: NotFound, or BadRequest if the name is not a valid path segment."""
     if name in (".", ".."):
         return BadRequest(f"Name parameter invalid: {quoted(name)}: may not be '{name}'")
     if "%" in name:

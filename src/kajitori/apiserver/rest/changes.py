@@ -11,18 +11,17 @@ from kajitori.apiserver.rest.options import WriteOptions
 
 @dataclass(frozen=True, slots=True)
 class Facade:
-    """The document that admission sees in place of the object: a Scale.
-
-    - `show(obj)`: the document for an object.
-    - `take(document, obj)`: write the document's values back into the object.
-    - `sent()`: the document as the client wants it; `before(obj)`: as it was. Both have their managedFields.
-    """
+    """Lets admission see a Scale in place of the object, for a write to the `scale` subresource."""
 
     kind: Resource
     show: Callable[[Object], Object]
+    """Returns the Scale of an object."""
     take: Callable[[Object, Object], None]
+    """Copies the replicas from a Scale (the first argument) into an object (the second)."""
     sent: Callable[[], Object]
+    """Returns the Scale that the client asks for, with its managedFields."""
     before: Callable[[Object], Object]
+    """Returns the Scale of the stored object, with its managedFields."""
 
     def show_sent(self, request: AdmissionRequest, old: Object) -> None:
         """Put the document that was sent into the request, for mutating admission."""
@@ -37,9 +36,9 @@ class Facade:
 class Change:
     """The change that an update or a patch makes to an object.
 
-    `edit` turns the current object (a private copy, with its resourceVersion) into the wanted one. It is pure, because
-    large objects are edited in another thread, and raises StatusError. `manager` owns the changed fields; None where
-    `edit` records the owners itself.
+    `edit` turns the current object into the wanted one, or raises StatusError. It must be pure, because large objects
+    are edited in another thread. `manager` is the field manager to record for the changed fields. It is None if `edit`
+    updates the managedFields itself, as server-side apply does.
     """
 
     edit: Callable[[Object], Object]
@@ -48,4 +47,4 @@ class Change:
     subresource: str = ""
     facade: Facade | None = None
     copies: bool = False
-    """Whether `edit` neither changes the current object nor shares a part with it, so that it needs no private copy."""
+    """Whether `edit` builds a new object and leaves its argument unchanged. If not, it is given a private copy."""

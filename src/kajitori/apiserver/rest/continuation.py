@@ -64,7 +64,10 @@ def decode_token(token: str) -> Position:
 
 
 def _fields(document: Any) -> dict[str, Any]:
-    """The fields of upstream's struct, whose names may be written in any case. A null counts as absent."""
+    """Return the known fields of a decoded continue token, checked as Go's JSON decoder would. Raises BadRequest.
+
+    Field names are case-insensitive, and a null counts as absent.
+    """
     if document is None:
         return {}
     if not isinstance(document, dict):
@@ -76,10 +79,12 @@ def _fields(document: Any) -> dict[str, Any]:
             continue
         kind, go_type = _TYPES[name]
         if type(value) is not kind or (kind is int and value not in _INT64):
-            said = literal(value)
-            if kind is int and said == "number":
-                said = f"number {value}"
-            raise _invalid(f"json: cannot unmarshal {said} into Go struct field continueToken.{name} of type {go_type}")
+            description = literal(value)
+            if kind is int and description == "number":
+                description = f"number {value}"
+            raise _invalid(
+                f"json: cannot unmarshal {description} into Go struct field continueToken.{name} of type {go_type}"
+            )
         fields[name] = value
     return fields
 

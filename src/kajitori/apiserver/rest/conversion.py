@@ -23,13 +23,13 @@ async def in_version(resource: Resource, bodies: Iterable[bytes]) -> list[bytes]
 
 
 async def current_in_version(resource: Resource, current: Current) -> Current:
-    """The same state, decoding to an object of this version."""
+    """Return `current` with its body also converted to the version of `resource`, by the webhook."""
     (shown,) = await in_version(resource, [current.body])
     return Current(current.body, current.revision, shown)
 
 
 async def value_to_store(resource: Resource, obj: Object) -> bytes:
-    """The bytes to store for an object of this version. Takes the resourceVersion out of `obj`."""
+    """Convert an object to its storage version, and encode it. This removes the resourceVersion from `obj`."""
     assert resource.conversion is not None
     obj["metadata"].pop("resourceVersion", None)
     return encode(stored_resource(resource), await resource.conversion.stored(obj))
@@ -49,14 +49,17 @@ def same_document(value: bytes, current: Current) -> bool:
 
 
 def by_index(selection: Selection) -> Selection:
-    """The part of a selection that the stored document can decide: everything but this version's own fields."""
+    """Return the selection without the field selector terms that can only be checked after conversion.
+
+    The watch cache can evaluate the rest (labels, name and namespace) on the stored object.
+    """
     return replace(
         selection, fields=FieldSelector(tuple(r for r in selection.fields.requirements if _indexed(r.field)))
     )
 
 
 def own_fields(selection: Selection) -> FieldSelector:
-    """The part that only the converted object can decide."""
+    """Return the field selector terms that can only be checked after conversion: all but name and namespace."""
     return FieldSelector(tuple(r for r in selection.fields.requirements if not _indexed(r.field)))
 
 
@@ -65,7 +68,7 @@ def _indexed(field: str) -> bool:
 
 
 def matches(resource: Resource, fields: FieldSelector, body: bytes) -> bool:
-    """Whether the selectable fields of a document of this version have these values."""
+    """Return whether an object, already converted to the version of `resource`, matches the field selector."""
     if fields.empty:
         return True
     obj = orjson.loads(body)

@@ -35,7 +35,11 @@ class _Event(NamedTuple):
 
 
 def framed(event: CachedEvent, type: str) -> bytes:
-    """Pack an event for the conversion: a line of type, length and earlier revision, then one or two objects."""
+    """Encode an event for `ConvertingWatch`.
+
+    The format is a header line `<type> <length of the object> <previous revision>`, then the object, and for MODIFIED
+    also its previous state.
+    """
     body, before = event.body(type), event.previous if type == MODIFIED else None
     head = b"%b %d %d\n%b" % (type.encode(), len(body), before.revision if before is not None else 0, body)
     return head + before.body if before is not None else head
@@ -156,24 +160,28 @@ class ConvertingWatch(Sink):
         return [event.body] if self._fields.empty or not event.before else [event.body, event.before]
 
     def _line(self, event: _Event, bodies: list[bytes]) -> bytes | None:
-        """The line for an event, given the converted objects of `_needed`; None if the selector excludes it."""
+        """Encode the watch event for the client, or return None if its field selector excludes the event.
+
+        `bodies` has the converted object and, for a modification with a field selector, then its previous state. An
+        object that begins or ceases to match the selector is reported as ADDED or DELETED.
+        """
         type, body = event.type, bodies[0]
         if not self._fields.empty:
-            holds = conversion.matches(self._resource, self._fields, body)
+            matches_now = conversion.matches(self._resource, self._fields, body)
             if type == MODIFIED:
-                held = conversion.matches(self._resource, self._fields, bodies[-1])
-                seen_as = _SEEN_AS.get((held, holds))
+                matched_before = conversion.matches(self._resource, self._fields, bodies[-1])
+                seen_as = _SEEN_AS.get((matched_before, matches_now))
                 if seen_as is None:
                     return None
                 if seen_as == DELETED:
                     body = revised(bodies[-1], event.before_revision, _revision(body))
                 type = seen_as
-            elif not holds:
+            elif not matches_now:
                 return None
         return event_line(type, self._show(body))
 
     def _plain(self, line: bytes) -> bytes:
-        """The line of a bookmark or an error, which has no stored object."""
+        """Return the line to send for a BOOKMARK or ERROR event, which needs no conversion."""
         event = orjson.loads(line)
         if event["type"] != "BOOKMARK":
             return line

@@ -26,7 +26,10 @@ def create_or_copy(backend: Backend, context: RequestContext) -> Awaitable[bytes
 def _learn_and_store(
     since: int, backend: Backend, request: AdmissionRequest, context: RequestContext
 ) -> Awaitable[bytes]:
-    """Store an admitted object, and offer it as the original for later equal requests."""
+    """Store an admitted object, and remember the result, so that later identical requests can copy it.
+
+    `since` is the watch cache's revision from before admission ran.
+    """
     if request.has_generated_name and not backend.hooks_of(request.resource):
         backend.copies.learn(context, request, backend.admission, backend.cache, since)
     return store_admitted(backend, request, context)
@@ -46,9 +49,9 @@ async def _create_copy(backend: Backend, resource: Resource, context: RequestCon
         await plugin.repeat(request)
 
     async def store_copy(is_retry: bool) -> bytes:
-        tried = copy["metadata"]["name"] = object_meta.generated_name(base, backend.rng) if is_retry else name
-        value = original.value(tried, uid, now)
-        revision = await commit(backend, resource, namespace, tried, value, context.origin())
+        attempt_name = copy["metadata"]["name"] = object_meta.generated_name(base, backend.rng) if is_retry else name
+        value = original.value(attempt_name, uid, now)
+        revision = await commit(backend, resource, namespace, attempt_name, value, context.origin())
         return shown_bytes(resource, value, revision, copy)
 
     return await until_name_is_free(resource, store_copy)

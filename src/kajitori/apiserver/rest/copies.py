@@ -26,20 +26,27 @@ _Key = tuple[Resource | None, str, str, str, str, bytes]
 
 
 def _key(context: RequestContext) -> _Key | None:
-    """Everything that a request says about the object and its manager; None if it is audited or too large."""
+    """Return the cache key of a create request: every input that determines the object and its field manager.
+
+    Returns None for a request that must not be copied, because it is audited or too large.
+    """
     if context.request.trail is not None:
         return None
     headers = context.headers
-    agent, form = headers.get("user-agent", ""), headers.get("content-type", "")
+    agent, content_type = headers.get("user-agent", ""), headers.get("content-type", "")
     query, body = context.query.text, context.body
-    if len(body) + len(query) + len(agent) + len(form) > _BYTES_MAX:
+    if len(body) + len(query) + len(agent) + len(content_type) > _BYTES_MAX:
         return None
-    return context.resource, context.namespace, query, agent, form, body
+    return context.resource, context.namespace, query, agent, content_type, body
 
 
 class Original(NamedTuple):
-    """The outcome of a create. `template` is the stored document with places for what differs, `object` the decoded
-    one, which copies share. `since` is the revision that the watch cache had when the create began."""
+    """The result of a create, from which the objects of identical requests are copied.
+
+    `template` is the stored JSON with placeholders for the name, uid and time, and `object` is its decoded form.
+    `rests_on` has the caches of the kinds that admission has read. The result is valid until one of them changes after
+    revision `since`.
+    """
 
     template: bytes
     object: Object
@@ -59,7 +66,7 @@ class Original(NamedTuple):
         return self.template % {b"name": name.encode(), b"uid": uid.encode(), b"now": now.encode()}
 
     def copy(self, name: str, uid: str, now: str) -> Object:
-        """The decoded copy, which nobody may change."""
+        """Return the decoded object with another name, uid and time. It shares parts, so do not modify it."""
         metadata = {**self.object["metadata"], "name": name, "uid": uid, "creationTimestamp": now}
         if owned := metadata.get("managedFields"):
             metadata["managedFields"] = [{**entry, "time": now} for entry in owned]
@@ -78,11 +85,11 @@ class Copies:
         return len(self._originals)
 
     def original(self, context: RequestContext) -> Original | None:
-        """The outcome of an equal create, if it still holds."""
+        """Return the remembered result of an identical create; None if there is none, or it is no longer valid."""
         if (key := _key(context)) is None:
             return None
-        found = self._originals.get(key)
-        return found if found is not None and found.holds_for(context.user) else None
+        remembered = self._originals.get(key)
+        return remembered if remembered is not None and remembered.holds_for(context.user) else None
 
     def learn(
         self,
@@ -92,26 +99,29 @@ class Copies:
         cache: WatchCache,
         since: int,
     ) -> None:
-        """Remembers the outcome of a create, `request.object`, if others can be copied from it. Left out are custom
-        kinds, because they come and go, and those that are stored in another version."""
-        made, resource = request.object, request.resource
-        if made is None or resource.schema is not None or resource.stored_as is not None:
+        """Remember the result of a create (`request.object`), if later identical requests can safely get a copy of it.
+
+        That requires every admission plugin to name the kinds that its decision depends on. Custom resources are never
+        remembered, because their CRDs change; nor are kinds that are stored in another version.
+        """
+        created, resource = request.object, request.resource
+        if created is None or resource.schema is not None or resource.stored_as is not None:
             return
         if request.dry_run or context.warnings or (key := _key(context)) is None:
             return
-        value = encode(resource, made)
-        if len(value) > _BYTES_MAX or (template := _template(value, made["metadata"])) is None:
+        value = encode(resource, created)
+        if len(value) > _BYTES_MAX or (template := _template(value, created["metadata"])) is None:
             return
         plugins = tuple([plugin for plugin in admission if _can_repeat(plugin)])
         if len(plugins) != len(admission):
             return
         kinds = set[Resource]()
         for plugin in plugins:
-            if (found := plugin.rests_on(request)) is None:
+            if (kinds_read := plugin.rests_on(request)) is None:
                 return
-            kinds.update(found)
+            kinds.update(kinds_read)
         rests_on = tuple([cache.kind(kind) for kind in kinds])
-        self._originals[key] = Original(template, made, context.user, plugins, rests_on, since)
+        self._originals[key] = Original(template, created, context.user, plugins, rests_on, since)
 
 
 def _can_repeat(plugin: AdmissionPlugin) -> TypeGuard[RepeatingPlugin]:

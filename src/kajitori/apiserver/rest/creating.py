@@ -62,9 +62,10 @@ async def create_object(
     options: WriteOptions,
     manager: str | None,
 ) -> bytes:
-    """Create an object for an update or an apply that found none. Raises Forbidden without the permission.
+    """Create an object for an update or an apply whose object does not exist.
 
-    `manager` owns the fields of the object; None if the object brings its managedFields.
+    `manager` is recorded as the field manager. It is None for server-side apply, which has already set the
+    managedFields. Raises Forbidden if the user may not create the object.
     """
     await _apply_defaults(backend, resource, obj, context)
     if manager is not None:
@@ -222,7 +223,7 @@ def check(resource: Resource, obj: Object, context: RequestContext | None = None
 
 
 def _taken(resource: Resource, name: str, record: Record | None) -> AlreadyExists:
-    """The rejection of a name that belongs to `record` already."""
+    """Return the AlreadyExists error for a name. It says so if the existing object (`record`) is being deleted."""
     rejection = AlreadyExists.of(resource.group, resource.plural, name)
     if record is not None and orjson.loads(record.value)["metadata"].get("deletionTimestamp"):
         return AlreadyExists(f"object is being deleted: {rejection.message}", rejection.details)
@@ -264,7 +265,10 @@ async def commit(
     origin: Origin | None,
     replaces: int = ABSENT,
 ) -> int:
-    """Write a new object's bytes to the store, and return the revision. Raises AlreadyExists."""
+    """Write a new object's bytes to the store, and return the revision. Raises AlreadyExists.
+
+    `replaces` is the revision of an existing record that may be overwritten. By default, the key must not exist.
+    """
     try:
         return await put(backend, key_in_store(resource, namespace, name), value, replaces, origin)
     except Conflict as conflict:

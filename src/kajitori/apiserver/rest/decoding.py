@@ -105,8 +105,10 @@ _SUMMARY_BYTES_MAX = 30
 
 
 def unrecognized(resource: Resource, why: str, body: bytes) -> BadRequest:
-    """The rejection of a body that is no object. It shows the beginning: as text when it looks like an object, else in
-    hex."""
+    """Return the error for a request body that cannot be decoded as an object.
+
+    Like upstream's, it quotes the start of the body: as text if it begins with `{`, and otherwise in hexadecimal.
+    """
     start = body[:_SUMMARY_BYTES_MAX]
     shown = start.decode(errors="replace") if body[:1] == b"{" else start.hex()
     shown = f"{shown} ..." if len(body) > _SUMMARY_BYTES_MAX else shown or "<empty>"
@@ -114,8 +116,10 @@ def unrecognized(resource: Resource, why: str, body: bytes) -> BadRequest:
 
 
 def _another_kind(resource: Resource, document: Object, kind: str, api_version: str) -> StatusError:
-    """The rejection of a document of another kind or version. A custom kind has no Go type, so upstream compares its
-    kind as a field."""
+    """Return upstream's error for a document whose kind or apiVersion is not that of the endpoint.
+
+    A wrong kind of a custom resource is an invalid field. Everything else is a BadRequest.
+    """
     if resource.schema is not None:
         if api_version == resource.api_version:
             metadata = document.get("metadata")
@@ -123,26 +127,28 @@ def _another_kind(resource: Resource, document: Object, kind: str, api_version: 
             return Invalid.of(resource.group, kind, name or "", [invalid("kind", kind, f"must be {resource.kind}")])
     else:
         prefix = f'{kind} in version "{api_version.rpartition("/")[2]}" cannot be handled as a {resource.kind}: '
-        single = kind.removesuffix("List")
-        known = next((r for r in BUILTIN if r.kind in (kind, single) and r.api_version == api_version), None)
+        item_kind = kind.removesuffix("List")
+        known = next((r for r in BUILTIN if r.kind in (kind, item_kind) and r.api_version == api_version), None)
         if known is None:
             return BadRequest(prefix + not_registered(kind, api_version))
         if (kind, known.group) != (resource.kind, resource.group):
-            ours = f"{resource.group.partition('.')[0] or 'core'}.{resource.kind}"
-            return BadRequest(f"{prefix}converting ({known.version}.{kind}) to ({ours}): unknown conversion")
+            internal_name = f"{resource.group.partition('.')[0] or 'core'}.{resource.kind}"
+            return BadRequest(f"{prefix}converting ({known.version}.{kind}) to ({internal_name}): unknown conversion")
     return BadRequest(
         f"the API version in the data ({api_version}) does not match the expected API version ({resource.api_version})"
     )
 
 
 class Repeated(NamedTuple):
-    """Keys that a document repeats: `paths` in JSON, `lines` as complaints about YAML, `of_patch` as messages about a
-    patch."""
+    """The duplicate keys in a request body, which field validation reports."""
 
     paths: Sequence[str] = ()
+    """The field paths of the duplicate keys in a JSON body."""
     lines: Sequence[str] = ()
+    """The parser's messages about the duplicate keys in a YAML body."""
     body: bytes = b""
     of_patch: Sequence[str] = ()
+    """The messages about duplicate or unknown keys in a patch document."""
 
 
 _NOTHING_REPEATED = Repeated()
@@ -156,12 +162,17 @@ def conform_object(
     repeated: Repeated = _NOTHING_REPEATED,
     stored: Object | None = None,
 ) -> None:
-    """Remove fields that the schema does not know, and warn or reject as `validation` asks (KEP-2885). `stored` is
-    the object that `obj` is to replace."""
+    """Check an object against its schema, and remove the unknown fields (KEP-2885).
+
+    `validation` is the request's `fieldValidation`: unknown and duplicate fields are ignored, added to `warnings`, or
+    rejected. For an update, `stored` is the object that `obj` replaces.
+    """
     metadata = obj["metadata"]
-    resets = resource.schema is None and isinstance(metadata, dict) and metadata.get("managedFields") == []
+    clears_managed_fields = (
+        resource.schema is None and isinstance(metadata, dict) and metadata.get("managedFields") == []
+    )
     unknown = conform(resource, obj, stored=stored)
-    if resets:  # an empty list clears the managers, an absent one does not
+    if clears_managed_fields:  # an empty list clears the managers, an absent one does not
         metadata["managedFields"] = []
     has_findings = unknown or repeated.paths or repeated.lines or repeated.of_patch
     if not has_findings or validation == IGNORE:

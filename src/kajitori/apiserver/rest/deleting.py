@@ -52,7 +52,7 @@ class Deleted:
 
 @dataclass(frozen=True, slots=True)
 class Deletion:
-    """The deletion of one object. `admit(old)` runs admission; None for the server's own deletions."""
+    """A request to delete one object. `admit(old)` runs admission; it is None when the server itself deletes."""
 
     resource: Resource
     namespace: str
@@ -75,9 +75,12 @@ async def delete(backend: Backend, context: RequestContext, options: DeleteOptio
         _warn_of_orphans(resource, context, options)
 
     async def admit(old: Object) -> None:
-        asked = options.document()
+        options_document = options.document()
         if resource.deletes.pins_uid:
-            asked["preconditions"] = {"uid": old["metadata"]["uid"], **asked.get("preconditions", {})}
+            options_document["preconditions"] = {
+                "uid": old["metadata"]["uid"],
+                **options_document.get("preconditions", {}),
+            }
         request = AdmissionRequest(
             user=context.user,
             operation=Operation.DELETE,
@@ -87,7 +90,7 @@ async def delete(backend: Backend, context: RequestContext, options: DeleteOptio
             object=None,
             old=old,
             dry_run=options.dry_run,
-            options=asked,
+            options=options_document,
             warnings=context.warnings,
             annotations=context.annotations,
             timeout=context.query.get("timeout"),
@@ -113,11 +116,11 @@ async def delete_object(backend: Backend, deletion: Deletion) -> Deleted:
     rejection that may rest on a stale state, and an outcome that writes nothing, are checked against the store.
     """
     resource, namespace, name = deletion.resource, deletion.namespace, deletion.name
-    fresh = backend.cache.is_caught_up
+    is_up_to_date = backend.cache.is_caught_up
     current = cached(backend, resource, namespace, name)
     while True:
-        if current is None and not fresh:
-            current, fresh = await newest(backend, resource, namespace, name), True
+        if current is None and not is_up_to_date:
+            current, is_up_to_date = await newest(backend, resource, namespace, name), True
         if current is None:
             raise not_found(resource, name)
         try:
@@ -125,14 +128,14 @@ async def delete_object(backend: Backend, deletion: Deletion) -> Deleted:
         except stores.Conflict as conflict:
             record = conflict.current
             current = Current(with_revision(record.value, record.modified), record.modified) if record else None
-            fresh = True
+            is_up_to_date = True
         except StatusError:
-            if fresh:
+            if is_up_to_date:
                 raise
-            now = await newest(backend, resource, namespace, name)
-            if now is not None and now.revision == current.revision:
+            stored = await newest(backend, resource, namespace, name)
+            if stored is not None and stored.revision == current.revision:
                 raise
-            current, fresh = now, True
+            current, is_up_to_date = stored, True
 
 
 async def _attempt(backend: Backend, deletion: Deletion, current: Current) -> Deleted:
@@ -176,21 +179,24 @@ async def _attempt(backend: Backend, deletion: Deletion, current: Current) -> De
 
 
 async def _remove(backend: Backend, deletion: Deletion, old: Object, marked: Object, revision: int) -> Deleted:
-    """Remove the object from the store.
+    """Remove the object from the store, if it is still at `revision`.
 
-    A pod is first written with its `deletionTimestamp`, so that watchers see that even without a grace period.
+    `marked` is `old` with the deletion's changes to its metadata. If they add a `deletionTimestamp`, as for a pod,
+    `marked` is stored first, so that watchers see the timestamp even without a grace period.
     """
     resource, origin = deletion.resource, deletion.write.origin
     key, hooks = key_in_store(resource, deletion.namespace, deletion.name), backend.hooks_of(resource)
-    announces = marked["metadata"].get("deletionTimestamp") and not old["metadata"].get("deletionTimestamp")
-    if announces:
+    sets_deletion_timestamp = marked["metadata"].get("deletionTimestamp") and not old["metadata"].get(
+        "deletionTimestamp"
+    )
+    if sets_deletion_timestamp:
         revision = await put(backend, key, stored_bytes(resource, marked), revision, origin)
         for hook in hooks:
             hook.after_update(marked, old)
     try:
         revision = await remove(backend, key, revision, origin)
     except stores.Conflict as conflict:
-        if not announces:
+        if not sets_deletion_timestamp:
             raise
         # A watcher may have finished this deletion first, and a new pod may have the name by now.
         record = conflict.current
@@ -206,25 +212,25 @@ async def _remove(backend: Backend, deletion: Deletion, old: Object, marked: Obj
 
 def check_preconditions(resource: Resource, metadata: Object, options: DeleteOptions) -> None:
     """Raise Conflict if the object has another uid or resourceVersion than the options require."""
-    for what, wanted, actual, perhaps in (
+    for field, wanted, actual, likely_cause in (
         ("UID", options.uid, metadata["uid"], "deleted and then recreated"),
         ("ResourceVersion", options.resource_version, metadata["resourceVersion"], "modified"),
     ):
         if wanted is None or wanted == actual:
             continue
         if resource.deletes.pins_uid:
-            raise precondition_failed(resource, metadata["name"], what, wanted, actual)
-        why = f"the {what} in the precondition ({wanted}) does not match the {what} in record ({actual})."
+            raise precondition_failed(resource, metadata["name"], field, wanted, actual)
+        why = f"the {field} in the precondition ({wanted}) does not match the {field} in record ({actual})."
         raise Conflict.of(
             stored_resource(resource).group,
             resource.kind,
             metadata["name"],
-            f"{why} The object might have been {perhaps}",
+            f"{why} The object might have been {likely_cause}",
         )
 
 
 def deletion_status(resource: Resource, body: bytes) -> Object:
-    """The response to a deletion that does not show the object."""
+    """Return the Status that responds to a deletion, for kinds that do not return the deleted object."""
     metadata = orjson.loads(body)["metadata"]
     details = {"name": metadata["name"], "group": resource.group, "kind": resource.plural, "uid": metadata["uid"]}
     return {
@@ -244,8 +250,11 @@ def shows_object(resource: Resource, deleted: Deleted) -> bool:
 async def delete_collection(
     backend: Backend, context: RequestContext, bodies: list[bytes], options: DeleteOptions
 ) -> None:
-    """Delete each object as a DELETE of its own would. Objects that have gone meanwhile are no error. After a rejection
-    no further deletion begins."""
+    """Delete each object in `bodies` as if it had its own DELETE request.
+
+    Objects that are already gone are skipped. After any other error, no further deletion starts, and the error is
+    raised.
+    """
     resource = context.resource
     assert resource is not None
     slots = asyncio.Semaphore(PARALLEL_DELETES)

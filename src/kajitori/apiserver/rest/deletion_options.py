@@ -39,6 +39,7 @@ class DeleteOptions:
     resource_version: str | None = None
     dry_run: bool = False
     orphan_asked: bool | None = None
+    """The deprecated `orphanDependents` option; None if the client did not send it."""
     sent: Object | None = None
     """The decoded body, which upstream's audit log shows."""
 
@@ -100,16 +101,21 @@ def _decoded(body: bytes, content_type: str) -> Object:
     if read is None:
         return {}
     document = _of_this_kind(read, body)
-    policy, asked = document.get("propagationPolicy"), document.get("preconditions")
-    empty = {key: "" for key in ("uid", "resourceVersion") if isinstance(asked, dict) and asked.get(key) == ""}
+    policy, preconditions = document.get("propagationPolicy"), document.get("preconditions")
+    # Checking against the schema drops empty strings, so remember those that matter and restore them afterwards.
+    empty_preconditions = {
+        key: ""
+        for key in ("uid", "resourceVersion")
+        if isinstance(preconditions, dict) and preconditions.get(key) == ""
+    }
     try:
         conform_definition(_DEFINITION, document)
     except Undecodable as error:
         raise BadRequest(error.why) from None
     if policy == "":  # an empty policy is an unknown one, not an absent one
         document["propagationPolicy"] = ""
-    if empty:  # an empty precondition matches no object
-        document["preconditions"] = {**(document.get("preconditions") or {}), **empty}
+    if empty_preconditions:  # an empty precondition matches no object
+        document["preconditions"] = {**(document.get("preconditions") or {}), **empty_preconditions}
     return document
 
 

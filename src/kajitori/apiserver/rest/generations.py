@@ -23,8 +23,11 @@ def counts(resource: Resource, new: Object, old: Object) -> bool:
 
 
 def keep_times_if_unchanged(resource: Resource, new: Object, old: Object) -> None:
-    """Puts back the times of the managers if nothing else differs. Ownership is recorded before defaults, admission and
-    the kind's rules, which may undo all that the client changed."""
+    """Restore the old timestamps in managedFields if they are the only difference between `new` and `old`.
+
+    The timestamps are set before admission and the kind's rules run, which may undo the client's whole change. Such an
+    update must not be written just for its new timestamps.
+    """
     after, before = new["metadata"].get("managedFields"), old["metadata"].get("managedFields")
     same = _same if resource.schema is None else _identical
     has_same_owners = after and before and differ_only_in_times(after, before)
@@ -33,14 +36,15 @@ def keep_times_if_unchanged(resource: Resource, new: Object, old: Object) -> Non
 
 
 def _spec_changed(new: Object, old: Object, same: Callable[[Any, Any], bool]) -> bool:
+    """Whether the spec, or any other top-level field apart from metadata and status, differs according to `same`."""
     if not same(new.get("spec"), old.get("spec")):
         return True
-    apart = ("metadata", "status", "spec", "kind", "apiVersion")
-    return any(not same(new.get(key), old.get(key)) for key in {*new, *old} if key not in apart)
+    ignored_keys = ("metadata", "status", "spec", "kind", "apiVersion")
+    return any(not same(new.get(key), old.get(key)) for key in {*new, *old} if key not in ignored_keys)
 
 
 def _same(new: Any, old: Any) -> bool:
-    """Whether the two mean the same: an empty value is as good as an absent one."""
+    """Whether two JSON values are equal, if null, an empty list, an empty map and a missing key count as the same."""
     if new == old:
         return True
     if isinstance(new, dict) and isinstance(old, dict):

@@ -18,7 +18,10 @@ class Marked(NamedTuple):
 
 
 def mark(resource: Resource, obj: Object, options: DeleteOptions, now_s: float) -> Marked:
-    """Decide whether a deletion removes the object now, and set its deletion time, grace period and finalizers."""
+    """Decide whether a deletion removes the object now, and set its deletion time, grace period and finalizers.
+
+    `obj` is not modified; the result has the changed object.
+    """
     rules, metadata = resource.deletes, {**obj["metadata"]}
     marked = {**obj, "metadata": metadata}
     is_deleting = bool(metadata.get("deletionTimestamp"))
@@ -28,15 +31,15 @@ def mark(resource: Resource, obj: Object, options: DeleteOptions, now_s: float) 
         metadata["deletionTimestamp"] = now = timestamp(now_s)
         resource.begin_deletion(marked, now)
         if rules.spec_finalizers:
-            _set_finalizers(metadata, _of_first_request(metadata, options))
+            _set_finalizers(metadata, _namespace_finalizers(metadata, options))
         return Marked(marked, True)
-    grace_s = None
+    grace_s = None  # stays None if this request starts or shortens no grace period
     if rules.grace_period_s is not None:
         pending_s = metadata.get("deletionGracePeriodSeconds")
         if is_deleting and pending_s:
-            if options.grace_period_s is None or max(_asked_s(options.grace_period_s), 0) >= pending_s:
+            if options.grace_period_s is None or max(_requested_period_s(options.grace_period_s), 0) >= pending_s:
                 return Marked(obj, True)  # a later request can only shorten the period
-            grace_s = _shorten_grace_period(metadata, _asked_s(options.grace_period_s), now_s)
+            grace_s = _shorten_grace_period(metadata, _requested_period_s(options.grace_period_s), now_s)
         elif not is_deleting:
             grace_s = rules.grace_period_s(obj, options.grace_period_s)
             metadata["deletionTimestamp"] = timestamp(now_s + grace_s)
@@ -66,8 +69,8 @@ def should_delete_during_update(resource: Resource, obj: Object) -> bool:
     return not metadata.get("deletionGracePeriodSeconds")
 
 
-def _asked_s(period_s: int) -> int:
-    """The grace period for the one that a client asked for: a negative one counts as one second."""
+def _requested_period_s(period_s: int) -> int:
+    """Return the grace period to use for the one that a client sent. A negative value means one second."""
     return 1 if period_s < 0 else period_s
 
 
@@ -86,7 +89,10 @@ def _increment_generation(metadata: Object) -> None:
 
 
 def _shorten_grace_period(metadata: Object, grace_s: int, now_s: float) -> int:
-    """Set a shorter grace period, and return it. It counts from the first request, but does not end in the past."""
+    """Shorten the grace period of an object that is already being deleted, and return the new period.
+
+    The period counts from the first delete request. If it would be over already, the deletion time becomes now.
+    """
     ends_s = parse_timestamp(metadata["deletionTimestamp"]) - metadata["deletionGracePeriodSeconds"] + grace_s
     if ends_s < now_s:
         ends_s, grace_s = now_s, min(grace_s, 1)
@@ -95,19 +101,31 @@ def _shorten_grace_period(metadata: Object, grace_s: int, now_s: float) -> int:
     return grace_s
 
 
-def _of_first_request(metadata: Object, options: DeleteOptions) -> list[str]:
-    """The metadata's finalizers after the first deletion of an object with finalizers in its spec (a namespace).
+def _namespace_finalizers(metadata: Object, options: DeleteOptions) -> list[str]:
+    """Return a namespace's `metadata.finalizers` as the first request to delete it sets them.
 
-    The kind's default policy does not apply, and the deprecated `orphanDependents: false` means foreground deletion.
+    A propagation policy in the request decides whether the garbage collector's two finalizers, `orphan` and
+    `foregroundDeletion`, are present. Without a policy nothing changes. Other finalizers always stay.
     """
-    held = list(metadata.get("finalizers") or ())
-    wanted = {ORPHAN: ORPHAN in held, FOREGROUND: FOREGROUND in held}
+    finalizers = list(metadata.get("finalizers") or ())
     if options.orphan_asked is not None:
-        wanted = {ORPHAN: options.orphan_asked, FOREGROUND: not options.orphan_asked}
+        # For a namespace, upstream treats the deprecated `orphanDependents: false` as foreground deletion.
+        policy = "Orphan" if options.orphan_asked else "Foreground"
     elif options.policy:
-        wanted = {ORPHAN: options.policy == "Orphan", FOREGROUND: options.policy == "Foreground"}
-    kept = [name for name in held if wanted.get(name, True)]
-    return kept + [name for name, is_wanted in wanted.items() if is_wanted and name not in held]
+        policy = options.policy
+    else:
+        return finalizers
+
+    if policy != "Orphan":
+        finalizers = [name for name in finalizers if name != ORPHAN]
+    elif ORPHAN not in finalizers:
+        finalizers.append(ORPHAN)
+
+    if policy != "Foreground":
+        finalizers = [name for name in finalizers if name != FOREGROUND]
+    elif FOREGROUND not in finalizers:
+        finalizers.append(FOREGROUND)
+    return finalizers
 
 
 def _set_finalizers(metadata: Object, finalizers: list[str]) -> None:
@@ -122,16 +140,16 @@ def _finalizers(resource: Resource, metadata: Object, options: DeleteOptions) ->
 
     The policies Orphan and Foreground each add a finalizer, which the garbage collector removes when it is done.
     """
-    held = list(metadata.get("finalizers") or ())
-    others = [finalizer for finalizer in held if finalizer not in (ORPHAN, FOREGROUND)]
+    existing = list(metadata.get("finalizers") or ())
+    others = [finalizer for finalizer in existing if finalizer not in (ORPHAN, FOREGROUND)]
     rules, policy = resource.deletes, options.policy
     if not rules.has_dependents:
         return others
     if not policy:
-        if FOREGROUND in held or ORPHAN in held or not rules.orphans_by_default:
-            return held
+        if FOREGROUND in existing or ORPHAN in existing or not rules.orphans_by_default:
+            return existing
         policy = "Orphan"
     added = {"Orphan": ORPHAN, "Foreground": FOREGROUND}.get(policy)
     if added is None:
         return others
-    return held if added in held else [*others, added]
+    return existing if added in existing else [*others, added]

@@ -57,11 +57,13 @@ def _revision(version: str) -> int:
 def uid_differs(
     resource: Resource, namespace: str, name: str, wanted: str, actual: str, *, dry_run: bool = False
 ) -> Conflict:
-    """The rejection when another object has this name. It shows upstream's storage key, in a dry run without its
-    root."""
-    place = resource.writes.upstream_key or resource.plural
+    """Return the Conflict for a request that names the uid `wanted`, when the stored object has `actual`.
+
+    Like upstream's message, it includes the object's etcd key, which in a dry run lacks the `/registry` prefix.
+    """
+    key_prefix = resource.writes.upstream_key or resource.plural
     root = "" if dry_run else "/registry"
-    key = f"{root}/{place}/{namespace}/{name}" if resource.namespaced else f"{root}/{place}/{name}"
+    key = f"{root}/{key_prefix}/{namespace}/{name}" if resource.namespaced else f"{root}/{key_prefix}/{name}"
     why = (
         f"StorageError: invalid object, Code: 4, Key: {key}, ResourceVersion: 0, AdditionalErrorMsg: "
         f"Precondition failed: UID in precondition: {wanted}, UID in object meta: {actual}"

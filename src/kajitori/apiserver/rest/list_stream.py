@@ -12,7 +12,10 @@ from kajitori.apiserver.rest.rendering import CLOSING, JsonList, bytes_to_render
 
 STREAMED_FROM_BYTES = 512 << 10
 _COPIED_BYTES, _DECODED_BYTES = 256 << 10, 32 << 10
-"""The stored bytes of one piece, if they are sent as they are and if they are decoded: about a millisecond of work."""
+"""How many stored bytes make up one chunk of the response, so that it takes about a millisecond to render.
+
+The first limit is for objects that are sent as stored, and the second for objects that must be decoded.
+"""
 
 
 def can_stream(resource: Resource, accept: Accepted) -> bool:

@@ -20,8 +20,8 @@ _GENERATED_MAX = 63
 SYSTEM_FIELDS = ("uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "selfLink")
 """Fields that only the server sets. A create drops them before anything else looks."""
 
-_KEPT = (*SYSTEM_FIELDS, "generation")
-_ALWAYS = ("name", "namespace")
+_SERVER_FIELDS = (*SYSTEM_FIELDS, "generation")
+_ALWAYS_VALIDATED = ("name", "namespace")
 _GRACE = "deletionGracePeriodSeconds"
 _OF_DELETION = ("deletionTimestamp", _GRACE)
 _SUBRESOURCE_BYTES_MAX = 256
@@ -34,9 +34,13 @@ def generated_name(base: str, rng: random.Random) -> str:
 
 
 def fill_in(metadata: Object, namespace: str, uid: str, now: str) -> Object:
-    """A new object's metadata, with the server's own fields. The order is that of storage: the name first."""
+    """Return a new object's metadata with the namespace, uid and creation time, and without empty values.
+
+    Values that the client sent for the server's fields are dropped. The keys are in their stored order, with the name
+    first.
+    """
     name = metadata.pop("name", "")
-    for field in (*_KEPT, "namespace", "resourceVersion", "managedFields"):
+    for field in (*_SERVER_FIELDS, "namespace", "resourceVersion", "managedFields"):
         metadata.pop(field, None)
     generate = metadata.pop("generateName", None)
     filled: Object = {"name": name}
@@ -55,7 +59,7 @@ def fill_in(metadata: Object, namespace: str, uid: str, now: str) -> Object:
 def keep_server_fields(new: Object, old: Object) -> None:
     """Copy the fields that only the server sets from the old object. An update is not rejected for them."""
     new_metadata, old_metadata = new["metadata"], old["metadata"]
-    for field in _KEPT:
+    for field in _SERVER_FIELDS:
         if field in old_metadata:
             # A grace period that the client sent stays, so that validation can reject a changed one.
             is_left_to_validation = field == _GRACE and new_metadata.get(field) is not None
@@ -67,11 +71,37 @@ def keep_server_fields(new: Object, old: Object) -> None:
         new_metadata.pop("generateName", None)
 
 
-def validate(resource: Resource, metadata: Object, stored: Object | None = None) -> list[FieldError]:  # noqa: C901
-    """The errors in upstream's order: generateName, name, namespace, labels, annotations, ownerReferences,
-    finalizers. Fields that an update leaves as they are in `stored` were checked when they were written."""
+def validate(resource: Resource, metadata: Object, stored: Object | None = None) -> list[FieldError]:
+    """Validate an object's metadata, and return the errors in upstream's order.
+
+    For an update, `stored` is the old metadata. Unchanged fields are then skipped, because they were validated when
+    they were written.
+    """
     if stored is not None:
-        metadata = {key: value for key, value in metadata.items() if key in _ALWAYS or value != stored.get(key)}
+        metadata = {
+            key: value for key, value in metadata.items() if key in _ALWAYS_VALIDATED or value != stored.get(key)
+        }
+    errors = _identity_errors(resource, metadata, stored)
+    if labels := metadata.get("labels"):
+        errors += validate_labels(labels, "metadata.labels")
+    if annotations := metadata.get("annotations"):
+        errors += validate_annotations(annotations, "metadata.annotations")
+    if owners := metadata.get("ownerReferences"):
+        errors += validate_owners(owners, "metadata.ownerReferences")
+    if finalizers := metadata.get("finalizers"):
+        errors += validate_finalizers(finalizers, "metadata.finalizers", not resource.writes.any_finalizer)
+    for index, entry in enumerate(metadata.get("managedFields") or ()):
+        if len(errors) >= ERRORS_MAX:
+            break
+        path = f"metadata.managedFields[{index}]"
+        errors += field_manager_errors(entry.get("manager") or "", f"{path}.manager")
+        if len((entry.get("subresource") or "").encode()) > _SUBRESOURCE_BYTES_MAX:
+            errors.append(too_long(f"{path}.subresource", "", _SUBRESOURCE_BYTES_MAX))
+    return errors
+
+
+def _identity_errors(resource: Resource, metadata: Object, stored: Object | None) -> list[FieldError]:
+    """Validate generateName, name and namespace. A name that equals the `stored` one is not checked again."""
     errors: list[FieldError] = []
     if generate := metadata.get("generateName"):
         errors += [invalid("metadata.generateName", generate, e) for e in name_errors(resource, generate, prefix=True)]
@@ -88,21 +118,6 @@ def validate(resource: Resource, metadata: Object, stored: Object | None = None)
             errors += [invalid("metadata.namespace", namespace, e) for e in label_errors(namespace, False)]
     elif namespace:
         errors.append(forbidden("metadata.namespace", "not allowed on this type"))
-    if labels := metadata.get("labels"):
-        errors += validate_labels(labels, "metadata.labels")
-    if annotations := metadata.get("annotations"):
-        errors += validate_annotations(annotations, "metadata.annotations")
-    if owners := metadata.get("ownerReferences"):
-        errors += validate_owners(owners, "metadata.ownerReferences")
-    if finalizers := metadata.get("finalizers"):
-        errors += validate_finalizers(finalizers, "metadata.finalizers", not resource.writes.any_finalizer)
-    for index, entry in enumerate(metadata.get("managedFields") or ()):
-        if len(errors) >= ERRORS_MAX:
-            break
-        at = f"metadata.managedFields[{index}]"
-        errors += field_manager_errors(entry.get("manager") or "", f"{at}.manager")
-        if len((entry.get("subresource") or "").encode()) > _SUBRESOURCE_BYTES_MAX:
-            errors.append(too_long(f"{at}.subresource", "", _SUBRESOURCE_BYTES_MAX))
     return errors
 
 
@@ -110,8 +125,8 @@ def validate_update(resource: Resource, new: Object, old: Object) -> list[FieldE
     """Errors of changes that an update may not make."""
     errors: list[FieldError] = []
     if old.get("deletionTimestamp"):
-        held = set(old.get("finalizers") or ())
-        added = sorted(set(new.get("finalizers") or ()) - held)
+        old_finalizers = set(old.get("finalizers") or ())
+        added = sorted(set(new.get("finalizers") or ()) - old_finalizers)
         if added:
             listed = ", ".join(f'"{name}"' for name in added)
             detail = "no new finalizers can be added if the object is being deleted, found new finalizers "

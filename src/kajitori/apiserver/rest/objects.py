@@ -120,31 +120,31 @@ class ObjectStore:
         copies: bool = False,
     ) -> bytes:
         """Apply `change` to the object and store the result. After a conflict, start again with the newest state."""
-        current, fresh = cached(self._backend, resource, namespace, name), False
+        current, is_from_store = cached(self._backend, resource, namespace, name), False
         write = WriteContext(SERVER, origin=origin)
         for _ in range(updating.PATCH_ATTEMPTS):
-            if current is None and not fresh:
-                current, fresh = await newest(self._backend, resource, namespace, name), True
+            if current is None and not is_from_store:
+                current, is_from_store = await newest(self._backend, resource, namespace, name), True
             if current is None:
                 raise not_found(resource, name)
             old = current.decode(resource)
             try:
                 new = change(old if copies else current.decode(resource))
             except StatusError:
-                if fresh:
+                if is_from_store:
                     raise
                 current = None  # the cached state may be old: decide again on the store's
                 continue
             object_meta.keep_server_fields(new, old)
-            counts = resource.counts_generation and not keep_generation
-            if counts and content_of(new) != content_of(old):
+            tracks_generation = resource.counts_generation and not keep_generation
+            if tracks_generation and content_of(new) != content_of(old):
                 new["metadata"]["generation"] = old["metadata"].get("generation", 0) + 1
             try:
                 return await updating.commit(self._backend, resource, new, old, current, write)
             except Conflict as conflict:
                 record = conflict.current
                 current = Current(with_revision(record.value, record.modified), record.modified) if record else None
-                fresh = True
+                is_from_store = True
         raise StatusConflict.modified(resource.group, resource.plural, name)
 
     async def delete(

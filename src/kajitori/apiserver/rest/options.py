@@ -17,8 +17,8 @@ _VALIDATIONS = (IGNORE, WARN, STRICT)
 class WriteOptions:
     """The options of a create, an update or a patch.
 
-    `manager` will own the fields that this write sets. `validation_asked` is "" where the client left the treatment of
-    unknown fields to the server.
+    `manager` is the `fieldManager` parameter. `validation_asked` is the `fieldValidation` parameter as it was sent,
+    which may be empty; `field_validation` is the value that applies.
     """
 
     dry_run: bool = False

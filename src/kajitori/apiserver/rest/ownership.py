@@ -6,7 +6,7 @@ MANAGER_MAX = 128
 
 
 def manager_of(context: RequestContext, asked: str) -> str:
-    """The manager that the request names, else the first word of its user agent, as upstream derives it."""
+    """Return the request's field manager: the `fieldManager` parameter (`asked`), or the User-Agent up to its `/`."""
     if asked:
         return asked
     agent = context.headers.get("user-agent", "")

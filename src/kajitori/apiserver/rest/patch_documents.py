@@ -70,7 +70,10 @@ def _undecodable(media: str, why: str) -> BadRequest:
 
 
 def _merged(media: str, document: Any) -> Any:
-    """Check that the patch is an object. A null is an empty strategic merge patch, but no merge patch."""
+    """Return a merge patch or strategic merge patch if it is a JSON object. Raises BadRequest otherwise.
+
+    As upstream, `null` is accepted as an empty strategic merge patch.
+    """
     if document is None:
         if media == STRATEGIC_PATCH:
             return {}

@@ -59,7 +59,10 @@ async def patch(backend: Backend, context: RequestContext) -> tuple[int, bytes]:
 
 
 def _report_repeated_keys(context: RequestContext, repeated: list[str], validation: str) -> None:
-    """Warn of repeated keys or reject them. Upstream does it only after the configuration could be applied."""
+    """Add a warning for each duplicate key in an applied configuration, or reject them if validation is strict.
+
+    Call this after the apply has succeeded, because upstream reports the apply's errors first.
+    """
     if repeated and validation == STRICT:
         why = "\n  ".join(("error converting YAML to JSON: yaml: unmarshal errors:", *repeated))
         raise BadRequest(f"error strict decoding YAML: {why}")
@@ -112,11 +115,13 @@ def _check_identity(resource: Resource, metadata: Object, live: Object | None, c
 
 
 def _check_uid(resource: Resource, metadata: Object, current: Object, context: RequestContext) -> None:
-    """Reject the uid of another object: as a conflict if the resourceVersion differs too, else as an error of the
-    uid."""
-    uid, made_for = metadata.get("uid"), metadata.get("resourceVersion")
+    """Reject a patch that changes the object's uid.
+
+    Raises Conflict if it also names an outdated resourceVersion, and otherwise Invalid, because the uid is immutable.
+    """
+    uid, resource_version = metadata.get("uid"), metadata.get("resourceVersion")
     if uid and uid != current["metadata"]["uid"]:
-        if made_for and made_for != current["metadata"]["resourceVersion"]:
+        if resource_version and resource_version != current["metadata"]["resourceVersion"]:
             raise Conflict.modified(resource.group, resource.plural, context.name)
         changed = invalid("metadata.uid", uid, "field is immutable")
         errors = each_time(resource, [changed], context.attributes.subresource)
@@ -126,7 +131,7 @@ def _check_uid(resource: Resource, metadata: Object, current: Object, context: R
 def patched(
     resource: Resource, media: str, current: Object, document: Any, options: WriteOptions, context: RequestContext
 ) -> Object:
-    """The object as the patch wants it, conforming to the schema."""
+    """Apply the patch to `current`, check the result against the schema and the object's uid, and return it."""
     wanted = result_of_patch(resource, media, current, document, options, context)
     if _is_custom_status(resource, context):  # the endpoint takes the status alone
         wanted["metadata"]["uid"] = current["metadata"]["uid"]
@@ -188,8 +193,10 @@ def _require_kind_and_version(wanted: Object) -> None:
 
 
 def _another_type(resource: Resource, kind: str, api_version: Any, name: str) -> Invalid:
-    """The rejection of a custom object that changes its kind. It has no Go type, so upstream treats kind and apiVersion
-    as fields that may not change."""
+    """Return the error for a patch that changes a custom object's kind or apiVersion.
+
+    Upstream reports each of the two as an invalid field.
+    """
     wrong = [
         invalid(field, value, f"must be {wanted}")
         for field, value, wanted in (
@@ -202,10 +209,11 @@ def _another_type(resource: Resource, kind: str, api_version: Any, name: str) ->
 
 
 def _apply(resource: Resource, media: str, current: Object, document: Any, subresource: str = "") -> Object:
-    """Apply a JSON patch, a merge patch or a strategic merge patch, and return the result.
+    """Apply a JSON patch, a merge patch or a strategic merge patch to `current`, and return the result.
 
-    The result of a merge shares its managedFields with `current`, and at some endpoints its spec, unless the patch
-    names them: they take longest to copy.
+    A merge copies the object, and its managedFields and spec take longest to copy. So if the patch does not mention
+    them, they are replaced by a placeholder during the merge, and the result shares them with `current`. For the spec,
+    this is done only where `shares_spec` allows it.
     """
     if media == JSON_PATCH:
         return json_patch.apply(current, document)
@@ -215,7 +223,8 @@ def _apply(resource: Resource, media: str, current: Object, document: Any, subre
     shares_managers = managers and isinstance(patch_metadata, dict) and "managedFields" not in " ".join(patch_metadata)
     if shares_managers:
         current = {**current, "metadata": {**current["metadata"], "managedFields": _SHARED}}
-    spec = current.get("spec") if shares_spec(resource, subresource) and "spec" not in " ".join(document) else None
+    may_share_spec = shares_spec(resource, subresource) and "spec" not in " ".join(document)
+    spec = current.get("spec") if may_share_spec else None
     if spec:
         current = {**current, "spec": _SHARED}
     wanted = (

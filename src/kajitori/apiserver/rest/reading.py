@@ -44,9 +44,9 @@ from kajitori.kit.numbers import parse_unsigned
 from kajitori.storage.interface import Compacted, FutureRevision, Record
 
 LISTED_A_TURN = 10_000
-"""Objects that a list looks at before other requests get their turn: some 10 ms."""
+"""How many objects a list examines before it lets other requests run. That takes about 10 ms."""
 _SCAN_PAGE = 500
-_YAML = 40
+_YAML_MEMORY_FACTOR = 40
 """Bytes in memory for each stored byte while it is rendered as YAML."""
 _EXPIRED_TOKEN = (
     "The provided continue parameter is too old to display a consistent list result. You can start a new list without "
@@ -80,8 +80,10 @@ def parse_revision(text: str) -> int:
 
 
 async def as_new_as(backend: Backend, resource_version: str) -> None:
-    """Wait until the cache is as new as `resource_version`: "" is the newest commit, "0" any state, a number at least
-    that."""
+    """Wait until the watch cache is recent enough for a read with this `resourceVersion` parameter.
+
+    "" requires the store's newest revision, "0" accepts any state, and a number requires at least that revision.
+    """
     if resource_version == "":
         await backend.cache.caught_up()
     elif resource_version != "0":
@@ -136,14 +138,17 @@ def selection_of(resource: Resource, context: RequestContext, options: ListOptio
     """
     labels, fields = parse_label_selector(options.label_selector), parse_field_selector(options.field_selector)
     if not fields.empty:
-        own = resource.stored_field_names
-        custom = resource.schema is not None
-        known = {"metadata.name", *(own if own or custom else stored_resource(resource).selectable_fields)}
-        has_only_name = not custom and known == {"metadata.name"}
+        stored_names = resource.stored_field_names
+        is_custom = resource.schema is not None
+        known = {
+            "metadata.name",
+            *(stored_names if stored_names or is_custom else stored_resource(resource).selectable_fields),
+        }
+        has_only_name = not is_custom and known == {"metadata.name"}
         if resource.namespaced or has_only_name:
             known |= {"metadata.namespace"}
         fields.check(known, resource.selector_refusal or (REJECTION_BY_NAME if has_only_name else _REJECTION))
-        fields = fields.renamed(own)
+        fields = fields.renamed(stored_names)
     namespace = (context.namespace or fields.required("metadata.namespace") or "") if resource.namespaced else ""
     name = context.name if context.attributes.verb == "watch" else ""
     if name and options.field_selector:
@@ -165,12 +170,12 @@ async def list_objects(backend: Backend, context: RequestContext) -> Response:
     return await respond_with_list(backend, context, bodies, metadata, accept, include)
 
 
-class _Copies(list[bytes]):
+class _UncachedBodies(list[bytes]):
     """Bodies that the watch cache does not hold: they were converted, or read from the datastore."""
 
 
 def _bytes_to_copy(backend: Backend, resource: Resource, options: ListOptions) -> int:
-    """Estimate the bytes of `_Copies` that a list needs, from the average size of the current objects."""
+    """Estimate the bytes of `_UncachedBodies` that a list needs, from the average size of the current objects."""
     is_exact = options.resource_version_match == "Exact" or options.continue_token or _exact_by_limit(options)
     if resource.conversion is None and not is_exact:
         return 0
@@ -196,19 +201,19 @@ async def respond_with_list(
         if is_read and is_budgeted(context):
             backend.budget.admit()
         response = streamed_list(backend.offloader, resource, bodies, metadata, accept, now_s, include)
-        if isinstance(bodies, _Copies) or not is_read:
+        if isinstance(bodies, _UncachedBodies) or not is_read:
             response.held_bytes = size
         else:
             response.retains = backend.cache.kind(resource).retention(size, len(bodies))
         return response
-    needed = size if accept.plain else size * (_YAML if accept.yaml else DECODED)
+    needed = size if accept.plain else size * (_YAML_MEMORY_FACTOR if accept.yaml else DECODED)
     async with reserved(backend, context, needed if is_read else 0):
         work = bytes_to_render(resource, bodies, accept)
         return await backend.offloader.run(work, list_response, resource, bodies, metadata, accept, now_s, include)
 
 
 def _is_needed_whole(context: RequestContext, size: int) -> bool:
-    """Whether the response is to be indented, logged or only measured."""
+    """Whether the response cannot be streamed: it is for a HEAD request, or will be indented or audited."""
     request = context.request
     is_logged = request.trail is not None and request.trail.shows_bodies
     return context.method == "HEAD" or (size <= INDENTED_BYTES_MAX and (is_logged or read_by_people(request)))
@@ -217,8 +222,11 @@ def _is_needed_whole(context: RequestContext, size: int) -> bool:
 async def shown_bodies(
     backend: Backend, resource: Resource, selection: Selection, options: ListOptions
 ) -> tuple[list[bytes], Object]:
-    """Bodies for `list_response`, and the list's metadata. When only converted objects can decide a selector, the
-    response has all of them at once: a limit would count the objects before the selection."""
+    """Return the listed objects for `list_response`, and the list's metadata.
+
+    For a kind with a conversion webhook, the objects are converted. If the field selector can only be checked after
+    that, `limit` is ignored, because it would count objects that are then filtered out.
+    """
     if resource.conversion is None:
         return await list_bodies(backend, resource, selection, options)
     fields = conversion.own_fields(selection)
@@ -226,13 +234,13 @@ async def shown_bodies(
         options = replace(options, limit=0)
     bodies, metadata = await list_bodies(backend, resource, conversion.by_index(selection), options)
     shown = await conversion.in_version(resource, bodies)
-    return _Copies(body for body in shown if conversion.matches(resource, fields, body)), metadata
+    return _UncachedBodies(body for body in shown if conversion.matches(resource, fields, body)), metadata
 
 
 async def list_bodies(
     backend: Backend, resource: Resource, selection: Selection, options: ListOptions
 ) -> tuple[list[bytes], Object]:
-    """Stored bodies and the list's metadata."""
+    """Return one page of the selected objects as stored, and the list's metadata (resourceVersion, continue)."""
     kind = backend.cache.kind(resource)
     limit = 0 if options.resource_version == "0" else options.limit
     if options.continue_token:
@@ -260,8 +268,8 @@ async def list_bodies(
         await as_new_as(backend, options.resource_version)
     if key:
         entry = kind.get(key)
-        found = [entry.body] if entry is not None and selection.matches(entry) else []
-        return found, {"resourceVersion": str(backend.cache.revision)}
+        bodies = [entry.body] if entry is not None and selection.matches(entry) else []
+        return bodies, {"resourceVersion": str(backend.cache.revision)}
     return await _page(backend, resource, selection, limit, Position(backend.cache.revision, ""))
 
 
@@ -274,7 +282,11 @@ def _single_key(resource: Resource, selection: Selection) -> str:
 
 
 def _exact_by_limit(options: ListOptions) -> bool:
-    """Whether a list asks for an exact revision in the old way: a limit and a resourceVersion, without a match."""
+    """Whether a list implicitly asks for an exact revision.
+
+    By the API's legacy rule, it does if it has a limit and a resourceVersion other than "0", but no
+    resourceVersionMatch.
+    """
     return options.limit > 0 and options.resource_version not in ("", "0") and not options.resource_version_match
 
 
@@ -287,7 +299,10 @@ def _token(selection: Selection, revision: int, namespace: str, name: str) -> st
 async def _page(
     backend: Backend, resource: Resource, selection: Selection, limit: int, position: Position, *, paging: bool = False
 ) -> tuple[list[bytes], Object]:
-    """A page at a revision: out of the cache if its history reaches back that far. Raises Expired."""
+    """Read one page of a list at `position`: from the watch cache if it has that revision, or else from the store.
+
+    `paging` is true if the position comes from a continue token. Raises Expired.
+    """
     kind = backend.cache.kind(resource)
     with suppress(TooOld, Compacted, FutureRevision):
         if position.revision != backend.cache.revision:
@@ -301,15 +316,15 @@ async def _page(
 async def _from_cache(
     kind: KindCache, selection: Selection, limit: int, position: Position
 ) -> tuple[list[bytes], Object]:
-    """A page from the watch cache, and the list's metadata. Raises TooOld.
+    """Read one page of a list from the watch cache, and return it with the list's metadata. Raises TooOld.
 
-    A full page has a continue token when more objects follow, selected or not.
+    A full page gets a continue token if any objects follow, even if none of them matches the selector.
     """
     revision, namespace = position.revision, selection.namespace
     metadata: Object = {"resourceVersion": str(revision)}
-    found: list[bytes] = []
+    bodies: list[bytes] = []
     start = f"{namespace}/{position.start}" if position.start and namespace else position.start
-    plain = not selection.has_selector
+    selects_all = not selection.has_selector
     label, values = selection.required_label()
     while True:
         snapshot = Snapshot(kind, revision, namespace, start)
@@ -317,16 +332,16 @@ async def _from_cache(
         for number, entry in enumerate(islice(entries, LISTED_A_TURN), 1):
             if label and entry.labels.get(label) not in values:
                 continue  # one lookup excludes most objects, at a tenth of the cost of the whole selector
-            if plain or selection.matches(entry):
-                found.append(entry.body)
-                if limit and len(found) >= limit:
+            if selects_all or selection.matches(entry):
+                bodies.append(entry.body)
+                if limit and len(bodies) >= limit:
                     if next(entries, None) is not None:
                         metadata["continue"] = _token(selection, revision, entry.namespace, entry.name)
-                        if plain:
+                        if selects_all:
                             metadata["remainingItemCount"] = snapshot.count() - number
-                    return found, metadata
+                    return bodies, metadata
         if (following := next(entries, None)) is None:
-            return found, metadata
+            return bodies, metadata
         # Let other requests run. The cache may change meanwhile, so the next round needs a new snapshot.
         start = key_of(following)
         await asyncio.sleep(0)
@@ -335,31 +350,35 @@ async def _from_cache(
 async def _from_store(
     backend: Backend, resource: Resource, selection: Selection, limit: int, position: Position, *, paging: bool = False
 ) -> tuple[list[bytes], Object]:
-    """A page at a past revision. Raises Expired when the store has compacted it."""
+    """Read one page of a list from the store, and return it with the list's metadata.
+
+    Raises Expired if the revision has been compacted. If the position comes from a continue token (`paging`), that
+    error carries a new token, which continues at the newest revision.
+    """
     root = prefix_of(resource)
     prefix = f"{root}{selection.namespace}/" if selection.namespace else root
     revision, start = position.revision, prefix + position.start
     metadata: Object = {"resourceVersion": str(revision)}
-    found = _Copies()
+    bodies = _UncachedBodies()
     stored = stored_resource(resource)
     try:
         while True:
-            want = limit - len(found) + 1 if limit and not selection.has_selector else _SCAN_PAGE
-            page = await backend.storage.scan(prefix, start=start, limit=want, at=revision)
+            scan_limit = limit - len(bodies) + 1 if limit and not selection.has_selector else _SCAN_PAGE
+            page = await backend.storage.scan(prefix, start=start, limit=scan_limit, at=revision)
             for index, record in enumerate(page.records, start=1):
                 entry = _entry_of(stored, root, record)
                 if selection.has_selector and not selection.matches(entry):
                     continue
-                found.append(entry.body)
-                if limit and len(found) >= limit:
+                bodies.append(entry.body)
+                if limit and len(bodies) >= limit:
                     remaining = len(page.records) - index + page.remaining
                     if remaining:
                         metadata["continue"] = _token(selection, revision, entry.namespace, entry.name)
                         if not selection.has_selector:
                             metadata["remainingItemCount"] = remaining
-                    return found, metadata
+                    return bodies, metadata
             if not page.more:
-                return found, metadata
+                return bodies, metadata
             start = page.records[-1].key + "\0"
     except Compacted:
         if paging:
@@ -417,10 +436,11 @@ async def open_watch(
     line: Line = plain_line,
     bookmark_line: Callable[[bytes], bytes] | None = None,
 ) -> WatchStream:
-    """Begin a watch. A watch from before the history gets its 410 within the stream, as upstream sends it.
+    """Start a watch at the requested resourceVersion, and return its stream.
 
-    A watch from a revision that never comes (the store was replaced) gets a 410 too, after a while, because every
-    client then lists again. Upstream would leave it waiting in silence.
+    If that revision is too old, the stream sends a 410 error event, as upstream does. It also does so if the revision
+    is in the future and does not arrive in time, as after the store was replaced: the client then lists again, whereas
+    upstream would leave it waiting.
     """
     kind = backend.cache.kind(resource)
     version = options.resource_version
@@ -433,7 +453,7 @@ async def open_watch(
         if version == "":
             await backend.cache.caught_up()
         after = backend.cache.revision
-    too_old = ""
+    expiry_message = ""
     backlog: Sequence[Entry | tuple[CachedEvent, str]] = ()
     try:
         if after > backend.cache.revision:
@@ -442,9 +462,9 @@ async def open_watch(
             await backend.cache.load_history(kind, after)
         backlog = _existing(kind, selection) if sends_existing else _missed(kind, selection, after)
     except (TooOld, Timeout) as error:
-        too_old = str(error)
+        expiry_message = str(error)
     if backend.cache.existing(kind.prefix) is not kind:
-        too_old = "the CustomResourceDefinition was deleted"
+        expiry_message = "the CustomResourceDefinition was deleted"
     # Nothing may be awaited between taking the backlog and this, or the events in between would be lost.
     stream = WatchStream(
         backend.cache,
@@ -459,8 +479,8 @@ async def open_watch(
         initial_end=bool(options.send_initial_events) and options.bookmarks,
         bookmark_line=bookmark_line,
     )
-    if too_old:
-        stream.expire(too_old)
+    if expiry_message:
+        stream.expire(expiry_message)
     return stream
 
 

@@ -20,7 +20,7 @@ from kajitori.apiserver.watch_cache.entry import CachedEvent, event_line
 
 
 def body_in_version(resource: Resource, body: bytes) -> bytes:
-    """Convert stored bytes to this version. Mostly they are the same."""
+    """Convert an object's stored JSON to the API version of `resource`. Usually it is returned unchanged."""
     if resource.shown_as_stored and body.startswith(head_of(resource)):
         return body
     if resource.shown is not None:
@@ -32,19 +32,22 @@ def _metadata_only(obj: Object, version: str) -> Object:
     return {"kind": "PartialObjectMetadata", "apiVersion": f"meta.k8s.io/{version}", "metadata": obj["metadata"]}
 
 
-_COPIES = 32
+_COPY_SPEEDUP = 32
 """The number of bytes that can be copied in the time that it takes to decode and encode one."""
 _COPIED_ITEM = 16
-"""The cost of an item beside its bytes, where they are only copied."""
+"""The fixed cost of copying one list item, expressed as bytes to decode and encode."""
 
 
 def bytes_to_render(resource: Resource, bodies: Sequence[bytes], accept: Accepted) -> int:
-    """The amount of work for this form, as bytes to decode and encode. Copying stored bytes counts little, but a list
-    can have 50 MB."""
+    """Estimate the work of rendering these objects, as the number of bytes to decode and encode.
+
+    The offloader uses it to decide whether to render in another thread. Objects that are sent as stored are only
+    copied, which is much cheaper, but still matters for a list of 50 MB.
+    """
     size = sum(map(len, bodies))
     if not accept.plain:
         return size + resource.weight_bytes
-    return size // _COPIES + _COPIED_ITEM * len(bodies) if resource.shown_as_stored else size
+    return size // _COPY_SPEEDUP + _COPIED_ITEM * len(bodies) if resource.shown_as_stored else size
 
 
 def object_response(
@@ -76,7 +79,7 @@ def list_response(
         raise NotAcceptable(f"{_ASKED}, but the requested object is a list (*{what})")
     if accept.plain:
         items = _items(resource, _in_version(resource, bodies))
-        return Response(200, b"".join((_opening(_top(resource, metadata), "items"), *items, CLOSING)))
+        return Response(200, b"".join((_opening(_list_header(resource, metadata), "items"), *items, CLOSING)))
     document = _list_document(resource, bodies, metadata, accept, now_s, include)
     return Response(200, encode_document(document, accept), accept.content_type)
 
@@ -101,11 +104,17 @@ def _list_document(
             "metadata": metadata,
             "items": [_metadata_only(item, accept.version) for item in items],
         }
-    return {**_top(resource, metadata), "items": list(items if _custom(resource) else map(_untyped, items))}
+    return {
+        **_list_header(resource, metadata),
+        "items": list(items if _custom(resource) else map(_without_kind_and_version, items)),
+    }
 
 
 class JsonList:
-    """A list in compact JSON, in parts: `opening`, the `items` of each batch, and CLOSING. Raises BadRequest."""
+    """Renders a list as compact JSON in parts, for streaming.
+
+    Send `opening`, then the result of `items` for each batch of objects, then `CLOSING`. Raises BadRequest.
+    """
 
     def __init__(self, resource: Resource, metadata: Object, accept: Accepted, now_s: float, include: str) -> None:
         self._resource = resource
@@ -127,14 +136,14 @@ def _list_kind(resource: Resource) -> str:
     return resource.list_kind or f"{resource.kind}List"
 
 
-def _top(resource: Resource, metadata: Object) -> Object:
+def _list_header(resource: Resource, metadata: Object) -> Object:
     """The fields of a list other than its items."""
-    said = {"continue": "", **metadata} if _custom(resource) else metadata
-    return {"kind": _list_kind(resource), "apiVersion": resource.api_version, "metadata": said}
+    list_metadata = {"continue": "", **metadata} if _custom(resource) else metadata
+    return {"kind": _list_kind(resource), "apiVersion": resource.api_version, "metadata": list_metadata}
 
 
 def _opening(document: Object, key: str) -> bytes:
-    """The document up to the first item of its last field, which is the list `key`."""
+    """Encode the start of a list document: its other fields, and then `"<key>":[`."""
     return orjson.dumps({**document, key: []}).removesuffix(b"]}")
 
 
@@ -150,17 +159,20 @@ def _internal(resource: Resource, kind: str, custom: str) -> str:
 
 
 def _custom(resource: Resource) -> bool:
-    """Whether the kind is a custom resource. Only their items have kind and apiVersion in a list, as upstream."""
+    """Whether the kind is a custom resource. In a list, only custom objects keep their kind and apiVersion."""
     return resource.schema is not None
 
 
-def _untyped(obj: Object) -> Object:
+def _without_kind_and_version(obj: Object) -> Object:
     return {key: value for key, value in obj.items() if key not in ("kind", "apiVersion")}
 
 
 def _items(resource: Resource, bodies: Iterable[bytes]) -> Iterator[bytes]:
-    """The pieces of a list's items, with commas between them. They are copies, not views: other threads run while
-    `join` copies."""
+    """Yield the byte strings that, when joined, are a list's comma-separated items.
+
+    Built-in objects lose their kind and apiVersion. The strings are bytes and not memoryviews, because `bytes.join`
+    lets other threads run only while it copies bytes.
+    """
     head, custom = head_of(resource), _custom(resource)
     after = len(head)
     for number, body in enumerate(bodies):
@@ -172,7 +184,7 @@ def _items(resource: Resource, bodies: Iterable[bytes]) -> Iterator[bytes]:
         if body.startswith(head):
             yield body[after:]
         else:
-            yield orjson.dumps(_untyped(orjson.loads(body)))[1:]
+            yield orjson.dumps(_without_kind_and_version(orjson.loads(body)))[1:]
 
 
 def _starts(resource: Resource) -> Callable[[bytes], bool]:
@@ -183,7 +195,10 @@ def _starts(resource: Resource) -> Callable[[bytes], bool]:
 def event_form(
     resource: Resource, accept: Accepted, now: Callable[[], float], include: str
 ) -> Callable[[bytes], bytes]:
-    """The encoder of a watch's objects. Raises BadRequest."""
+    """Return a function that renders a stored object for a watch: as a table, as metadata only, or whole.
+
+    Only the first table of a watch has the column definitions. Raises BadRequest.
+    """
     if accept.form is Form.TABLE:
         check_included(include)
     columns_sent = False
@@ -232,8 +247,11 @@ class _MetadataLine:
 def event_encoder(
     resource: Resource, accept: Accepted, now: Callable[[], float], include: str
 ) -> tuple[Line, Callable[[bytes], bytes]]:
-    """Encoders of events and of bookmarks for one watch. Watches never share the encoder of tables, because only the
-    first row has the columns."""
+    """Return two functions for one watch: one encodes its events, and the other the objects of its bookmarks.
+
+    Watches with equal event encoders share their encoded events. A table encoder equals no other, because each watch
+    needs the column definitions in its own first event.
+    """
     if accept.form is Form.OBJECT:
         return _ObjectLine(resource), bytes
     show = event_form(resource, accept, now, include)

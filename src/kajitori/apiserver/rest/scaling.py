@@ -49,7 +49,7 @@ SCALE = Resource(
 )
 """The kind of the document at `scale` endpoints. No path serves it directly."""
 _CUSTOM_SCALE = replace(SCALE, columns=(*SCALE.columns, AGE))
-"""That of a custom resource also shows its age."""
+"""The Scale of a custom resource, whose table also has an Age column."""
 
 
 def _value_at(obj: Any, path: str) -> Any:
@@ -107,7 +107,7 @@ async def get_scale(backend: Backend, context: RequestContext) -> Response:
 
 
 def _no_replicas(paths: ScalePaths, why: str) -> StatusError:
-    """The rejection by a custom object without replicas, which has no scale until it gets some."""
+    """Return the error for a custom object whose replicas field is missing, so that it has no Scale."""
     message = f'the spec replicas field ".{paths.spec_replicas.strip(".")}" {why}'
     if why == _EMPTY:
         return BadRequest(message)
@@ -115,7 +115,7 @@ def _no_replicas(paths: ScalePaths, why: str) -> StatusError:
 
 
 def _shown(backend: Backend, context: RequestContext, scale: Object) -> Response:
-    """The response, in the form that the client wants."""
+    """Return the response with a Scale, in the format that the Accept header asks for."""
     kind = SCALE if context.resource is None or context.resource.schema is None else _CUSTOM_SCALE
     accept = accepted(context.headers.get("accept", ""))
     include = context.query.get("includeObject", "Metadata")

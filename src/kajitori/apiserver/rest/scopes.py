@@ -38,7 +38,11 @@ def _everything(new: Object, old: Object) -> Object:
 
 
 def prepare_for_update(resource: Resource, wanted: Object, old: Object, subresource: str, now: str) -> Object:
-    """The object to validate and store, out of what the client wants. `now` is a timestamp."""
+    """Build the object to validate and store from the one that the client sent (`wanted`) and the stored one.
+
+    Fields that this endpoint may not change keep their stored values, and the generation is incremented if necessary.
+    `now` is the current time as a timestamp.
+    """
     object_meta.keep_server_fields(wanted, old)
     metadata = wanted["metadata"]
     metadata.setdefault("name", old["metadata"]["name"])
@@ -50,7 +54,8 @@ def prepare_for_update(resource: Resource, wanted: Object, old: Object, subresou
     merge = scope_of(resource, subresource)
     assert merge is not None, f"{subresource} is not a part of {resource.plural}"
     new = merge(wanted, old)
-    if new["metadata"] is not metadata:  # the managers of this write are recorded, whatever else of metadata stays
+    # A subresource keeps the stored metadata, but the managedFields must still record this write.
+    if new["metadata"] is not metadata:
         new = {**new, "metadata": {**new["metadata"], "managedFields": metadata.get("managedFields")}}
         if new["metadata"]["managedFields"] is None:
             del new["metadata"]["managedFields"]
@@ -61,7 +66,7 @@ def prepare_for_update(resource: Resource, wanted: Object, old: Object, subresou
             resource.prepare_update(new, old)
     elif (part := resource.subresource(subresource)) is not None and part.prepare is not None:
         part.prepare(new, old, now)
-    may_count = resource.counts_generation and subresource != "status"
-    if may_count and generations.counts(resource, new, old):
+    may_change_generation = resource.counts_generation and subresource != "status"
+    if may_change_generation and generations.counts(resource, new, old):
         new["metadata"]["generation"] = old["metadata"].get("generation", 0) + 1
     return new

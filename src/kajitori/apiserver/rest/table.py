@@ -56,8 +56,8 @@ def table_of(
     rows = []
     for obj in items if resource.row_order is None else sorted(items, key=resource.row_order):
         row: Object = {"cells": [_cell(column, obj, now_s) for column in columns]}
-        if conditions is not None and (found := conditions(obj)):
-            row["conditions"] = found
+        if conditions is not None and (row_conditions := conditions(obj)):
+            row["conditions"] = row_conditions
         if include == "Object":
             row["object"] = obj
         elif include == "None":

@@ -22,7 +22,10 @@ from kajitori.kit.clock import Clock
 
 
 async def read_part(context: RequestContext, resource: Resource, objects: Objects) -> Object:
-    """The document that is posted below an object. Its namespace must exist. Raises BadRequest, NotFound."""
+    """Decode a document that is posted to a subresource, such as a Binding or an Eviction.
+
+    Raises BadRequest, and NotFound if the request's namespace does not exist.
+    """
     document = decode_object(resource, context, write_options(context.query).field_validation)
     check_namespace(resource, document["metadata"], context.namespace)
     if objects.cached(core.NAMESPACE, context.namespace) is None:  # the cache may not have a new namespace yet

@@ -68,20 +68,28 @@ def _errors(resource: Resource, new: Object, old: Object, subresource: str) -> l
     if errors:
         errors = each_time(resource, errors, subresource)
     changes_only_status = shares_spec(resource, subresource) and _same_labels_and_annotations(new, old)
-    own = [] if changes_only_status else _own_errors(resource, new, old)
-    changes: list[FieldError] = []
-    if own and resource.schema is None:
-        # An earlier version may have stored what is rejected now. Its status must still move, and its finalizers go.
+    object_errors = [] if changes_only_status else _own_errors(resource, new, old)
+    change_errors: list[FieldError] = []
+    if object_errors and resource.schema is None:
+        # An older release may have stored an object that is invalid now. Ignore the errors that it already had, so
+        # that its status can still be updated and its finalizers removed.
         if content_of(new) == content_of(old):
-            stored = _own_errors(resource, old, old)
-            own = [error for error in own if error not in stored]
+            existing_errors = _own_errors(resource, old, old)
+            object_errors = [error for error in object_errors if error not in existing_errors]
         elif resource.validate is not None:
-            own = without_ratcheted(own, resource.validate(old))
+            object_errors = without_ratcheted(object_errors, resource.validate(old))
     if (validate_update := resource.validate_update_of(subresource)) is not None:
-        changes = validate_update(new, old)
-    if (own or changes) and not subresource and _is_1_34(resource) and resource.kind in v1_34.UPDATE_CHECKS:
-        return errors + v1_34.update_errors(resource, new, own, changes)
-    return errors + ([*changes, *own] if resource.writes.changes_first else [*own, *changes])
+        change_errors = validate_update(new, old)
+    if (
+        (object_errors or change_errors)
+        and not subresource
+        and _is_1_34(resource)
+        and resource.kind in v1_34.UPDATE_CHECKS
+    ):
+        return errors + v1_34.update_errors(resource, new, object_errors, change_errors)
+    return errors + (
+        [*change_errors, *object_errors] if resource.writes.changes_first else [*object_errors, *change_errors]
+    )
 
 
 def _same_labels_and_annotations(new: Object, old: Object) -> bool:
@@ -90,25 +98,32 @@ def _same_labels_and_annotations(new: Object, old: Object) -> bool:
 
 
 def _own_errors(resource: Resource, new: Object, old: Object) -> list[FieldError]:
-    """The errors of the object itself by its kind's rules, as opposed to those of the change."""
+    """Validate the new object by its kind's rules. Rules about what an update may change are checked elsewhere."""
     if resource.revalidate is not None:
         return resource.revalidate(new, old)
     return resource.validate(new) if resource.validate is not None else []
 
 
 def each_time(resource: Resource, errors: list[FieldError], subresource: str) -> list[FieldError]:
-    """The errors of an update's metadata, each as often as upstream counts it."""
+    """Repeat each metadata error of an update as often as it appears in the causes of upstream's response.
+
+    Upstream validates metadata several times, in shared and in kind-specific code, and keeps the duplicates.
+    """
     rules = resource.writes
     as_change = 1 if subresource else rules.checks_as_change
     as_new = 0 if subresource else rules.checks_as_new
-    found: list[FieldError] = []
+    repeated: list[FieldError] = []
     for error in errors:
-        found += [error] * _times(error, as_change, as_new)
-    return found
+        repeated += [error] * _times(error, as_change, as_new)
+    return repeated
 
 
 def _times(error: FieldError, as_change: int, as_new: int) -> int:
-    """How often upstream reports an error, given how often the kind checks metadata as a change and as new."""
+    """Return how many times upstream reports a metadata error of an update.
+
+    Upstream's shared code validates the metadata once as an update and once as a new object. The kind's own code
+    repeats these two validations `as_change` and `as_new` times.
+    """
     if error.field.startswith(_BY_BOTH_SHARED_RULES):
         return 2 + as_change + as_new
     if error.field.startswith("metadata.finalizers["):  # only a kind's own rules check these

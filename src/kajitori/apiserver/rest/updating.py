@@ -47,10 +47,10 @@ from kajitori.apiserver.store.documents import check_applied_size, key_in_store,
 from kajitori.storage import interface as stores
 
 PATCH_ATTEMPTS = 100
-"""A write without a resourceVersion is tried again after each conflict, and each means that another got through."""
+"""How often a write without a resourceVersion is tried. Each conflict means that another write has succeeded."""
 
 _CREATE_ATTEMPTS = 5
-"""How often an object may come and go between the search for it and its creation."""
+"""How often a request switches between updating and creating, while others create and delete the same object."""
 
 
 async def update(backend: Backend, context: RequestContext) -> tuple[int, bytes]:
@@ -103,9 +103,9 @@ async def change_or_create(
             current = None
             if new is None:
                 raise
-            made = await new()
+            new_object = await new()
         try:
-            return 201, await create_object(backend, resource, made, context, change.options, change.manager)
+            return 201, await create_object(backend, resource, new_object, context, change.options, change.manager)
         except AlreadyExists:
             continue  # another request has created it meanwhile: change that object
     raise Conflict.modified(resource.group, resource.plural, context.name)
@@ -119,10 +119,10 @@ async def change_object(
     The first attempt uses the cached state. If that proves stale, the next one uses the store's.
     """
     namespace = context.namespace if resource.namespaced else ""
-    current, fresh = current or cached(backend, resource, namespace, context.name), False
+    current, is_from_store = current or cached(backend, resource, namespace, context.name), False
     for _ in range(PATCH_ATTEMPTS):
         if current is None:
-            current, fresh = await newest(backend, resource, namespace, context.name), True
+            current, is_from_store = await newest(backend, resource, namespace, context.name), True
             if current is None:
                 raise not_found(resource, context.name)
         if resource.conversion is not None:
@@ -132,18 +132,18 @@ async def change_object(
         except stores.Conflict as conflict:
             record = conflict.current
             current = Current(with_revision(record.value, record.modified), record.modified) if record else None
-            fresh = True
+            is_from_store = True
             if record is None:
                 raise not_found(resource, context.name) from None
         except StatusError:
             # The rejection may rest on a stale cached state. It stands only if the store has the same state.
-            if fresh:
+            if is_from_store:
                 raise
-            now = await newest(backend, resource, namespace, context.name)
-            if now is not None and now.revision == current.revision:
+            stored = await newest(backend, resource, namespace, context.name)
+            if stored is not None and stored.revision == current.revision:
                 raise
-            current, fresh = now, True
-            if now is None:
+            current, is_from_store = stored, True
+            if stored is None:
                 raise not_found(resource, context.name) from None
     raise Conflict.modified(resource.group, resource.plural, context.name)
 
@@ -151,20 +151,28 @@ async def change_object(
 async def _attempt(  # noqa: C901
     backend: Backend, resource: Resource, context: RequestContext, current: Current, change: Change
 ) -> bytes:
-    """Edit, default, admit, validate and store the object in the state `current`.
+    """Make one attempt at an update: edit, default, admit, validate and store the object in the state `current`.
 
-    Raises storage's Conflict when that state is not the newest.
+    Raises storage's Conflict if the stored object has changed since, so that the caller can try again.
     """
-    options, subresource, facade = change.options, change.subresource, change.facade
-    size, offloader = max(len(context.body), len(current.body)) + resource.weight_bytes, backend.offloader
+    options, subresource = change.options, change.subresource
+    facade = change.facade  # set only for the `scale` subresource, where admission sees a Scale instead of the object
+    offloader = backend.offloader  # runs a step in another thread if `size` is large
+    size = max(len(context.body), len(current.body)) + resource.weight_bytes
+
+    # Compute the object that the client wants.
     old = current.decoded or current.decode(resource)
-    wanted = await offloader.run(size, change.edit, old if change.copies else current.decode(resource))
-    wanted = {**wanted, "metadata": {**wanted["metadata"]}}
-    if (uid := wanted["metadata"].get("uid")) and uid != old["metadata"]["uid"]:
-        actual = old["metadata"]["uid"]
-        raise uid_differs(resource, context.namespace, context.name, uid, actual, dry_run=options.dry_run)
+    editable = old if change.copies else current.decode(resource)  # `old` must stay unchanged
+    wanted = await offloader.run(size, change.edit, editable)
+    wanted = {**wanted, "metadata": {**wanted["metadata"]}}  # a retry may get the same object from `edit`
+    wanted_uid = wanted["metadata"].get("uid")
+    if wanted_uid and wanted_uid != old["metadata"]["uid"]:
+        stored_uid = old["metadata"]["uid"]
+        raise uid_differs(resource, context.namespace, context.name, wanted_uid, stored_uid, dry_run=options.dry_run)
     if resource.namespaced and not wanted["metadata"].get("namespace"):
         wanted["metadata"]["namespace"] = context.namespace
+
+    # Fill in the defaults.
     keeps_spec = shares_spec(resource, subresource) and "spec" in old and wanted.get("spec") == old["spec"]
     if keeps_spec:  # defaults change only the spec, so a write of the status alone skips them
         wanted["spec"] = old["spec"]
@@ -172,24 +180,11 @@ async def _attempt(  # noqa: C901
         await offloader.run(size, resource.default, wanted)
     for hook in backend.hooks_of(resource):
         hook.default(wanted)
-    request = AdmissionRequest(
-        user=context.user,
-        operation=Operation.UPDATE,
-        resource=resource,
-        namespace=old["metadata"].get("namespace", ""),
-        name=old["metadata"]["name"],
-        object=wanted,
-        old=old,
-        subresource=subresource,
-        dry_run=options.dry_run,
-        options=options.document("UpdateOptions"),
-        warnings=context.warnings,
-        annotations=context.annotations,
-        timeout=context.query.get("timeout"),
-        peer=context.peer,
-    )
+
+    request = _admission_request(resource, context, change, wanted, old)
     now = timestamp(backend.clock.now())
-    if change.manager is not None:  # fields that the endpoint puts back or admission changes later have no owner
+    # Record the field manager now, so that it does not own what admission and the server change later.
+    if change.manager is not None:
         await offloader.run(size, _record_manager, resource, wanted, old, change.manager, now, subresource)
     if facade is not None:
         facade.show_sent(request, old)
@@ -201,6 +196,8 @@ async def _attempt(  # noqa: C901
         facade.take(request.object, wanted)
     check_namespace(resource, wanted["metadata"], context.namespace)
     check_resource_version(resource, wanted["metadata"], old["metadata"])
+
+    # Keep only the changes that this endpoint may make, and validate the result.
     new = prepare_for_update(resource, wanted, old, subresource, now)
     write = WriteContext(context.user, options.dry_run, subresource, context.name, context.attributes.verb)
     for hook in backend.hooks_of(resource):
@@ -216,11 +213,32 @@ async def _attempt(  # noqa: C901
     else:
         facade.show_result(request, new, old)
     await admit_validating(backend, request)
-    is_apply = change.manager is None and facade is None
+    is_apply = change.manager is None and facade is None  # only apply and `scale` record their managers themselves
     if is_apply:
         check_applied_size(resource, new, size)
     write.origin = context.origin(request.rounds)
     return await commit(backend, resource, new, old, current, write)
+
+
+def _admission_request(
+    resource: Resource, context: RequestContext, change: Change, wanted: Object, old: Object
+) -> AdmissionRequest:
+    return AdmissionRequest(
+        user=context.user,
+        operation=Operation.UPDATE,
+        resource=resource,
+        namespace=old["metadata"].get("namespace", ""),
+        name=old["metadata"]["name"],
+        object=wanted,
+        old=old,
+        subresource=change.subresource,
+        dry_run=change.options.dry_run,
+        options=change.options.document("UpdateOptions"),
+        warnings=context.warnings,
+        annotations=context.annotations,
+        timeout=context.query.get("timeout"),
+        peer=context.peer,
+    )
 
 
 def _record_manager(resource: Resource, wanted: Object, old: Object, manager: str, now: str, subresource: str) -> None:
@@ -273,23 +291,23 @@ async def commit(
                 return await conversion.shown_value(resource, value, current.revision)
         else:
             value = stored_bytes(resource, new)
-            same = _is_unchanged(value, new, old, current) and key not in backend.stale
-            if same or write.dry_run:
+            is_unchanged = _is_unchanged(value, new, old, current) and key not in backend.stale
+            if is_unchanged or write.dry_run:
                 await confirm(backend, resource, metadata.get("namespace", ""), metadata["name"], current.revision)
                 return shown_bytes(resource, value, current.revision, new)
         if should_delete_during_update(resource, new):
             revision = await remove(backend, key, current.revision, write.origin)
-            gone = True
+            is_deleted = True
         else:
             revision = await put(backend, key, value, current.revision, write.origin)
-            gone = False
+            is_deleted = False
         committed = True
     finally:
         if not committed:  # also if nothing was written: what a hook has reserved, such as a node port, would leak
             for hook in hooks[:hooks_begun]:
                 hook.rollback(new)
     for hook in hooks:
-        if gone:
+        if is_deleted:
             hook.after_delete(new)
         else:
             hook.after_update(new, old)

@@ -11,7 +11,7 @@ DECODED = 8
 _PER_VALUE = 200
 """Further bytes for each value, which dominate in a document of many small ones."""
 _PER_OPAQUE_BYTE = 40
-"""For YAML and protobuf, whose values cannot be counted without decoding them."""
+"""Bytes in memory for each byte of YAML or protobuf, whose values cannot be counted without decoding them."""
 
 
 def is_budgeted(context: RequestContext) -> bool:
@@ -21,7 +21,10 @@ def is_budgeted(context: RequestContext) -> bool:
 
 
 def reserved(backend: Backend, context: RequestContext, size: int) -> AbstractAsyncContextManager[None]:
-    """A context that holds `size` bytes of the budget, unless that is small. Entering it raises TooManyRequests."""
+    """Return a context manager that reserves `size` bytes of the server's memory budget while it is entered.
+
+    Small sizes and local clients reserve nothing. Entering it raises TooManyRequests if the budget is exhausted.
+    """
     if size <= DECODED * SMALL_BYTES or not is_budgeted(context):
         return nullcontext()
     return backend.budget.reserve(size, context.user.name, len(context.body))
