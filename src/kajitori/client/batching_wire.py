@@ -1,4 +1,4 @@
-"""Sends similar writes from one turn of the event loop as one request, if the server accepts that (decision 28)."""
+"""Sends similar writes of one event loop iteration as one request, if the server accepts that (decision 28)."""
 
 import asyncio
 import math
@@ -44,7 +44,7 @@ class BatchingWire:
         self._deadlines = Deadlines(clock, settings.timeout_s)
         self._gathered: dict[_Group, list[_Write]] = {}
         self._sending: dict[asyncio.Task[None], Sequence[_Write]] = {}
-        self._singly_until_s = -math.inf if shortcuts.is_on("batched-writes") else math.inf
+        self._no_batches_until_s = -math.inf if shortcuts.is_on("batched-writes") else math.inf
 
     @property
     def address(self) -> object:
@@ -55,8 +55,8 @@ class BatchingWire:
     ) -> Coroutine[Any, Any, WireResponse]:
         is_wanted = method in METHODS and (self._all_writes or target.endswith("/binding"))
         fits = is_wanted and len(body) <= WRITE_BYTES_MAX and b"\n" not in body
-        if fits and (found := write_path(target)) and self._clock.monotonic() >= self._singly_until_s:
-            collection = "" if found["binding"] else found["collection"]
+        if fits and (path_match := write_path(target)) and self._clock.monotonic() >= self._no_batches_until_s:
+            collection = "" if path_match["binding"] else path_match["collection"]
             return self._write_with_timeout(collection, method, target, body, headers)
         return self._wire.request(method, target, body, headers)
 
@@ -77,7 +77,7 @@ class BatchingWire:
     async def _write(
         self, collection: str, method: str, path: str, body: bytes, headers: Mapping[str, str]
     ) -> WireResponse:
-        """Add a write to this turn's batch, and return its response."""
+        """Queue a write for the batch that is sent in the next event loop iteration, and return its response."""
         async with self._slots:
             loop = asyncio.get_running_loop()
             if not self._gathered:
@@ -103,12 +103,12 @@ class BatchingWire:
                 task.cancel()
 
     def _send_gathered(self) -> None:
-        """Send the writes of this turn: in batches for each group, but a single one on its own."""
+        """Send the queued writes, in batches for each group. A write that is alone in its group is sent singly."""
         gathered, self._gathered = self._gathered, {}
         for (_, headers), writes in gathered.items():
             waiting = [each for each in writes if not each.response.done()]
             if len(waiting) == 1:
-                waiting.pop().response.set_result(None)
+                waiting.pop().response.set_result(None)  # None makes `_write` send it as an ordinary request
             for start in range(0, len(waiting), WRITES_MAX):
                 batch = waiting[start : start + WRITES_MAX]
                 task = asyncio.create_task(self._send(batch, dict(headers)))
@@ -129,13 +129,17 @@ class BatchingWire:
                 each.response.set_result(response)
 
     def _split(self, response: WireResponse, count: int) -> Sequence[WireResponse | None]:
-        """The response to each write of a batch; None for one that must be sent again alone. Raises Disconnected."""
+        """Split the response to a batch of `count` writes into one response for each. Raises Disconnected.
+
+        An item is None if the server has rejected the batch, so that the write must be sent again on its own. Any
+        failed batch turns batching off for `RETRY_S`.
+        """
         if response.status == 200:
             with suppress(ValueError):
                 responses = [WireResponse(status, {}, body) for status, body in separated(response.body)]
                 if len(responses) == count:
                     return responses
-        self._singly_until_s = self._clock.monotonic() + RETRY_S
+        self._no_batches_until_s = self._clock.monotonic() + RETRY_S
         if response.status < 300:
             raise Disconnected(f"{self.address}: the response to a batch is malformed: is this an API server?")
         # After a 5xx the writes may have been stored, so they are not sent again.

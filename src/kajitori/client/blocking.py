@@ -66,19 +66,19 @@ class BlockingClient:
 
     def kinds(self) -> list[Kind]:
         """All kinds, with the server's preferred version first."""
-        found: list[Resource] = []
+        resources: list[Resource] = []
         for path in ("/api", "/apis"):
             for group in self.request("GET", path, accept=DISCOVERY)["items"]:
-                found += parse_group(group)
-        self._kinds = found
-        return list(map(to_kind, found))
+                resources += parse_group(group)
+        self._kinds = resources
+        return list(map(to_kind, resources))
 
     def kind(self, name: str, api_version: str = "") -> Kind:
         """Find a kind by its name, plural or short name, as kubectl does. Raises LookupError."""
         deadline = time.monotonic() + _KIND_SERVED_WITHIN_S
         while True:
-            if found := named(name, (each for each in self._kinds if api_version in ("", each.api_version))):
-                return to_kind(found)
+            if resource := named(name, (each for each in self._kinds if api_version in ("", each.api_version))):
+                return to_kind(resource)
             if time.monotonic() > deadline:
                 raise LookupError(f"the server has no kind {name}{f' in {api_version}' if api_version else ''}")
             if self._kinds:
@@ -89,8 +89,8 @@ class BlockingClient:
 
     def get(self, kind: str, name: str, namespace: str = "default") -> dict[str, Any]:
         """Read one object. Raises ApiFailure."""
-        found: dict[str, Any] = self.request("GET", self.kind(kind).path(namespace, name))
-        return found
+        obj: dict[str, Any] = self.request("GET", self.kind(kind).path(namespace, name))
+        return obj
 
     def all(self, kind: str, namespace: str = "", **query: str) -> list[dict[str, Any]]:
         """List objects in one or all namespaces. `query` takes the API's parameter names, such as labelSelector."""

@@ -60,8 +60,8 @@ class _Session:
                     connection.putheader(name, value)
             connection.endheaders(body or None)
             response = connection.getresponse()
-            responded = {name.lower(): value for name, value in response.getheaders()}
-            return WireResponse(response.status, responded, response.read())
+            response_headers = {name.lower(): value for name, value in response.getheaders()}
+            return WireResponse(response.status, response_headers, response.read())
         except BaseException:
             connection.close()
             raise

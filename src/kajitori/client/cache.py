@@ -17,8 +17,7 @@ _Identity = tuple[str, str, str, str | None, str, str, Hashable]
 
 
 class Cache:
-    """Informers by the resources that they watch: the same arguments give the same informer, so that components share
-    one copy."""
+    """Holds the informers of a process. Components that ask for the same resource and selectors share one informer."""
 
     def __init__(
         self, client: Client, clock: Clock, rng: random.Random | None = None, *, trim: Trim | None = None
@@ -42,10 +41,10 @@ class Cache:
         field_selector: str = "",
         owner: Hashable = None,
     ) -> Informer:
-        """The informer for a resource and its selectors, which is made at the first call.
+        """Return the informer for a resource and its selectors, and create it at the first call.
 
-        One that is made while `run` is running starts at once. An `owner` shares its informers with nobody, and so may
-        drop them at any time.
+        If the cache is already running, a new informer starts at once. With an `owner`, the informer is shared only
+        among callers with that owner, who can therefore `drop` it without affecting others.
         """
         identity = _identity(resource, namespace, label_selector, field_selector, owner)
         informer = self._informers.get(identity)

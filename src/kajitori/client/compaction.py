@@ -22,13 +22,14 @@ _NUMEROUS = frozenset(
         ("batch/v1", "Job"),
     }
 )
-"""Only kinds whose fields have fixed types qualify: for Python, `1` equals `true` and `1.0`."""
+"""The kinds whose objects share parts. Their fields must have fixed types, because in Python `1 == True == 1.0`."""
 
 
 class Compactor:
-    """A `Trim` that replaces each part of an object by the equal part of a similar, earlier object.
+    """Saves memory in an informer by making each object reuse the equal parts of a similar object (its "model").
 
-    It also drops managedFields, unless it `keeps_managers`. An update without them keeps the stored ones.
+    Pass it as the informer's `trim`. It also drops managedFields unless `keeps_managers` is set. That is safe, because
+    an update without managedFields keeps the stored ones.
     """
 
     def __init__(self, *, keeps_managers: bool = False) -> None:
@@ -38,7 +39,11 @@ class Compactor:
         """The latest object by kind, phase and owner's uid. The latest of any owner has the uid ""."""
 
     def __call__(self, obj: Object, earlier: Object | None = None) -> Object:
-        """The object with shared parts. `earlier` is its cached version, whose metadata and spec are the closest."""
+        """Return an object equal to `obj` that shares its parts with others.
+
+        `earlier` is the cached version of the same object, if there is one. It is the best model, except for the status
+        after a change of phase.
+        """
         metadata, kind = obj["metadata"], obj.get("kind", "")
         if not self._keeps_managers:
             metadata.pop("managedFields", None)
@@ -59,7 +64,10 @@ class Compactor:
 
 
 def _is_new_phase(phase: str, earlier: Object) -> bool:
-    """Whether the status is closer to that of another object than to the earlier one."""
+    """Whether the object is Pending, or has changed its phase since its `earlier` version.
+
+    Its status then resembles that of other objects in this phase more than its own earlier one.
+    """
     return bool(phase) and (phase == "Pending" or phase != status_of(earlier).get("phase"))
 
 

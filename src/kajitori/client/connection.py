@@ -25,9 +25,12 @@ KEEPALIVE = (15, 5, 3)
 
 @dataclass(frozen=True, slots=True)
 class Address:
-    """The server to connect to. With `tls` None the connection is plain HTTP; `server_name` is the name that the
-    certificate must have. `socket` is a Unix socket of the same server, tried first and without TLS; `greeting`
-    presents the client certificate there."""
+    """The server to connect to.
+
+    Without `tls`, the connection is plain HTTP. `server_name` is the name that the server's certificate must have.
+    `socket` is the path of the server's Unix socket, which is tried first and uses no TLS. `greeting` is the first
+    request on that socket, which presents the client certificate in place of a TLS handshake.
+    """
 
     host: str
     port: int
@@ -130,8 +133,11 @@ class Connection(asyncio.Protocol):
         self.requests = 0
 
     async def request(self, head: bytes, body: bytes) -> tuple[int, dict[str, str]]:
-        """Send, and wait for the response's status and lower-case headers. The values of a repeated header are joined
-        by ", ", those of cookies, which may contain a comma, by a newline. Raises Disconnected."""
+        """Send a request, and return the response's status and headers, with names in lower case. Raises Disconnected.
+
+        The values of a repeated header are joined by ", ". Set-Cookie values may contain commas, so a newline joins
+        them.
+        """
         self._reset()
         self.requests += 1
         if self._transport is None or self._transport.is_closing():

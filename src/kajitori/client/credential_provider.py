@@ -36,8 +36,10 @@ class CredentialProvider:
         self._error = ""
 
     def renew(self, used: Credential, now_s: float) -> bool:
-        """Replaces a credential that has expired or was rejected. Returns whether there is another one now. Raises
-        Disconnected."""
+        """Replace the credential `used`, which has expired or was rejected. Raises Disconnected.
+
+        Returns whether the current credential now differs from `used`, so that a retry makes sense.
+        """
         with self._lock:
             is_current = self.credential is used  # otherwise another request has renewed it already
             is_paused = abs(now_s - self._paused_at_s) < RENEWAL_PAUSE_S  # abs: the clock may have been set back
@@ -53,6 +55,6 @@ class CredentialProvider:
             return self.credential != used
 
     def note_accepted(self, used: Credential) -> None:
-        """Note that the server has accepted a credential, which may then be renewed without a pause."""
+        """Record that the server has accepted a credential. Its next renewal need not wait for `RENEWAL_PAUSE_S`."""
         if used is self.credential and not self._error:
             self._paused_at_s = -math.inf

@@ -45,17 +45,17 @@ _OF_HEADER_NAMES = "!#$&'*+^`|"
 
 def impersonation_headers(access: ClusterAccess) -> Mapping[str, str | tuple[str, ...]]:
     """The `Impersonate-*` headers of an access; none if it impersonates nobody."""
-    who = access.impersonated
-    if who is None:
+    impersonated = access.impersonated
+    if impersonated is None:
         return {}
-    found: dict[str, str | tuple[str, ...]] = {"Impersonate-User": _value(who.user)}
-    if who.uid:
-        found["Impersonate-Uid"] = _value(who.uid)
-    if who.groups:
-        found["Impersonate-Group"] = tuple(map(_value, who.groups))
-    for key, values in who.extra:
-        found[f"Impersonate-Extra-{quote(key, safe=_OF_HEADER_NAMES)}"] = tuple(map(_value, values))
-    return found
+    headers: dict[str, str | tuple[str, ...]] = {"Impersonate-User": _value(impersonated.user)}
+    if impersonated.uid:
+        headers["Impersonate-Uid"] = _value(impersonated.uid)
+    if impersonated.groups:
+        headers["Impersonate-Group"] = tuple(map(_value, impersonated.groups))
+    for key, values in impersonated.extra:
+        headers[f"Impersonate-Extra-{quote(key, safe=_OF_HEADER_NAMES)}"] = tuple(map(_value, values))
+    return headers
 
 
 def _value(text: str) -> str:
@@ -64,8 +64,10 @@ def _value(text: str) -> str:
 
 
 def show_certificate(context: ssl.SSLContext, access: ClusterAccess) -> None:
-    """Load the client certificate. The ssl module reads keys only from files, so a private temporary file holds it
-    meanwhile."""
+    """Load the client certificate and its key into a TLS context.
+
+    The ssl module reads keys only from files, so they are briefly written to a private temporary file.
+    """
     with private_copy(access.client_certificate + b"\n" + access.client_key) as pair:
         context.load_cert_chain(pair)
 

@@ -28,10 +28,10 @@ class Discovery:
 
     def preferred(self) -> list[Resource]:
         """Each kind in its preferred version."""
-        found: dict[str, Resource] = {}
+        by_name: dict[str, Resource] = {}
         for resource in self.resources:
-            found.setdefault(resource.qualified_name, resource)
-        return list(found.values())
+            by_name.setdefault(resource.qualified_name, resource)
+        return list(by_name.values())
 
 
 async def discover(client: Client) -> Discovery:
@@ -39,14 +39,14 @@ async def discover(client: Client) -> Discovery:
     core, groups = await asyncio.gather(_read(client, "/api"), _read(client, "/apis"))
     if groups.get("kind") != AGGREGATED:
         return await _discover_each(client, groups.get("groups") or (), {"v1": "/api/v1"})
-    found = Discovery()
+    discovery = Discovery()
     for group in (*(core.get("items") or ()), *(groups.get("items") or ())):
-        found.resources.extend(parse_group(group))
+        discovery.resources.extend(parse_group(group))
         for version in group.get("versions") or ():
             if version.get("freshness") == "Stale":
                 api_version = f"{group['metadata'].get('name', '')}/{version['version']}"
-                found.failed[api_version] = f"stale GroupVersion discovery: {api_version}"
-    return found
+                discovery.failed[api_version] = f"stale GroupVersion discovery: {api_version}"
+    return discovery
 
 
 async def served_kinds(client: Client) -> list[Resource]:
@@ -55,7 +55,7 @@ async def served_kinds(client: Client) -> list[Resource]:
 
 
 async def discover_group(client: Client, group: str) -> Discovery:
-    """One named group, which is empty if it is not served. Raises like `discover`."""
+    """Read the kinds of one API group. The result is empty if the group is not served. Raises like `discover`."""
     try:
         return await _discover_each(client, [await _read(client, f"/apis/{group}")], {})
     except NotFound:
@@ -69,15 +69,15 @@ async def _discover_each(client: Client, groups: Iterable[Object], core_paths: d
         for version in filter(None, (group.get("preferredVersion"), *group["versions"])):
             paths[version["groupVersion"]] = f"/apis/{version['groupVersion']}"
     documents = await asyncio.gather(*(_read(client, path) for path in paths.values()), return_exceptions=True)
-    found = Discovery()
+    discovery = Discovery()
     for api_version, document in zip(paths, documents, strict=True):
         if isinstance(document, StatusError | Disconnected):
-            found.failed[api_version] = str(document)
+            discovery.failed[api_version] = str(document)
         elif isinstance(document, BaseException):
             raise document
         else:
-            found.resources.extend(parse_resource_list(api_version, document))
-    return found
+            discovery.resources.extend(parse_resource_list(api_version, document))
+    return discovery
 
 
 async def _read(client: Client, path: str) -> Object:

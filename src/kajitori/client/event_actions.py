@@ -28,10 +28,10 @@ class _Repeated:
 
 
 class Actions:
-    """Counts the events with an action of one source.
+    """Counts the repeats of one component's events that have an `action`, and decides when to write the counts.
 
-    Beyond `series_max` series, the one not seen for longest is forgotten, with the part of its count that was not
-    written yet.
+    It tracks at most `series_max` series. Beyond that, the least recently seen is dropped, and its unwritten count is
+    lost.
     """
 
     def __init__(self, series_max: int) -> None:
@@ -41,7 +41,10 @@ class Actions:
         return len(self._known)
 
     def take(self, event: Occurrence) -> Series | None:
-        """The series to write now because of an occurrence; None when the occurrence is only counted."""
+        """Count an occurrence, and return its series if that must be written now; otherwise None.
+
+        Only the first two occurrences are written at once. `due` reports the later ones.
+        """
         series = Series(event.message, event.at_s, event.at_s, namespace=event.namespace)
         known = self._known.use_or_make(_key(event), lambda: _Repeated(event, series, 0, event.at_s))
         known.series.count += 1

@@ -74,36 +74,43 @@ class Correlator:
         self._buckets: BoundedCache[tuple[str, ...], TokenBucket] = BoundedCache(series_max)
 
     def take(self, event: Occurrence) -> Series | None:
-        """The series of this occurrence, counted up; None when the event is to be left out."""
-        about = (*(event.involved.get(k, "") for k in ("kind", "namespace", "name", "uid", "apiVersion")), event.type)
-        key, message = self._combine((*about, event.reason), event)
+        """Count an occurrence, and return its series to be written; None if the rate limit drops the event."""
+        subject = (*(event.involved.get(k, "") for k in ("kind", "namespace", "name", "uid", "apiVersion")), event.type)
+        key, message = self._combine((*subject, event.reason), event)
         series = self._series.use_or_make(
             key, lambda: Series(message, event.at_s, event.at_s, namespace=event.namespace)
         )
         series.count += 1
         series.last_s = event.at_s
         series.message = message
-        return series if self._take_token(about, event.at_s) else None
+        return series if self._take_token(subject, event.at_s) else None
 
-    def _combine(self, kind: tuple[str, ...], event: Occurrence) -> tuple[tuple[str, ...], str]:
-        """The key and the message of an event's series. Many similar events get one combined series."""
-        similar = self._similar.use_or_make(kind, lambda: _Similar(event.at_s))
+    def _combine(self, similarity_key: tuple[str, ...], event: Occurrence) -> tuple[tuple[str, ...], str]:
+        """Return the key of the series that an event belongs to, and the message to show.
+
+        Events with the same `similarity_key` differ only in their message. Once there are `SIMILAR_MAX` different
+        messages, further events all go into one combined series.
+        """
+        similar = self._similar.use_or_make(similarity_key, lambda: _Similar(event.at_s))
         if event.at_s - similar.since_s > SIMILAR_WITHIN_S:
             similar.messages.clear()
         similar.since_s = event.at_s
         similar.messages.add(event.message)
         if len(similar.messages) < SIMILAR_MAX:
-            return (*kind, event.message, event.involved.get("fieldPath", "")), event.message
+            return (*similarity_key, event.message, event.involved.get("fieldPath", "")), event.message
         similar.messages.pop()  # keeps the set bounded
-        return kind, f"(combined from similar events): {event.message}"
+        return similarity_key, f"(combined from similar events): {event.message}"
 
-    def _take_token(self, about: tuple[str, ...], at_s: float) -> bool:
-        return self._buckets.use_or_make(about, lambda: TokenBucket(REFILL_PER_S, BURST, at_s)).take(at_s)
+    def _take_token(self, subject: tuple[str, ...], at_s: float) -> bool:
+        return self._buckets.use_or_make(subject, lambda: TokenBucket(REFILL_PER_S, BURST, at_s)).take(at_s)
 
 
 def event_object(event: Occurrence, series: Series, name: str, component: str, host: str) -> Object:
-    """The v1.Event for a series' first occurrence. An event that names an action has the form of events.k8s.io, as
-    upstream's scheduler writes it; every other one has the older form."""
+    """Build the v1.Event for a series.
+
+    An event with an `action` gets the fields of events.k8s.io (`eventTime`, `series`), like those of upstream's
+    scheduler. Others get the older ones (`firstTimestamp`, `count`).
+    """
     shown = {
         "apiVersion": "v1",
         "kind": "Event",

@@ -46,11 +46,11 @@ WARNING = "Warning"
 
 
 class EventRecorder:
-    """Queues a component's events, and sends them in a task that runs while there are any. `event` never waits.
+    """Queues a component's events, and sends them in a background task, so that `event` never waits.
 
-    `busy` says whether the component is making more important requests: on average, one event per round trip is sent
-    then, as upstream always does, so that they are held up less. `series_max` bounds the series whose repeats are
-    recognized, among events without an action.
+    While `busy()` is true, the component is making more important requests. The recorder then slows down to about one
+    event per round trip, which is upstream's normal rate. `series_max` limits how many distinct events without an
+    `action` are remembered in order to count their repeats.
     """
 
     def __init__(
@@ -161,16 +161,16 @@ class EventRecorder:
     async def _send(self, series: Series, event: Occurrence) -> None:
         """Write a series, with retries after temporary errors. An event that cannot be written is dropped."""
         name = self._new_name(event)  # retries keep the name, so that a lost response does not duplicate the event
-        is_taken = False
+        had_name_collision = False
         for attempt in range(1, TRIES + 1):
             try:
                 await self._write(event, series, name)
                 return
             except AlreadyExists:
-                if attempt > 1 and not is_taken:  # an earlier try stored it, and its response got lost
+                if attempt > 1 and not had_name_collision:  # an earlier try stored it, and its response got lost
                     series.name = name
                     return
-                name, is_taken = self._new_name(event), True  # another component used it in the same instant
+                name, had_name_collision = self._new_name(event), True  # another component used it in the same instant
             except _TEMPORARY as error:
                 if attempt == TRIES:
                     DROPPED.add(self._component, "api_unavailable")

@@ -53,7 +53,7 @@ async def fetch_url(request: Fetch, clock: Clock) -> bytes:
 
 
 def fetch_url_blocking(request: Fetch) -> bytes:
-    """The same for code that is not asynchronous. It uses a new thread, because this one may have an event loop."""
+    """Run `fetch_url` from synchronous code. It uses a new thread, because this one may have an event loop."""
     with ThreadPoolExecutor(1) as thread:
         return thread.submit(asyncio.run, fetch_url(request, SystemClock())).result()
 

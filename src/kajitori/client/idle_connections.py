@@ -28,17 +28,19 @@ class IdleConnections:
         proves to be dead, and once more when the server went away before it responded. After reading the whole body,
         give the connection to `keep`; in every other case close it.
         """
-        lost = 0
+        failures = 0
         while True:
             connection = self._take(address) or await Connection.open(address)
             try:
                 status, headers = await connection.request(head, body)
             except Disconnected:
-                stale = connection.requests > 1 and not connection.responded
+                was_closed_while_idle = connection.requests > 1 and not connection.responded
                 connection.close()
-                if not stale:  # an idle connection that the server had closed does not count as a failure
-                    lost += 1
-                if not again or lost > 1:
+                if (
+                    not was_closed_while_idle
+                ):  # an idle connection that the server had closed does not count as a failure
+                    failures += 1
+                if not again or failures > 1:
                     raise
             except BaseException:
                 connection.close()
@@ -65,7 +67,10 @@ class IdleConnections:
             connection.close()
 
     def _take(self, address: Address) -> Connection | None:
-        """Takes the connection used last, which the server is least likely to have closed."""
+        """Remove and return the most recently used idle connection to this address, or None.
+
+        The server is least likely to have closed that one.
+        """
         while True:
             for connection in reversed(self._kept):
                 if (where := self._kept[connection]) is address or where == address:

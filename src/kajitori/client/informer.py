@@ -38,7 +38,9 @@ before."""
 Trim = Callable[[Object], Object]
 
 Trait = tuple[Callable[[Object], Hashable], Hashable]
-"""A function of an object, and a value of it. The function is called once per object for all handlers."""
+"""A filter for `subscribe`, as a pair of a function and a value. An object has the trait if the function returns that
+value for it. Handlers that use the same function share one call of it.
+"""
 
 logger = logging.getLogger(__name__)
 
@@ -70,12 +72,12 @@ class Informer:
     ) -> None:
         """Make an informer, which is empty until `run` has listed.
 
-        `trim` returns the part of an object that is kept in memory, its metadata with name and versions included. Long
-        lists are then read in pages, so that few whole objects are in memory at once.
+        `trim` reduces each object to the part that is kept in memory, which must include its name, namespace, uid and
+        resourceVersion. With `trim`, lists are read in pages, so that few whole objects are in memory at once.
         """
         self.resource = resource
         self.other_version: Resource | None = None
-        """The same kind in another version. It changes places with `resource` while that is not served."""
+        """The same kind in another API version. If the server responds with NotFound, it is swapped with `resource`."""
         self._trim = trim
         self._client = client
         self._clock = clock
@@ -126,16 +128,18 @@ class Informer:
         return self._store.count(namespace)
 
     def beside(self) -> Trait:
-        """A trait for `subscribe`: the object is in a namespace in which this informer has an object.
+        """Return a filter for `subscribe` that matches objects in namespaces where this informer has any object.
 
         :meta private:
         """
         return self._store.has_namespace_of, True
 
     def add_index(self, name: str, function: IndexFunction, *, only: Condition | None = None) -> None:
-        """Add an index for `by_index`. `function` returns the values under which an object is found. The same function
-        may be added again, but no other. `only` is a condition without which an object has no values; indexes share one
-        call of it."""
+        """Add an index for `by_index`. `function` returns the values under which an object is indexed.
+
+        Adding the same name again is allowed only with the same function. `only` is an optional quick test: objects
+        that fail it are not indexed, and indexes with the same test share one call of it.
+        """
         self._store.add_index(name, function, only)
 
     def by_index(self, name: str, value: str) -> Objects:
@@ -151,8 +155,11 @@ class Informer:
         return self._store.index_values(name)
 
     def subscribe(self, handler: Handler, *, existing: bool = True, only: Trait | None = None) -> Callable[[], None]:
-        """Call `handler` with ADDED for every `existing` object, then with every change. Returns a function that ends
-        the subscription. With `only`, a change is skipped unless the object has that trait before or after it."""
+        """Call `handler` for every change, and return a function that ends the subscription.
+
+        With `existing`, it is first called with ADDED for each cached object. `only` is a pair of a function and a
+        value: a change is then reported only if the function returns that value for the old or the new object.
+        """
         if existing:
             for obj in self._store.list():
                 if only is None or _has_trait(obj, only):
@@ -192,30 +199,47 @@ class Informer:
     async def _list(self) -> None:
         """List all objects, bring the cache to that state, and notify the handlers.
 
-        A relist is applied in one step, because readers rely on the cache. The first list is applied page by page: the
-        handlers of 150,000 pods take seconds.
+        The first list is applied page by page, because the handlers of 150,000 pods would block the event loop for
+        seconds. A relist is applied in one step, so that readers never see a mixture of the old and the new state.
         """
-        current: dict[ObjectKey, Object] = {}
-        is_first = not self.has_synced and not len(self._store)
-        found = await self._page("")
-        while token := found.continue_token:
-            following = asyncio.ensure_future(self._page(token))
-            try:
-                await asyncio.sleep(0)  # the server works on the next page meanwhile
-                self._apply_page(found, None if is_first else current)
-                del found  # frees this page before the next one is decoded
-                found = await following
-            finally:
-                following.cancel()
-        self._apply_page(found, None if is_first else current)
-        if not is_first:
-            deleted = [key for key in self._store if key not in current]
-            for key in deleted:
-                self._remove(key, None)
-        for key, obj in current.items():
-            self._put(key, obj)
-        self._resource_version = found.resource_version
+        is_first_list = not self.has_synced and not len(self._store)
+        if is_first_list:
+            self._resource_version = await self._read_pages(self._cache_page)
+        else:
+            self._resource_version = await self._relist()
         self._synced.set()
+
+    async def _relist(self) -> str:
+        """Read all objects, then replace the cache's content with them. Returns the list's resourceVersion."""
+        listed: dict[ObjectKey, Object] = {}
+
+        def collect(page: ObjectList) -> None:
+            for obj in page.items:
+                key = key_of(obj)
+                listed[key] = self._kept(obj, self._store.get(key))
+
+        resource_version = await self._read_pages(collect)
+        deleted = [key for key in self._store if key not in listed]
+        for key in deleted:
+            self._remove(key, None)
+        for key, obj in listed.items():
+            self._put(key, obj)
+        return resource_version
+
+    async def _read_pages(self, handle_page: Callable[[ObjectList], None]) -> str:
+        """List the objects, call `handle_page` with each page, and return the list's resourceVersion."""
+        page = await self._page("")
+        while page.continue_token:
+            next_page = asyncio.ensure_future(self._page(page.continue_token))
+            try:
+                await asyncio.sleep(0)  # lets that request start, so that the server works while this page is handled
+                handle_page(page)
+                del page  # frees this page before the next one is decoded
+                page = await next_page
+            finally:
+                next_page.cancel()
+        handle_page(page)
+        return page.resource_version
 
     async def _page(self, token: str) -> ObjectList:
         return await self._client.list(
@@ -227,14 +251,10 @@ class Informer:
             continue_token=token,
         )
 
-    def _apply_page(self, page: ObjectList, collected: dict[ObjectKey, Object] | None) -> None:
-        """Put the objects into `collected`, or else into the cache."""
+    def _cache_page(self, page: ObjectList) -> None:
+        """Put a page's objects into the cache, and notify the handlers."""
         for obj in page.items:
-            key = key_of(obj)
-            if collected is None:
-                self._put(key, self._trim(obj) if self._trim else obj)
-            else:
-                collected[key] = self._kept(obj, self._store.get(key))
+            self._put(key_of(obj), self._trim(obj) if self._trim else obj)
 
     def _kept(self, listed: Object, cached: Object | None) -> Object:
         """The object to cache: the cached one if it is unchanged, so that a relist does not double the memory."""
@@ -243,7 +263,11 @@ class Informer:
         return self._trim(listed) if self._trim else listed
 
     async def _watch(self) -> None:
-        """Follow one watch to its end. A watch that brought an event, or lasted a while, ends a series of failures."""
+        """Apply the events of one watch until it ends.
+
+        The backoff is reset if the watch delivered an event or lasted `SHORT_WATCH_S`. Otherwise it counts as a
+        failure.
+        """
         began_s = self._clock.monotonic()
         had_event = False
         stream = self._client.watch(
@@ -300,19 +324,23 @@ class Informer:
         call_handlers(self._matching_handlers(obj, old), kind, obj, old)
 
     def _matching_handlers(self, obj: Object, old: Object | None) -> Sequence[Handler]:
-        """The handlers for a change: those without a trait, and those whose trait the object has or had."""
+        """Return the handlers to call for a change from `old` to `obj`.
+
+        These are the handlers without an `only` filter, and those whose filter matches either state. The result is
+        cached by the values that the filters' functions return.
+        """
         try:
             values = tuple([function(each) for each in (obj, old) if each for function in self._traits])
-            found = self._handlers_by_traits.get(values)
+            matching = self._handlers_by_traits.get(values)
         except Exception:
             logger.exception("a trait of %s failed; calling all handlers", key_of(obj))
             return [handler for handler, _ in self._handlers]
-        if found is None:
+        if matching is None:
             # `values` has one value per function for `obj`, and the same again for `old` if there is one.
             traits = list(zip(self._traits * 2, values, strict=False))
-            found = [handler for handler, only in self._handlers if only is None or only in traits]
-            self._handlers_by_traits[values] = found
-        return found
+            matching = [handler for handler, only in self._handlers if only is None or only in traits]
+            self._handlers_by_traits[values] = matching
+        return matching
 
 
 def without_managers(obj: Object) -> Object:

@@ -42,13 +42,13 @@ def to_kind(resource: Resource) -> Kind:
 
 
 def named(word: str, resources: Iterable[Resource]) -> Resource | None:
-    """The kind that a word such as `deploy.apps` means, as in kubectl; None if there is none.
+    """Return the kind that a word such as `deploy.apps` names, as in kubectl; None if there is none.
 
-    A kind of exactly the word's group comes before one whose group only begins with it.
+    The group may be abbreviated (`networking` for `networking.k8s.io`), but an exact match of the group wins.
     """
-    found = [each for each in resources if _matches(word, _names_of(each), each.api_version)]
+    candidates = [each for each in resources if _matches(word, _names_of(each), each.api_version)]
     group = word.lower().partition(".")[2]
-    return min(found, key=lambda each: each.group != group, default=None)
+    return min(candidates, key=lambda each: each.group != group, default=None)
 
 
 def _names_of(resource: Resource) -> frozenset[str]:
@@ -89,11 +89,11 @@ def parse_resource_list(api_version: str, document: Mapping[str, Any]) -> Iterat
     """The kinds of an APIResourceList."""
     group, _, version = api_version.rpartition("/")
     rows = document.get("resources") or ()
-    below: dict[str, list[Subresource]] = {}
+    subresources: dict[str, list[Subresource]] = {}
     for row in rows:
         plural, _, subresource = row["name"].partition("/")
         if subresource:
-            below.setdefault(plural, []).append(Subresource(name=subresource, verbs=()))
+            subresources.setdefault(plural, []).append(Subresource(name=subresource, verbs=()))
     for row in rows:
         if "/" not in row["name"]:
             yield Resource(
@@ -106,5 +106,5 @@ def parse_resource_list(api_version: str, document: Mapping[str, Any]) -> Iterat
                 short_names=tuple(row.get("shortNames") or ()),
                 categories=tuple(row.get("categories") or ()),
                 verbs=tuple(row.get("verbs") or ()),
-                subresources=tuple(below.get(row["name"], ())),
+                subresources=tuple(subresources.get(row["name"], ())),
             )

@@ -53,7 +53,7 @@ class Impersonation:
 
 @dataclass(frozen=True, slots=True)
 class Origin:
-    """The kubeconfig that an access was read from, with the files that it names, and the context."""
+    """Where a `ClusterAccess` was read from: the kubeconfig, then the certificate files it names; and the context."""
 
     files: tuple[Path, ...]
     context: str
@@ -80,7 +80,7 @@ class ClusterAccess:
     socket: str = ""
     """A Unix socket of the server, if it runs on this machine. Only its owner may be able to replace it."""
     origin: Origin | None = field(default=None, repr=False, compare=False)
-    """With it, a client takes up certificates that are renewed while it runs."""
+    """If this is set, a running client reloads its certificates when these files change."""
     proxy_url: str = field(default="", repr=False)
     disable_compression: bool = False
     timeout_s: float = 0.0
@@ -90,7 +90,10 @@ class ClusterAccess:
 
 
 def with_credential(access: ClusterAccess, credential: Credential) -> ClusterAccess:
-    """The access with a plugin's or an issuer's credential. An OIDC token leaves the user's certificate in place."""
+    """Return `access` with the credential from an exec plugin or an OIDC issuer.
+
+    If the credential has no certificate, the existing client certificate stays.
+    """
     if credential.certificate:
         access = replace(access, client_certificate=credential.certificate, client_key=credential.key)
     return replace(access, token=credential.token)
@@ -128,7 +131,7 @@ def read_static_kubeconfig(path: Path, context: str = "") -> ClusterAccess:
 def current_context(paths: Sequence[Path]) -> str:
     """The first `current-context` in the files; empty if none has one. Raises KubeconfigError."""
     try:
-        return _current([_top(path) for path in paths])
+        return _current([_read_top_level(path) for path in paths])
     except BadConfiguration as error:
         raise KubeconfigError(str(error)) from error
 
@@ -136,12 +139,14 @@ def current_context(paths: Sequence[Path]) -> str:
 def context_names(paths: Sequence[Path]) -> list[str]:
     """The sorted names of the contexts in all files. Raises KubeconfigError."""
     try:
-        return sorted({entry.text("name") for path in paths for entry in _top(path).sections("contexts")} - {""})
+        return sorted(
+            {entry.text("name") for path in paths for entry in _read_top_level(path).sections("contexts")} - {""}
+        )
     except BadConfiguration as error:
         raise KubeconfigError(str(error)) from error
 
 
-def _top(path: Path) -> Section:
+def _read_top_level(path: Path) -> Section:
     """Read a file's top level. A file without content is a kubeconfig without entries, as in kubectl."""
     return Section.read(path, lenient=True, may_be_empty=True)
 
@@ -156,26 +161,28 @@ def _read(paths: Sequence[Path], context: str, overrides: Overrides, *, is_stati
     As in kubectl, unknown fields only cause a warning, null counts as absent, and other values need the right type.
     """
     try:
-        tops = [_top(path) for path in paths] or [Section(Path("kubeconfig"), "", {})]
+        tops = [_read_top_level(path) for path in paths] or [Section(Path("kubeconfig"), "", {})]
         for top in tops:
             if (kind := top.text("kind", "Config")) != "Config":
                 raise top.error("kind", f"{kind!r}: must be Config")
-        path, chosen = tops[0].file, context or _current(tops)
-        if not (chosen or overrides.server or overrides.cluster):
+        path, context_name = tops[0].file, context or _current(tops)
+        if not (context_name or overrides.server or overrides.cluster):
             raise KubeconfigError(f"{path}: no current-context is set; run `kubectl config use-context NAME`")
-        found = _named(tops, "context", chosen).only("cluster", "user", "namespace", "extensions")
-        cluster = _named(tops, "cluster", overrides.cluster or found.text("cluster")).only(*_CLUSTER_FIELDS)
+        context_entry = _named(tops, "context", context_name).only("cluster", "user", "namespace", "extensions")
+        cluster = _named(tops, "cluster", overrides.cluster or context_entry.text("cluster")).only(*_CLUSTER_FIELDS)
         cluster = replace(cluster, fields=overrides.apply_to_cluster(cluster.fields))
-        name = overrides.user or found.text("user")
+        name = overrides.user or context_entry.text("user")
         user = _named(tops, "user", name, required=bool(overrides.user) or is_static).only(*_USER_FIELDS)
         user = replace(user, fields=overrides.apply_to_user(user.fields))
         access = replace(
             _read_cluster(cluster),
-            namespace=overrides.namespace or found.text("namespace") or "default",
+            namespace=overrides.namespace or context_entry.text("namespace") or "default",
             timeout_s=overrides.request_timeout_s,
-            origin=Origin((path, *_files(cluster, "certificate-authority"), *_files(user, *_CERTIFICATE)), chosen),
+            origin=Origin(
+                (path, *_files(cluster, "certificate-authority"), *_files(user, *_CERTIFICATE)), context_name
+            ),
         )
-        return replace(access, **_static(user, name)) if is_static else _add_user(access, cluster, user, name)
+        return replace(access, **_static_identity(user, name)) if is_static else _add_user(access, cluster, user, name)
     except BadConfiguration as error:
         raise KubeconfigError(str(error)) from error
 
@@ -259,8 +266,10 @@ _CERTIFICATE = ("client-certificate", "client-key")
 
 
 def _files(entry: Section, *names: str) -> list[Path]:
-    """The files that hold these fields, of those whose values are not in the kubeconfig itself."""
-    return [Path(_beside(entry.file, entry.text(n))) for n in names if entry.text(n) and not entry.has(f"{n}-data")]
+    """Return the files that these fields name, except those whose content is embedded as `<name>-data`."""
+    return [
+        Path(_resolve_path(entry.file, entry.text(n))) for n in names if entry.text(n) and not entry.has(f"{n}-data")
+    ]
 
 
 def read_users(path: Path) -> tuple[Mapping[str, ClusterAccess], str]:
@@ -268,7 +277,7 @@ def read_users(path: Path) -> tuple[Mapping[str, ClusterAccess], str]:
     try:
         top = Section.read(path, lenient=True)
         users = {
-            name: ClusterAccess(server="", **_static(entry.section("user"), name))
+            name: ClusterAccess(server="", **_static_identity(entry.section("user"), name))
             for entry in top.sections("users")
             if (name := entry.text("name"))
         }
@@ -279,7 +288,7 @@ def read_users(path: Path) -> tuple[Mapping[str, ClusterAccess], str]:
         raise KubeconfigError(str(error)) from error
 
 
-def _static(user: Section, name: str) -> dict[str, Any]:
+def _static_identity(user: Section, name: str) -> dict[str, Any]:
     """The user's `_identity`. Raises KubeconfigError if the user needs a credential plugin."""
     if user.has("exec") or user.has("auth-provider"):
         raise KubeconfigError(f"{user.file}: user {name!r} needs a credential plugin; use a certificate or a token")
@@ -287,12 +296,15 @@ def _static(user: Section, name: str) -> dict[str, Any]:
 
 
 def _identity(user: Section, name: str) -> dict[str, Any]:
-    """The fields of ClusterAccess that make up the user's identity. `token` counts while `tokenFile` is unreadable."""
+    """Return the user's credentials as keyword arguments for `ClusterAccess`.
+
+    If both are set, `token` is used only while `tokenFile` cannot be read.
+    """
     return {
         "client_certificate": _bytes(user, "client-certificate"),
         "client_key": _bytes(user, "client-key"),
         "token": user.text("token"),
-        "token_file": _beside(user.file, user.text("tokenFile")),
+        "token_file": _resolve_path(user.file, user.text("tokenFile")),
         "username": user.text("username"),
         "password": user.text("password"),
         "impersonated": _impersonated(user, name),
@@ -302,41 +314,51 @@ def _identity(user: Section, name: str) -> dict[str, Any]:
 def _impersonated(user: Section, name: str) -> Impersonation | None:
     extra = user.section("as-user-extra")
     values = tuple((key, extra.texts(key)) for key in extra.fields)
-    found = Impersonation(user.text("as"), user.text("as-uid"), user.texts("as-groups"), values)
-    header_values = (found.user, found.uid, *found.groups, *chain(*(texts for _, texts in values)))
+    impersonation = Impersonation(user.text("as"), user.text("as-uid"), user.texts("as-groups"), values)
+    header_values = (
+        impersonation.user,
+        impersonation.uid,
+        *impersonation.groups,
+        *chain(*(texts for _, texts in values)),
+    )
     if any(_CONTROL.search(text) for text in header_values):
         raise KubeconfigError(f"{user.file}: user {name!r} impersonates a name with a line break: remove that")
-    if not found.user and found != Impersonation(""):
+    if not impersonation.user and impersonation != Impersonation(""):
         raise KubeconfigError(
             f"{user.file}: user {name!r} impersonates nobody: add `as`, or remove the fields that begin with as-"
         )
-    return found if found.user else None
+    return impersonation if impersonation.user else None
 
 
 def write_kubeconfig(path: Path, access: ClusterAccess, *, cluster: str = "kajitori", user: str = "admin") -> None:
     """Write a file with one context, `user@cluster`. Only its owner may read it, and readers never see a half-written
     file."""
-    who: dict[str, Any] = {}
+    user_entry: dict[str, Any] = {}
     if access.client_certificate:
-        who["client-certificate-data"] = _encoded(access.client_certificate)
-        who["client-key-data"] = _encoded(access.client_key)
+        user_entry["client-certificate-data"] = _encoded(access.client_certificate)
+        user_entry["client-key-data"] = _encoded(access.client_key)
     if access.token:
-        who["token"] = access.token
+        user_entry["token"] = access.token
     if access.token_file:
-        who["tokenFile"] = access.token_file
+        user_entry["tokenFile"] = access.token_file
     if access.username:
-        who |= {"username": access.username, "password": access.password}
-    if found := access.impersonated:
-        extra = {name: list(values) for name, values in found.extra}
-        said = {"as": found.user, "as-uid": found.uid, "as-groups": list(found.groups), "as-user-extra": extra}
-        who |= {name: value for name, value in said.items() if value}
+        user_entry |= {"username": access.username, "password": access.password}
+    if impersonation := access.impersonated:
+        extra = {name: list(values) for name, values in impersonation.extra}
+        as_fields = {
+            "as": impersonation.user,
+            "as-uid": impersonation.uid,
+            "as-groups": list(impersonation.groups),
+            "as-user-extra": extra,
+        }
+        user_entry |= {name: value for name, value in as_fields.items() if value}
     # The fabric8 client for Java has no default namespace.
     context = {"cluster": cluster, "user": user, "namespace": access.namespace}
     document = {
         "apiVersion": "v1",
         "kind": "Config",
         "clusters": [{"name": cluster, "cluster": _cluster_fields(access)}],
-        "users": [{"name": user, "user": who}],
+        "users": [{"name": user, "user": user_entry}],
         "contexts": [{"name": f"{user}@{cluster}", "context": context}],
         "current-context": f"{user}@{cluster}",
     }
@@ -344,17 +366,18 @@ def write_kubeconfig(path: Path, access: ClusterAccess, *, cluster: str = "kajit
 
 
 def _named(tops: Sequence[Section], kind: str, name: str, *, required: bool = True) -> Section:
-    """The first cluster, user or context with this name in the files.
+    """Return the cluster, user or context (`kind`) with this name, from the first file in `tops` that has one.
 
-    The entry is empty for an empty name, and for a missing one that is not `required`.
+    An empty name gives an empty entry. A missing name raises KubeconfigError if it is `required`, and otherwise logs a
+    warning and gives an empty entry.
     """
     section = f"{kind}s"
     for top in tops if name else ():
-        found = [entry.section(kind) for entry in top.sections(section) if entry.text("name") == name]
-        if len(found) > 1:
-            raise top.error(section, f"{name!r} occurs {len(found)} times: names must be unique")
-        if found:
-            return found[0]
+        entries = [entry.section(kind) for entry in top.sections(section) if entry.text("name") == name]
+        if len(entries) > 1:
+            raise top.error(section, f"{name!r} occurs {len(entries)} times: names must be unique")
+        if entries:
+            return entries[0]
     missing = f"{tops[0].file}: there is no {kind} named {name!r}"
     if name and required:
         raise KubeconfigError(missing)
@@ -367,10 +390,10 @@ def _bytes(entry: Section, name: str) -> bytes:
     """The content of the field `<name>-data`, or else of the file in `<name>`, as in kubectl."""
     if data := entry.binary(f"{name}-data"):
         return data
-    return read_file(Path(_beside(entry.file, file))) if (file := entry.text(name)) else b""
+    return read_file(Path(_resolve_path(entry.file, file))) if (file := entry.text(name)) else b""
 
 
-def _beside(path: Path, file: str) -> str:
+def _resolve_path(path: Path, file: str) -> str:
     """The path of a file that a kubeconfig names. A relative one is relative to the kubeconfig's folder."""
     return str(path.parent / file) if file else ""
 

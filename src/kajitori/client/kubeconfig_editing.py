@@ -46,8 +46,11 @@ def _invalid(path: Path, reason: str) -> CommandError:
 
 @contextmanager
 def editing(path: Path, *, adds_credentials: bool) -> Iterator[Document]:
-    """The file's content, which is written back atomically if the block has changed it. A symlink, the owner and the
-    mode are kept, except that other users lose access when credentials are added. Raises CommandError, OSError."""
+    """Lock a kubeconfig and yield its content, which is written back atomically if the block changes it.
+
+    A symlink, the owner and the mode are kept, but with `adds_credentials` other users lose access. Raises
+    CommandError, OSError.
+    """
     target = Path(os.path.realpath(path))
     if target.exists() and not (target.is_file() and is_writable(target)):
         raise CommandError(f"{path} is not a writable file: change its permissions, or set KUBECONFIG to another file")
@@ -61,9 +64,9 @@ def editing(path: Path, *, adds_credentials: bool) -> Iterator[Document]:
 
 
 def _write(target: Path, content: bytes, *, private: bool) -> None:
-    found = target.stat() if target.exists() else None
+    old_stat = target.stat() if target.exists() else None
     replace_file(target, content, durable=True)
-    if found is not None and (mode := copy_access(found, target, private=private)) is not None:
+    if old_stat is not None and (mode := copy_access(old_stat, target, private=private)) is not None:
         warn(f"changed the mode of {target} to {mode:04o}, because it now contains the administrator's key")
 
 

@@ -124,14 +124,17 @@ class LeaderElection:
         work.result()
 
     async def _acquire(self, *, waits: bool) -> None:
-        """Try until the lease is ours. Unless it `waits`, raise LeaseHeld when another holder renews it."""
-        seen: Object | None = None
+        """Retry until this process holds the lease.
+
+        If `waits` is false, raise LeaseHeld as soon as another holder is seen to renew the lease.
+        """
+        previous_spec: Object | None = None
         while not await self._try_acquire_or_renew():
             if not waits and self._observed is not None and self._held_by_another():
                 spec = self._observed["spec"]
-                if seen is not None and spec != seen:
+                if previous_spec is not None and spec != previous_spec:
                     raise LeaseHeld(spec["holderIdentity"])
-                seen = spec
+                previous_spec = spec
             await self._clock.sleep(self._timing.retry_s * (1 + RETRY_JITTER * self._rng.random()))
         self.leading = True
 

@@ -28,8 +28,8 @@ def get_id_token(config: Section, user: str) -> Credential:
     New tokens are saved in the kubeconfig, as kubectl does, because an issuer may accept a refresh token only once.
     Raises BadConfiguration.
     """
-    if found := _valid_token(config):
-        return found
+    if credential := _valid_token(config):
+        return credential
     try:
         with editing(config.file, adds_credentials=False) as document:
             entries = {each.get("name"): each for each in document["users"]}
@@ -43,8 +43,8 @@ def get_id_token(config: Section, user: str) -> Credential:
 
 
 def _valid_token(config: Section) -> Credential | None:
-    found = _parse_token(config) if config.text("id-token") else None
-    return found if found and time.time() < found.expires_s else None
+    credential = _parse_token(config) if config.text("id-token") else None
+    return credential if credential and time.time() < credential.expires_s else None
 
 
 def _parse_token(config: Section) -> Credential:

@@ -70,5 +70,5 @@ def _absolute(file: str | Path) -> str:
 
 
 def _merge(fields: Mapping[str, Any], dropped: Iterable[str], given: Mapping[str, Any]) -> dict[str, Any]:
-    """The fields, with the `dropped` ones set to null, and the non-empty `given` ones on top."""
+    """Return `fields` with the `dropped` keys set to None, and then overridden by the non-empty values of `given`."""
     return {**fields, **dict.fromkeys(dropped), **{name: value for name, value in given.items() if value}}

@@ -31,7 +31,7 @@ class Proxy:
     password: str = field(repr=False)
     cas: bytes = field(default=b"", repr=False)
     is_insecure: bool = False
-    """These two are for TLS to an `https` proxy."""
+    """Whether to skip verifying an `https` proxy's certificate. Otherwise `cas` and the host's CAs are trusted."""
 
     @classmethod
     def parse(cls, text: str) -> Self:

@@ -22,7 +22,7 @@ class RenewedAddress:
     def __init__(self, address: Address, access: ClusterAccess | None, clock: Clock) -> None:
         """Add the TLS settings of `access`; None means plain HTTP. Only certificates from a kubeconfig are reloaded."""
         self._clock = clock
-        self._looked_s = clock.monotonic()
+        self._checked_s = clock.monotonic()
         self._renewed: Reread[Address] | None = None
         self._address = address
         if access is not None and (origin := access.origin) is not None:
@@ -33,8 +33,8 @@ class RenewedAddress:
 
     def current(self) -> Address:
         now_s = self._clock.monotonic()
-        if self._renewed is not None and now_s - self._looked_s >= CHECK_INTERVAL_S:
-            self._looked_s = now_s
+        if self._renewed is not None and now_s - self._checked_s >= CHECK_INTERVAL_S:
+            self._checked_s = now_s
             self._address = self._renewed.current()
         return self._address
 
@@ -50,10 +50,10 @@ def _secured(address: Address, access: ClusterAccess) -> Address:
 def _fresh(access: ClusterAccess, origin: Origin) -> ClusterAccess:
     """The access with the certificates that its kubeconfig has now. Raises ValueError."""
     try:
-        found = read_kubeconfig(origin.files[0], origin.context)
+        reread = read_kubeconfig(origin.files[0], origin.context)
     except KubeconfigError as error:
         raise ValueError(str(error)) from error
-    fresh = replace(access, certificate_authority=found.certificate_authority)
+    fresh = replace(access, certificate_authority=reread.certificate_authority)
     if not access.client_certificate:  # the client shows tokens only
         return fresh
-    return replace(fresh, client_certificate=found.client_certificate, client_key=found.client_key)
+    return replace(fresh, client_certificate=reread.client_certificate, client_key=reread.client_key)

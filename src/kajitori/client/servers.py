@@ -21,7 +21,7 @@ SKEW_MAX_S = 30.0
 
 
 def describe_skew(ahead_s: float) -> str:
-    """Describes another server's clock that is so far ahead of this machine's; empty if the difference is harmless."""
+    """Return a warning about a server whose clock is `ahead_s` ahead of this machine's; "" if that is harmless."""
     if abs(ahead_s) <= SKEW_MAX_S:
         return ""
     amount = f"{abs(ahead_s):.0f} seconds" if abs(ahead_s) < 120 else f"{abs(ahead_s) / 60:.0f} minutes"

@@ -84,8 +84,11 @@ class AccountTokens:
 
 
 class ActingWire:
-    """Sends each request as the account in ACTING: over `own` if there is none, else with the account's token over
-    `others`, whose connections carry no identity."""
+    """Sends each request as the service account that the context variable `ACTING` names.
+
+    Such requests use the account's token and the wire `others`, which has no credentials of its own. Watches, and
+    requests while `ACTING` is empty, use the wire `own`.
+    """
 
     def __init__(self, own: Wire, others: Wire, tokens: AccountTokens) -> None:
         self._own = own

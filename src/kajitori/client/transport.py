@@ -77,8 +77,11 @@ class Transport:
     async def stream(
         self, target: str, headers: Mapping[str, str] | None = None
     ) -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
-        """Sends a GET over a connection that nothing else uses afterwards. It takes a kept one if there is any: a watch
-        follows a list, and a TLS connection takes 60 kB at each end."""
+        """Send a GET, and yield the status and the chunks of the body. The connection is closed afterwards.
+
+        An idle connection is reused if there is one, such as that of the list before a watch: each TLS connection takes
+        60 kB at both ends.
+        """
         connection, status, _ = await self._open_stream(target, headers or {})
         self._streams.add(connection)
         try:
@@ -124,9 +127,9 @@ class Transport:
             head = self._head(method, target, body, headers)
             again = method in SAFE_METHODS  # a write whose response was lost may have been applied
             address = self.address
-            connection, status, responded = await self._idle.request(address, head, body, again=again)
+            connection, status, response_headers = await self._idle.request(address, head, body, again=again)
             try:
-                response = WireResponse(status, responded, await connection.body())
+                response = WireResponse(status, response_headers, await connection.body())
             except BaseException:
                 connection.close()
                 raise

@@ -14,9 +14,11 @@ def accept_common_names() -> None:
 
 
 def trusting(cas: bytes, *, with_host_cas: bool = False) -> ssl.SSLContext:
-    """A context that verifies servers as Go does: by these CAs (PEM), or by the host's when there are none.
+    """Return a TLS context that verifies servers as Go does, against the CAs in the PEM bundle `cas`.
 
-    Raises ValueError if `cas` has only other text, which must not come to mean "no CAs"."""
+    The host's CAs are trusted if `cas` is empty, or `with_host_cas` is set. Raises ValueError if `cas` is not empty but
+    has no certificate, so that a damaged bundle never falls back to the host's CAs.
+    """
     # cryptography is slow to import, and the playground has no TLS.
     from kajitori.client.server_certificates.context import VerifyingContext
 

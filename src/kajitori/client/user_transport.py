@@ -56,15 +56,15 @@ class UserTransport(Transport):
     async def _open_stream(self, target: str, headers: Mapping[str, str]) -> tuple[Connection, int, dict[str, str]]:
         for retries in range(RETRIES_MAX + 1):
             used = await self._update_credential()
-            connection, status, responded = await super()._open_stream(target, headers)
+            connection, status, response_headers = await super()._open_stream(target, headers)
             try:
-                if retries == RETRIES_MAX or not await self._prepare_retry(status, responded, used):
+                if retries == RETRIES_MAX or not await self._prepare_retry(status, response_headers, used):
                     break
             except BaseException:
                 connection.close()
                 raise
             connection.close()
-        return connection, status, responded
+        return connection, status, response_headers
 
     async def upgrade(
         self, target: str, headers: Mapping[str, str]
@@ -94,7 +94,11 @@ class UserTransport(Transport):
         return credential
 
     def _use(self, access: ClusterAccess) -> None:
-        """Switch to new credentials. Another certificate makes another address, so kept connections are not reused."""
+        """Switch to new credentials.
+
+        A new client certificate also gives a new `Address`, so idle connections with the old certificate are not
+        reused.
+        """
         if access.client_certificate != self.access.client_certificate:
             try:
                 self._server = RenewedAddress(self.address, access, self._clock)

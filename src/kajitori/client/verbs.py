@@ -68,13 +68,13 @@ class WireClient(Client):
             "continue": continue_token,
             "resourceVersion": resource_version,
         }
-        found = await self._call("GET", _path(resource, namespace), query)
-        items = found.get("items") or []
+        document = await self._call("GET", _path(resource, namespace), query)
+        items = document.get("items") or []
         api_version, kind = resource.api_version, resource.kind
         for item in items:
             item.setdefault("apiVersion", api_version)
             item.setdefault("kind", kind)
-        metadata = found.get("metadata") or {}
+        metadata = document.get("metadata") or {}
         return ObjectList(items, metadata.get("resourceVersion", ""), metadata.get("continue", ""))
 
     async def create(

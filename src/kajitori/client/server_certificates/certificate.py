@@ -28,11 +28,11 @@ class Untrusted(ssl.SSLCertVerificationError):
 
 def read_bundle(pem: bytes) -> list[x509.Certificate]:
     """The certificates of a PEM text. Other text and damaged blocks are skipped, as Go skips them."""
-    found = []
+    certificates = []
     for block in _PEM_BLOCK.findall(pem):
         with suppress(*MALFORMED):
-            found.append(x509.load_pem_x509_certificate(block))
-    return found
+            certificates.append(x509.load_pem_x509_certificate(block))
+    return certificates
 
 
 def extension(certificate: x509.Certificate, kind: type[E]) -> E | None:
@@ -43,6 +43,6 @@ def extension(certificate: x509.Certificate, kind: type[E]) -> E | None:
 
 
 def common_name(certificate: x509.Certificate) -> str:
-    """Empty if the subject has none."""
+    """Return the Common Name of the certificate's subject, or "" if it has none."""
     names = certificate.subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
     return str(names[-1].value) if names else ""

@@ -59,20 +59,20 @@ def verify_server(
 
     `sent` has the server's certificate first, then possible intermediates in any order, all as DER."""
     try:
-        own, *intermediates = (_parse(each) for each in sent)
-        _check_validity(own, now)
-        _check_key(own)
-        if not (accepts_common_name and names.is_only_common_name(own, host)):
-            names.check_host(own, host)
-        if own in trusted:  # it is pinned
-            _check_usage(own)
+        leaf, *intermediates = (_parse(each) for each in sent)
+        _check_validity(leaf, now)
+        _check_key(leaf)
+        if not (accepts_common_name and names.is_only_common_name(leaf, host)):
+            names.check_host(leaf, host)
+        if leaf in trusted:  # it is pinned
+            _check_usage(leaf)
         else:
-            _Search(trusted, Pool(intermediates), now).complete((own,))
+            _Search(trusted, Pool(intermediates), now).complete((leaf,))
     except Untrusted:
         raise
     except (*MALFORMED, UnsupportedAlgorithm) as error:
         raise Untrusted(f"malformed certificate: {error}") from error
-    return own
+    return leaf
 
 
 class _Search:
@@ -85,7 +85,10 @@ class _Search:
         self._signatures_left = SIGNATURES_MAX
 
     def complete(self, path: Path) -> None:
-        """Raises Untrusted, with the most telling reason, unless the path can be continued validly."""
+        """Extend `path` with issuers until it is a valid chain to a trusted CA.
+
+        If no issuer leads to one, raise Untrusted with the most informative of their errors.
+        """
         name = path[-1].issuer
         reasons: list[Untrusted] = []
         for issuer in (*self._trusted.named(name), *self._intermediates.named(name)):

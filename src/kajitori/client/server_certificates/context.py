@@ -19,7 +19,10 @@ log = logging.getLogger(__name__)
 
 
 class _VerifiedStream(ssl.SSLObject):
-    """The kind that asyncio and uvloop use. OpenSSL would also shake hands within `read` or `write`."""
+    """The TLS connection of asyncio and uvloop, which verifies the server during the handshake.
+
+    `read` and `write` force the handshake first, because OpenSSL would otherwise do it implicitly, without the check.
+    """
 
     _is_verified = False
 
@@ -40,7 +43,7 @@ class _VerifiedStream(ssl.SSLObject):
 
 
 class _VerifiedSocket(ssl.SSLSocket):
-    """The blocking kind. It shakes hands as soon as it is connected."""
+    """A blocking TLS socket that verifies the server during the handshake, and closes itself if that fails."""
 
     def do_handshake(self, block: bool = False) -> None:
         super().do_handshake(block)
@@ -52,7 +55,7 @@ class _VerifiedSocket(ssl.SSLSocket):
 
 
 class VerifyingContext(ssl.SSLContext):
-    """Use `trusted_cas.trusting` to make one."""
+    """A client's TLS context that verifies servers by Go's rules. Use `trusted_cas.trusting` to make one."""
 
     sslobject_class = _VerifiedStream
     sslsocket_class = _VerifiedSocket
@@ -82,7 +85,10 @@ class VerifyingContext(ssl.SSLContext):
         return connection
 
     def verify_peer(self, connection: ssl.SSLObject | ssl.SSLSocket) -> None:
-        """Raises Untrusted. A resumed session has no certificates, so it is rejected; no caller resumes one."""
+        """Verify the certificates that the server sent in the handshake. Raises Untrusted.
+
+        A resumed TLS session has no certificates, and would be rejected; no caller resumes sessions.
+        """
         host = connection.server_hostname
         # Python 3.13 made this method public; before, only the object within has it.
         sent = cast(Any, connection)._sslobj.get_unverified_chain()

@@ -11,8 +11,10 @@ from kajitori.client.server_certificates.certificate import read_bundle
 
 
 def read_host_cas() -> tuple[x509.Certificate, ...]:
-    """Those of OpenSSL's default file and directory, which SSL_CERT_FILE and SSL_CERT_DIR replace, and of Windows'
-    store. As in Go, a process reads them once."""
+    """Return the CA certificates that this machine trusts. As in Go, a process reads them only once.
+
+    They come from OpenSSL's default file and directory (or SSL_CERT_FILE and SSL_CERT_DIR), and from Windows' store.
+    """
     paths = ssl.get_default_verify_paths()
     return _read(paths.cafile, paths.capath)
 

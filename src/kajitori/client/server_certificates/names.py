@@ -70,7 +70,10 @@ def _not_authorized(reason: str) -> Untrusted:
 
 
 def _is_comparable(name: x509.GeneralName) -> bool:
-    """False for the spellings with which a name could slip past an excluded subtree."""
+    """Whether a name is in a form that can be checked against name constraints.
+
+    Empty DNS labels, an IP address as a URI's host, and IPv4-mapped addresses could slip past an excluded subtree.
+    """
     if isinstance(name, x509.UniformResourceIdentifier):
         host = urlsplit(name.value).hostname or ""
         return all(host.split(".")) and _parse_address(host) is None
