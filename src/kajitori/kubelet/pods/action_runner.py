@@ -58,6 +58,8 @@ SLOW_ALLOCATION_S = 30.0
 
 
 class PodActions:
+    """Performs the actions that `lifecycle.decide` plans for one pod, through the container runtime."""
+
     def __init__(self, context: NodeContext, state: PodState, record_event: RecordEvent) -> None:
         self._context = context
         self._state = state
@@ -68,7 +70,7 @@ class PodActions:
         self._notes.load()
         self.starter = ContainerStarter(context, state, self._volumes.volumes)
         self.allocating: asyncio.Task[None] | None = None
-        """The task that waits for device plugins, which may be cancelled meanwhile."""
+        """The task that is waiting for a device plugin, if any. The worker cancels it when the pod ends."""
 
     @property
     def volumes(self) -> Mapping[str, MountedVolume]:
@@ -174,7 +176,11 @@ class PodActions:
             raise ActionFailed from None
 
     async def _user_range(self, handler: str) -> UserRange | None:
-        """The pod's own user ids, if it asks for some. Raises NoUserNamespace: it must not run with the node's."""
+        """Return the range of user IDs for a pod with `hostUsers: false`, or None for other pods.
+
+        Raises NoUserNamespace if the runtime does not support that, because such a pod must not run with the node's
+        IDs.
+        """
         if not has_own_users(self._state.pod):
             return None
         reject_without_support(handler, (await self._context.runtime.health()).handlers.get(handler))
@@ -203,7 +209,7 @@ class PodActions:
 
         context = self._context
         make_pod_logs(context.config, self._state.pod)
-        await self._widen_pod()
+        await self._update_pod_cgroup_before_start()
         await self._wait_for_guard(action.name)
         try:
             container_id = await self.starter.start(action, record_event)
@@ -216,9 +222,10 @@ class PodActions:
         await self._post_start(action, container_id)
 
     async def _wait_for_guard(self, container: str) -> None:
-        """Wait until the pod's NetworkPolicies are in force, so that no packet leaves before. Raises ActionFailed.
+        """Wait until the pod's NetworkPolicies are enforced, so that it cannot send packets before that.
 
-        Only the first container of a sandbox waits: a restart must not depend on the API server.
+        Only the first container of a sandbox waits, because a restart must not depend on the API server. Raises
+        ActionFailed.
         """
         guard, ips = self._context.guard, self.starter.pod_ips
         if guard is None or not ips or self._state.has_used_sandbox:
@@ -230,10 +237,13 @@ class PodActions:
         self._state.waiting[container] = Waiting("ContainerCreating", problem)
         raise ActionFailed
 
-    async def _widen_pod(self) -> None:
-        """Update the pod's cgroup, because the pod may have been resized since its sandbox was made, and a container
-        gets no more than its pod. While other containers run with their old limits, the pod has none of its own: the
-        new ones may be too narrow."""
+    async def _update_pod_cgroup_before_start(self) -> None:
+        """Apply the pod's current resources to its cgroup, before a container starts.
+
+        The pod may have been resized since its sandbox was created, and its old limits would cap the container. If
+        other containers still run with their old resources, the pod's limits are lifted instead, because the new ones
+        could be too low for them.
+        """
         state, resources = self._state, self._pod_resources()
         if outdated_amounts(state):
             resources = replace(resources, cpu_quota=0, memory_limit_bytes=0)
@@ -264,7 +274,10 @@ class PodActions:
             await self._end_at_once(container_id, action.name)
 
     async def _end_at_once(self, container_id: str, name: str) -> None:
-        """End the container while it is still starting, so that it never counts as one that runs well."""
+        """Stop a container whose postStart hook has failed.
+
+        This happens within the start action, so that the container is never reported as started or ready.
+        """
         self._state.stops[container_id] = StopReason.POST_START
         self._notes.save()
         self._record_event("Normal", "Killing", STOP_RULES[StopReason.POST_START].message, name)
@@ -284,22 +297,25 @@ class PodActions:
 
     def _pod_resources(self) -> Resources:
         config = self._context.config
-        found = pod_level_resources(self._state.pod, config.pod_pids_limit)
+        resources = pod_level_resources(self._state.pod, config.pod_pids_limit)
         has_quota = config.limits_cpu and not self._context.devices.has_exclusive_cpus(self._state.pod)
-        return found if has_quota else replace(found, cpu_quota=0)
+        return resources if has_quota else replace(resources, cpu_quota=0)
 
     async def _resize(self, action: ResizeContainer) -> None:
-        """Resize one container. Meanwhile the pod has no limits of its own: the new ones may be too narrow for a
-        container that still has its old ones, and the kernel would kill it."""
+        """Change the CPU and memory of a running container.
+
+        The pod's cgroup limits are lifted during the change. The new ones could be too low for a container that still
+        has its old resources, and the kernel would kill it.
+        """
         context, state = self._context, self._state
         container = container_named(state.spec, action.name)
         if container is None:
             return
-        if why := await self._too_full(action, container):
-            if why != state.resize_error:
-                message = resize_message("error", state.pod, state.resize_generation, why)
+        if problem := await self._memory_shrink_problem(action, container):
+            if problem != state.resize_error:
+                message = resize_message("error", state.pod, state.resize_generation, problem)
                 self._record_event("Warning", "ResizeError", message)
-            state.resize_error = why
+            state.resize_error = problem
             raise ActionFailed
         state.resize_error = ""
         wanted = resizable(state.pod, container)
@@ -311,20 +327,23 @@ class PodActions:
         await self._limit_pod(self._pod_resources())
         state.resized[action.container_id] = wanted
 
-    async def _too_full(self, action: ResizeContainer, container: Object) -> str:
-        """The reason why the container or its pod cannot have less memory now; "" when they can."""
+    async def _memory_shrink_problem(self, action: ResizeContainer, container: Object) -> str:
+        """Return an error message if the resize lowers a memory limit below the current usage; otherwise "".
+
+        Both the container's limit and the pod's are checked.
+        """
         running = list(self._state.running())
         record = next((record for record in running if record.id == action.container_id), None)
-        have = applied(record, self._state.resized) if record else None
-        want = resizable(self._state.pod, container)
-        is_narrower = shrinks_memory(have, want)
-        if not is_narrower and not shrinks_memory(have, want, "pod limits"):
+        current = applied(record, self._state.resized) if record else None
+        wanted = resizable(self._state.pod, container)
+        lowers_container_limit = shrinks_memory(current, wanted)
+        if not lowers_container_limit and not shrinks_memory(current, wanted, "pod limits"):
             return ""
         used = {usage.container_id: usage.memory_usage_bytes for usage in await self._context.runtime.usage()}
         limits = {"pod": (self._pod_resources().memory_limit_bytes, sum(used.get(each.id, 0) for each in running))}
-        if is_narrower:
-            own = container_resources(self._state.pod, container, self._context.cgroups).memory_limit_bytes
-            limits[f'container "{action.name}"'] = own, used.get(action.container_id, 0)
+        if lowers_container_limit:
+            container_limit = container_resources(self._state.pod, container, self._context.cgroups).memory_limit_bytes
+            limits[f'container "{action.name}"'] = container_limit, used.get(action.container_id, 0)
         return exceeded(limits)
 
     # --- ending
@@ -345,7 +364,7 @@ class PodActions:
         self._state.pre_stopped[action.container_id] = True
 
     async def _remove_container(self, container_id: str) -> None:
-        """Remove an ended run with its log. After a restart of all containers, the log stays."""
+        """Remove an exited container and its log. During a restart of all containers, the log is kept."""
         state = self._state
         await self._context.runtime.remove_container(container_id)
         for record in (record for records in state.containers.values() for record in records):

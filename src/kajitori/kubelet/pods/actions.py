@@ -78,7 +78,10 @@ class PreStop:
 
 @dataclass(frozen=True, slots=True)
 class StopContainer:
-    """Send SIGTERM, and SIGKILL after `grace_s`. A deadline that has moved makes it another action."""
+    """Send SIGTERM, and SIGKILL after `grace_s`.
+
+    The deadline is part of the key, so that a shortened grace period starts a new stop while the first still waits.
+    """
 
     container_id: str
     name: str
@@ -113,7 +116,7 @@ class RemoveContainer:
 
 @dataclass(frozen=True, slots=True)
 class TearDown:
-    """Free these holdings of a pod in which nothing runs any more."""
+    """Release these resources (volumes, devices, cgroup and so on) of a pod in which nothing runs any more."""
 
     holdings: tuple[Holding, ...]
     key = "teardown"

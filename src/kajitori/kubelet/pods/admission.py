@@ -44,9 +44,9 @@ def rejection(
     return (
         _forbidden_sysctl(pod, host.unsafe_sysctls)
         or _wrong_system(pod, node)
-        or _lack(pod, others, allocatable, node)
-        or _unconfined(pod, host)
-        or _unmapped(pod, host.ids)
+        or _does_not_fit(pod, others, allocatable, node)
+        or _unenforceable_apparmor(pod, host)
+        or _unmapped_ids(pod, host.ids)
     )
 
 
@@ -73,7 +73,7 @@ def _wrong_system(pod: Object, node: Object | None) -> tuple[str, str] | None:
     return None
 
 
-def _unconfined(pod: Object, host: HostFeatures) -> tuple[str, str] | None:
+def _unenforceable_apparmor(pod: Object, host: HostFeatures) -> tuple[str, str] | None:
     """Reject a pod whose AppArmor profile could not be enforced, instead of ignoring the profile."""
     contexts = [pod["spec"].get("securityContext"), *(c.get("securityContext") for c in containers_of(pod["spec"]))]
     profiles = [context["appArmorProfile"] for context in contexts if context and context.get("appArmorProfile")]
@@ -82,7 +82,11 @@ def _unconfined(pod: Object, host: HostFeatures) -> tuple[str, str] | None:
     return None
 
 
-def _unmapped(pod: Object, ids: int) -> tuple[str, str] | None:
+def _unmapped_ids(pod: Object, ids: int) -> tuple[str, str] | None:
+    """Return the reason and message if the pod needs a user or group ID that a rootless node lacks; otherwise None.
+
+    `ids` is the number of IDs that the node has.
+    """
     if ids == ALL_IDS:
         return None
     limit = f"this rootless node has only the ids 0 to {ids - 1}"
@@ -102,18 +106,22 @@ def _node_requests(pod: Object) -> dict[str, int]:
     return {name: amount for name, amount in pod_requests(pod).items() if name not in claimed}
 
 
-def _lack(
+def _does_not_fit(
     pod: Object, others: Iterable[Object], allocatable: Mapping[str, str], node: Object | None
 ) -> tuple[str, str] | None:
-    held = list(others)
+    """Return the reason and message if the pod fails one of the scheduler's checks on this node; otherwise None.
+
+    It checks the number of pods, resource requests, node affinity, host ports and NoExecute taints.
+    """
+    admitted = list(others)
     limit = int(allocatable.get("pods", "110"))
-    if len(held) + 1 > limit:
+    if len(admitted) + 1 > limit:
         return (
             "OutOfpods",
-            f"Node didn't have enough resource: pods, requested: 1, used: {len(held)}, capacity: {limit}",
+            f"Node didn't have enough resource: pods, requested: 1, used: {len(admitted)}, capacity: {limit}",
         )
     used: dict[str, int] = {}
-    for other in held:
+    for other in admitted:
         for name, number in _node_requests(other).items():
             used[name] = used.get(name, 0) + number
     for name, wanted in _node_requests(pod).items():
@@ -129,7 +137,7 @@ def _lack(
     if node is not None and not matches_affinity(pod["spec"], node):
         return AFFINITY, "Predicate NodeAffinity failed: node(s) didn't match Pod's node affinity/selector"
     ports = host_ports(pod["spec"])
-    if ports and host_ports_clash(ports, [port for other in held for port in host_ports(other["spec"])]):
+    if ports and host_ports_clash(ports, [port for other in admitted for port in host_ports(other["spec"])]):
         return "NodePorts", "Predicate NodePorts failed: node(s) didn't have free ports for the requested pod ports"
     if node is not None and untolerated(pod["spec"], taints_of(node), ("NoExecute",)):
         return "TaintToleration", "Predicate TaintToleration failed: node(s) had taints that the pod didn't tolerate"

@@ -28,7 +28,7 @@ from kajitori.kubelet.runtime.log_lines import LogEntry
 logger = logging.getLogger(__name__)
 
 PAUSE_S = 0.25
-"""After a round, so that the cache shows its writes, and a change that is undone at once makes no busy loop."""
+"""The pause after each sync. It lets the cache see the writes, and prevents a busy loop if someone undoes them."""
 RETRY = Backoff(initial_s=1.0, max_s=60.0)
 _CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 
@@ -58,7 +58,10 @@ class MirroredComponent:
     read_log: Callable[[LogQuery], AsyncGenerator[list[LogEntry], None]]
 
     def log_query(self, tail_lines: int | None, *, follow: bool, previous: bool) -> LogQuery:
-        """A log covers all runs, and with `previous` those before the latest. Raises ValueError."""
+        """Return the query for `kubectl logs`. Raises ValueError for `previous` if the component has never restarted.
+
+        A component has one log for all its runs. `previous` selects the part before the latest start.
+        """
         if not previous:
             return LogQuery(tail_lines, follow)
         run = self.observe()
@@ -68,16 +71,17 @@ class MirroredComponent:
 
 
 def _labels(name: str) -> Mapping[str, str]:
-    """Those of kubeadm."""
+    """Return the labels that kubeadm gives to this component's pod."""
     return {"component": name, "tier": "control-plane"} if name in _CONTROL_PLANE else {"k8s-app": name}
 
 
 def _image(component: MirroredComponent) -> str:
-    """No registry can have this domain (RFC 2606)."""
+    """Return a placeholder image name. Its domain is reserved (RFC 2606), so no registry can serve it."""
     return f"kajitori.invalid/process/{component.name}:{__version__}"
 
 
 def mirror_pod(component: MirroredComponent, node: Object) -> Object:
+    """Build the mirror pod that represents a component on this node."""
     digest = sha256(f"{_image(component)} {uid_of(node)}".encode()).hexdigest()[:32]
     metadata = {
         "name": f"{component.name}-{name_of(node)}",
@@ -143,7 +147,10 @@ def _pod_ips(node: Object) -> list[Object]:
 
 
 class ComponentPods:
-    """`pods` and `nodes` have at least those of this node."""
+    """Creates the mirror pods of a node's components, and keeps their status up to date.
+
+    The informers `pods` and `nodes` must include this node and its pods.
+    """
 
     def __init__(
         self,
@@ -172,7 +179,7 @@ class ComponentPods:
         return key_of(pod) in self.components and is_component_pod(pod)
 
     def find(self, namespace: str, name: str) -> MirroredComponent | None:
-        """None also if a user's pod has taken a component's name."""
+        """Return the component that this pod mirrors; None for any other pod, even one with a component's name."""
         key = ObjectKey(namespace, name)
         pod = self._pods.get(key)
         return self.components[key] if pod is not None and self.owns(pod) else None

@@ -27,23 +27,29 @@ class ContainerMounts:
         self._recursive_read_only = recursive_read_only
 
     async def mounts(self, container: Object, environment: Mapping[str, str]) -> list[Mount]:
-        """Raises ConfigProblem or WrongSubPath."""
+        """Return the runtime's mounts for a container's `volumeMounts`. Raises ConfigProblem or WrongSubPath.
+
+        One volume mount can expand into several mounts. Those that lie within a more deeply nested volume mount are
+        left out.
+        """
         wanted = enumerate(container.get("volumeMounts") or ())
         try:
-            found = [await self._mount(container["name"], index, mount, environment) for index, mount in wanted]
+            expanded = [await self._mount(container["name"], index, mount, environment) for index, mount in wanted]
         except OSError as error:
             raise ConfigProblem(f"cannot prepare the node's files: {error}") from error
-        targets = [Path(mounts[0].container_path) for mounts in found]
+        targets = [Path(mounts[0].container_path) for mounts in expanded]
         return [
             mount
-            for own, mounts in zip(targets, found, strict=True)
+            for target, mounts in zip(targets, expanded, strict=True)
             for mount in mounts
-            if not any(own in other.parents and Path(mount.container_path).is_relative_to(other) for other in targets)
+            if not any(
+                target in other.parents and Path(mount.container_path).is_relative_to(other) for other in targets
+            )
         ]
 
     def devices(self, container: Object) -> tuple[Device, ...]:
-        """Raises ConfigProblem."""
-        found = []
+        """Return the block devices for a container's `volumeDevices`. Raises ConfigProblem."""
+        devices = []
         for device in container.get("volumeDevices") or ():
             path = self._volumes.devices.get(device["name"])
             if path is None:
@@ -51,16 +57,19 @@ class ContainerMounts:
                     f'cannot find volume "{device["name"]}" to pass into container "{container["name"]}"'
                 )
             permissions = "r" if device["name"] in self._volumes.read_only else "mrw"
-            found.append(Device(device["devicePath"], str(path), permissions))
-        return tuple(found)
+            devices.append(Device(device["devicePath"], str(path), permissions))
+        return tuple(devices)
 
     async def _mount(self, container: str, index: int, mount: Object, environment: Mapping[str, str]) -> list[Mount]:
-        """A directory of the node may need further mounts below the first."""
+        """Return the runtime's mounts for one entry of `volumeMounts`.
+
+        That is usually one mount, but a directory of the node can need further mounts below it.
+        """
         name, target = mount["name"], mount["mountPath"]
         path = self._volumes.paths.get(name)
         if path is None:
             raise ConfigProblem(f'cannot find volume "{name}" to mount into container "{container}"')
-        found = Mount(
+        base_mount = Mount(
             target if target.startswith("/") else "/" + target,
             str(path),
             bool(mount.get("readOnly")) or name in self._volumes.read_only,
@@ -72,12 +81,14 @@ class ContainerMounts:
         if node_path and (files := self._volumes.node_files()):
             node_path, relative = files.descend(node_path, relative)
             if not relative:
-                return list(files.expand(node_path, found))
+                return list(files.expand(node_path, base_mount))
             files.check_creation(node_path / relative)
-            found = next(files.expand(node_path, found))
+            base_mount = next(files.expand(node_path, base_mount))
         if relative:
-            path = await in_own_thread(lambda: self._sub_path(container, index, name, Path(found.host_path), relative))
-        return [replace(found, host_path=str(path))]
+            path = await in_own_thread(
+                lambda: self._sub_path(container, index, name, Path(base_mount.host_path), relative)
+            )
+        return [replace(base_mount, host_path=str(path))]
 
     def _sub_path(self, container: str, index: int, volume: str, root: Path, relative: str) -> Path:
         """Mount a part of a volume on the node, for the runtime to mount it into the container. Returns where it is."""

@@ -27,7 +27,7 @@ Placed = TypeVar("Placed", Mount, Device)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Resolved:
-    """The values that are found out for a container before it is made."""
+    """The inputs for a container's configuration that must be looked up first, such as its image and environment."""
 
     image: str
     attempt: int
@@ -63,7 +63,10 @@ def log_path(container: str, attempt: int) -> str:
 
 
 def _by_path(added: Iterable[Placed], but: Iterable[Placed]) -> list[Placed]:
-    """Several devices may add the same path, and the container's own volumes take precedence."""
+    """Return the `added` mounts or devices, one per container path, without the paths that `but` already uses.
+
+    Several allocated devices may add the same path, and the container's own volumes take precedence.
+    """
     taken = {each.container_path for each in but}
     return list({each.container_path: each for each in added if each.container_path not in taken}.values())
 

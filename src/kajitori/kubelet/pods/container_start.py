@@ -103,17 +103,24 @@ class ContainerStarter:
         return await self._create_and_start(pod, container, resolved, sandbox, record_event)
 
     def watch_references(self) -> None:
-        """Watch the ConfigMaps and Secrets that a start of the pod's containers reads. For containers that an earlier
-        agent has started, a restart would otherwise have to ask the API server."""
+        """Start watching the ConfigMaps and Secrets that the pod's containers need in order to start.
+
+        Call this for a pod that was running before the node agent restarted. Otherwise, restarting one of its
+        containers would depend on the API server.
+        """
         pod = self._state.pod
-        found = {reference for container in containers_of(pod["spec"]) for reference in _references(container)}
-        found |= {("Secret", each["name"]) for each in pod["spec"].get("imagePullSecrets") or () if each.get("name")}
-        for kind, name in sorted(found):
+        references = {reference for container in containers_of(pod["spec"]) for reference in _references(container)}
+        references |= {
+            ("Secret", each["name"]) for each in pod["spec"].get("imagePullSecrets") or () if each.get("name")
+        }
+        for kind, name in sorted(references):
             self._context.objects.watch(uid_of(pod), _RESOURCES[kind], namespace_of(pod), name)
 
     async def _restore_volumes(self, pod: Object, container: Object, record_event: RecordEvent) -> None:
-        """Set up those of the container's volumes again whose directory has vanished. The runtime would silently make
-        an empty one."""
+        """Set up each of the container's volumes again if its directory has disappeared.
+
+        Otherwise the runtime would silently mount a new, empty directory.
+        """
         used = {use["name"] for field in USES for use in container.get(field) or ()}
         try:
             for name in sorted(used):
@@ -127,19 +134,21 @@ class ContainerStarter:
         self, pod: Object, container: Object, resolved: Resolved, sandbox: SandboxRecord, record_event: RecordEvent
     ) -> str:
         context = self._context
-        box = sandbox_config(
+        sandbox_settings = sandbox_config(
             pod, sandbox.attempt, context.config, context.host_dns(), sandbox.runtime_handler, self._users(pod)
         )
-        (Path(box.log_directory) / container["name"]).mkdir(parents=True, exist_ok=True)
+        (Path(sandbox_settings.log_directory) / container["name"]).mkdir(parents=True, exist_ok=True)
         try:
             config = container_config(pod, container, resolved)
-            container_id = await _whole(context.runtime.create_container(sandbox.id, config, box))
+            container_id = await _finish_despite_cancellation(
+                context.runtime.create_container(sandbox.id, config, sandbox_settings)
+            )
         except RuntimeFailure as error:
             record_event("Warning", "Failed", f"Error: {error.description}")
             raise StartProblem("CreateContainerError", error.description, CREATE_RETRY_S) from None
         record_event("Normal", "Created", "Container created")
         try:
-            await _whole(context.runtime.start_container(container_id))
+            await _finish_despite_cancellation(context.runtime.start_container(container_id))
         except RuntimeFailure as error:
             record_event("Warning", "Failed", f"Error: {error.description}")
             raise StartProblem("RunContainerError", error.description, None) from None
@@ -187,8 +196,11 @@ class ContainerStarter:
         return noted_range(self._context.config.pods_dir, uid_of(pod)) if has_own_users(pod) else None
 
     async def _handler_features(self, pod: Object, container: Object, handler: str) -> HandlerFeatures:
-        """The features of the runtime, asked for only if the container depends on them. Raises ConfigProblem,
-        RuntimeFailure."""
+        """Return the features of the runtime handler. Raises ConfigProblem, RuntimeFailure.
+
+        The runtime is asked only if the pod uses strict supplemental groups or the container a recursive read-only
+        mount.
+        """
         strict = has_strict_groups(pod)
         if not strict and not any(mount.get("recursiveReadOnly") for mount in container.get("volumeMounts") or ()):
             return HandlerFeatures()
@@ -198,17 +210,16 @@ class ContainerStarter:
         return health.handlers.get(handler, HandlerFeatures())
 
     async def _environment(self, pod: Object, container: Object) -> dict[str, str]:
-        """The container's variables. ConfigMaps and Secrets are fetched first, so that the code with the rules need not
-        wait for anything."""
+        """Return the container's environment variables, after fetching the ConfigMaps and Secrets that they use."""
         namespace = namespace_of(pod)
-        found: dict[tuple[str, str], Object | None] = {}
+        objects: dict[tuple[str, str], Object | None] = {}
         for kind, name in _references(container):
-            found[kind, name] = await self._context.objects.get(uid_of(pod), _RESOURCES[kind], namespace, name)
+            objects[kind, name] = await self._context.objects.get(uid_of(pod), _RESOURCES[kind], namespace, name)
         links = pod["spec"].get("enableServiceLinks", True)
         return container_environment(
             container,
             services=service_variables(self._context.services(), namespace, links=links),
-            lookup=lambda kind, name: found.get((kind, name)),
+            lookup=lambda kind, name: objects.get((kind, name)),
             field=self.field,
             resource=lambda reference: self.resource(reference, container),
             file=self._env_file,
@@ -246,7 +257,10 @@ class ContainerStarter:
         return resource_field(container, limits, reference["resource"], divisor, self._context.allocatable)
 
     def _message_file(self, pod: Object, container: Object) -> str:
-        """A new empty file that the container may write, whatever user it runs as."""
+        """Create an empty file for the termination message, writable by any user, and return its path on the node.
+
+        Returns "" if the container has no `terminationMessagePath`.
+        """
         if not container.get("terminationMessagePath"):
             return ""
         directory = self._context.config.pod_dir(uid_of(pod)) / "containers" / container["name"]
@@ -257,7 +271,7 @@ class ContainerStarter:
         return str(path)
 
     def _with_files(self, pod: Object, container: Object, mounts: list[Mount], message_file: str) -> tuple[Mount, ...]:
-        """The mounts of the volumes, and of the files that every container gets."""
+        """Return the mounts with /etc/hosts and the termination message file added."""
         targets = {mount.container_path.rstrip("/") for mount in mounts}
         if "/etc/hosts" not in targets and (self.pod_ips or pod["spec"].get("hostNetwork")):
             mounts.append(Mount("/etc/hosts", str(self._hosts_file(pod)), relabel=True))
@@ -270,17 +284,19 @@ class ContainerStarter:
         path.parent.mkdir(parents=True, exist_ok=True)
         hostname, domain = pod_hostname(pod, self._context.config.cluster_domain)
         hosts, config = Path("/etc/hosts"), self._context.config
-        found = hosts.read_text(errors="replace") if hosts.exists() else ""
-        text = hosts_text(pod, self.pod_ips, hostname, domain, with_node(found, config.node_ip, config.node_name))
+        node_hosts = hosts.read_text(errors="replace") if hosts.exists() else ""
+        text = hosts_text(pod, self.pod_ips, hostname, domain, with_node(node_hosts, config.node_ip, config.node_name))
         with path.open("w") as file:
             file.write(text)
             os.fchmod(file.fileno(), 0o644)
         return path
 
 
-async def _whole(call: Coroutine[Any, Any, Response]) -> Response:
-    """Let a call finish once it has begun, even if its container is no longer wanted: when a call is cancelled, the
-    runtime kills what it is just making."""
+async def _finish_despite_cancellation(call: Coroutine[Any, Any, Response]) -> Response:
+    """Await a call to the runtime. If the caller is cancelled, let the call finish before passing that on.
+
+    Cancelling the call itself would make the runtime kill the container that it is creating or starting.
+    """
     task = asyncio.ensure_future(call)
     try:
         return await asyncio.shield(task)
@@ -291,14 +307,14 @@ async def _whole(call: Coroutine[Any, Any, Response]) -> Response:
 
 def _references(container: Object) -> set[tuple[str, str]]:
     """The kind and name of each ConfigMap and Secret from which the container gets variables."""
-    found = set()
+    references = set()
     for source in container.get("envFrom") or ():
         for key, kind in (("configMapRef", "ConfigMap"), ("secretRef", "Secret")):
             if reference := source.get(key):
-                found.add((kind, reference["name"]))
+                references.add((kind, reference["name"]))
     for variable in container.get("env") or ():
         origin = variable.get("valueFrom") or {}
         for key, kind in (("configMapKeyRef", "ConfigMap"), ("secretKeyRef", "Secret")):
             if reference := origin.get(key):
-                found.add((kind, reference["name"]))
-    return found
+                references.add((kind, reference["name"]))
+    return references

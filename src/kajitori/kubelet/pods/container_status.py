@@ -19,7 +19,7 @@ def container_id(record: ContainerRecord) -> str:
 
 def terminated(record: ContainerRecord) -> Object:
     reason = record.reason or ("Completed" if record.exit_code == 0 else "Error")
-    found: Object = {
+    state: Object = {
         "exitCode": record.exit_code,
         "reason": reason,
         # A container that could not be started shows the epoch, as upstream's does.
@@ -28,8 +28,8 @@ def terminated(record: ContainerRecord) -> Object:
         "containerID": container_id(record),
     }
     if record.message:
-        found["message"] = record.message
-    return {key: value for key, value in found.items() if value is not None}
+        state["message"] = record.message
+    return {key: value for key, value in state.items() if value is not None}
 
 
 def _default_waiting(state: PodState) -> Waiting:
@@ -81,14 +81,17 @@ def _mount_status(mount: Object, record: ContainerRecord | None) -> Object:
 
 
 def _resources(state: PodState, container: Object, newest: ContainerRecord | None) -> Object:
-    """The resources that the node has set aside, and those that the container really has. `resources` is present even
-    when it is empty: it says that this node can resize."""
+    """Return the `resources` and `allocatedResources` fields of a container's status.
+
+    `resources` is what the container really has. It is present even if empty, because it shows that this node supports
+    in-place resize.
+    """
     if newest is None:
         return {}
     wanted = container.get("resources") or {}
-    have = applied(newest, state.resized) if newest.state is ContainerState.RUNNING else None
-    found: Object = {"resources": in_force(wanted, have)}
-    return found | ({"allocatedResources": wanted["requests"]} if wanted.get("requests") else {})
+    current = applied(newest, state.resized) if newest.state is ContainerState.RUNNING else None
+    fields: Object = {"resources": in_force(wanted, current)}
+    return fields | ({"allocatedResources": wanted["requests"]} if wanted.get("requests") else {})
 
 
 def _state(state: PodState, newest: ContainerRecord | None, container: Object, *, ending: bool) -> Object:
@@ -107,8 +110,11 @@ def _state(state: PodState, newest: ContainerRecord | None, container: Object, *
 
 
 def _hides_its_end(state: PodState, container: Object, ended: ContainerRecord) -> bool:
-    """Whether a run that the node has interrupted is shown as waiting for the next one. The API server would reject
-    that next run once it has seen an exit code that the policy does not restart."""
+    """Whether a container that the node has stopped in order to restart it is reported as waiting, not terminated.
+
+    After seeing an exit code that the restart policy does not restart, the API server would reject the next run's
+    status.
+    """
     if not is_interrupted(state, container, ended):
         return False
     is_replaced = state.stops[ended.id] is StopReason.NEW_DEFINITION
@@ -118,14 +124,18 @@ def _hides_its_end(state: PodState, container: Object, ended: ContainerRecord) -
 def _last_state(
     records: list[ContainerRecord], shown: Object, last: ContainerRecord | None, before: ContainerRecord | None
 ) -> Object:
-    """The newest record that has ended and is not shown as the current state; `last` and `before` are remembered for
-    when no record is left."""
+    """Return a container's `lastState`: its most recent termination other than the current state, `shown`.
+
+    `records` are its runs, newest first. If the runtime has removed the needed one, the remembered last termination
+    (`last`) or the one before it (`before`) is used.
+    """
     ended = [r for r in records if r.state is ContainerState.EXITED]
-    if "terminated" in shown:
-        ended = ended[1:] or ([before] if before is not None else [])
-    elif not ended and last is not None:
-        ended = [last]
-    return {"terminated": terminated(ended[0])} if ended else {}
+    remembered = last
+    if "terminated" in shown:  # the current state already shows the newest termination
+        ended = ended[1:]
+        remembered = before
+    previous = ended[0] if ended else remembered
+    return {"terminated": terminated(previous)} if previous is not None else {}
 
 
 def _restart_count(state: PodState, name: str) -> int:

@@ -33,17 +33,17 @@ def parse_resolv_conf(text: str) -> DnsConfig:
 
 
 def read_host_dns(file: Path | None, resolved_file: Path = RESOLVED_FILE) -> DnsConfig:
-    """The node's resolver settings. systemd-resolved listens on an address that pods cannot reach; its own file names
-    the real servers.
+    """Read the node's resolver settings from `file`; None gives empty settings.
 
-    That file replaces only the usual one: a file that an operator chose is taken as it is.
+    If /etc/resolv.conf points to systemd-resolved's stub, which pods cannot reach, `resolved_file` with the real
+    servers is read instead. Any other file that an operator has chosen is used as it is.
     """
     if file is None:
         return DnsConfig()
-    found = _read(file)
-    if file == HOST_FILE and RESOLVED_STUB in found.servers and resolved_file.exists():
+    settings = _read(file)
+    if file == HOST_FILE and RESOLVED_STUB in settings.servers and resolved_file.exists():
         return _read(resolved_file)
-    return found
+    return settings
 
 
 def _read(file: Path) -> DnsConfig:
@@ -53,7 +53,7 @@ def _read(file: Path) -> DnsConfig:
 def pod_dns(
     pod: Object, host: DnsConfig, cluster_dns: Sequence[str], cluster_domain: str
 ) -> tuple[DnsConfig, tuple[str, ...]]:
-    """The settings, and messages for events of reason DNSConfigForming about the parts that had to be left out."""
+    """Return the pod's resolver settings, and a warning for each limit at which they had to be truncated."""
     spec = pod["spec"]
     policy = spec.get("dnsPolicy") or "ClusterFirst"
     if policy == "ClusterFirst" and spec.get("hostNetwork"):

@@ -10,7 +10,7 @@ FILE_BYTES_MAX = 1024 * 1024
 
 
 class WrongEnvFile(ValueError):
-    """The message names the line."""
+    """The file has a syntax error. The message names the line."""
 
 
 def value_in(text: str, key: str) -> str:

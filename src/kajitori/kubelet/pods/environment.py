@@ -22,8 +22,11 @@ class ConfigProblem(Exception):
 
 
 def service_variables(services: Iterable[Object], namespace: str, *, links: bool) -> dict[str, str]:
-    """Docker-link-style variables; without `links` only those of the API's own Service."""
-    found: dict[str, str] = {}
+    """Return variables such as `WEB_SERVICE_HOST` for the Services of a namespace and the `kubernetes` Service.
+
+    `links` is the pod's `enableServiceLinks`. If it is false, only the `kubernetes` Service is included.
+    """
+    variables: dict[str, str] = {}
     for service in sorted(services, key=lambda s: (namespace_of(s) == namespace, name_of(s))):
         spec = service["spec"]
         ip = spec.get("clusterIP")
@@ -31,8 +34,8 @@ def service_variables(services: Iterable[Object], namespace: str, *, links: bool
         if not ip or ip == "None" or spec.get("type") == "ExternalName":
             continue
         if is_api or (links and namespace_of(service) == namespace):
-            found |= _of_service(name_of(service), ip, spec.get("ports") or [])
-    return found
+            variables |= _of_service(name_of(service), ip, spec.get("ports") or [])
+    return variables
 
 
 def _variable(name: str) -> str:
@@ -44,20 +47,20 @@ def _of_service(name: str, ip: str, ports: list[Object]) -> dict[str, str]:
         return {}
     prefix = _variable(name)
     first = ports[0]
-    found = {f"{prefix}_SERVICE_HOST": ip, f"{prefix}_SERVICE_PORT": str(first["port"])}
+    variables = {f"{prefix}_SERVICE_HOST": ip, f"{prefix}_SERVICE_PORT": str(first["port"])}
     for port in ports:
         if port.get("name"):
-            found[f"{prefix}_SERVICE_PORT_{_variable(port['name'])}"] = str(port["port"])
-    found[f"{prefix}_PORT"] = f"{_scheme(first)}://{with_port(ip, first['port'])}"
+            variables[f"{prefix}_SERVICE_PORT_{_variable(port['name'])}"] = str(port["port"])
+    variables[f"{prefix}_PORT"] = f"{_scheme(first)}://{with_port(ip, first['port'])}"
     for port in ports:
         stem = f"{prefix}_PORT_{port['port']}_{_scheme(port).upper()}"
-        found |= {
+        variables |= {
             stem: f"{_scheme(port)}://{with_port(ip, port['port'])}",
             f"{stem}_PROTO": _scheme(port),
             f"{stem}_PORT": str(port["port"]),
             f"{stem}_ADDR": ip,
         }
-    return found
+    return variables
 
 
 def _scheme(port: Object) -> str:
@@ -74,23 +77,27 @@ def container_environment(
     file: Callable[[Object], str],
     namespace: str,
 ) -> dict[str, str]:
-    """Raises ConfigProblem for a missing object or key that is not optional."""
-    found: dict[str, str] = {}
+    """Return a container's environment variables: the `services` ones, overridden by `envFrom`, and then by `env`.
+
+    `field`, `resource` and `file` resolve a `fieldRef`, a `resourceFieldRef` and a `fileKeyRef`. Raises ConfigProblem
+    for a missing object or key that is not optional.
+    """
+    variables: dict[str, str] = {}
     for source in container.get("envFrom") or ():
-        found |= _from_source(source, lookup)
+        variables |= _from_source(source, lookup)
     for variable in container.get("env") or ():
         name = variable["name"]
         origin = variable.get("valueFrom")
         if origin is None:
-            found[name] = expand(variable.get("value") or "", {**services, **found})
+            variables[name] = expand(variable.get("value") or "", {**services, **variables})
             continue
         if (reference := origin.get("fileKeyRef")) is not None:
             value = _from_file(reference, file)
         else:
             value = _from_origin(origin, lookup, field, resource, namespace)
         if value is not None:
-            found[name] = value
-    return {**{name: value for name, value in services.items() if name not in found}, **found}
+            variables[name] = value
+    return {**{name: value for name, value in services.items() if name not in variables}, **variables}
 
 
 def _from_source(source: Object, lookup: Lookup) -> dict[str, str]:

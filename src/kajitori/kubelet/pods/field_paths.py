@@ -21,7 +21,7 @@ def _lines(mapping: dict[str, str]) -> str:
 
 
 def pod_field(pod: Object, path: str, *, host_ips: tuple[str, ...] = (), pod_ips: tuple[str, ...] = ()) -> str:
-    """Raises KeyError for a path that the API would have rejected."""
+    """Return the value of a `fieldRef` path, such as `metadata.name`. Raises KeyError for an unsupported path."""
     if match := _SUBSCRIPT.fullmatch(path):
         return (labels_of if match[1] == "labels" else annotations_of)(pod).get(match[2], "")
     simple = {
@@ -43,8 +43,11 @@ def pod_field(pod: Object, path: str, *, host_ips: tuple[str, ...] = (), pod_ips
 def resource_field(
     container: Object, limits: Mapping[str, str], resource: str, divisor: str, allocatable: Mapping[str, str]
 ) -> str:
-    """The value of `limits.cpu` and the like, in units of `divisor`, rounded up. `limits` are those that hold for the
-    container; where there is none, the amount that the node offers counts."""
+    """Return the value of a `resourceFieldRef` such as `limits.cpu`, in units of `divisor`, rounded up.
+
+    `limits` are the container's effective limits. A missing or zero limit counts as the node's `allocatable` quantity,
+    and a missing request as zero.
+    """
     side, _, name = resource.partition(".")
     amounts = limits if side == "limits" else (container.get("resources") or {}).get("requests") or {}
     quantity = amounts.get(name)

@@ -8,21 +8,25 @@ NEVER_SEEN = "The container could not be located when the pod was terminated"
 
 
 def final_status(pod: Object, status: Object, *, was_initializing: bool = False) -> Object:
-    """The status with every container failed whose turn had come, and of whose end there is no record.
+    """Return the final status of a pod that has ended.
 
-    A pod that ended before it could run has failed, but for a static one, which its file may bring back.
-    `was_initializing` says that its end stopped an init container, whose exit code then proves nothing.
+    Containers that should have run, but have no recorded exit, are marked as terminated with ContainerStatusUnknown. A
+    pod without a terminal phase becomes Failed, unless it is a static pod, which may be started again.
+
+    `was_initializing` means that ending the pod stopped an init container. Even an exit code of 0 then does not show
+    that the main containers were due to run.
     """
     inits, mains = status.get("initContainerStatuses") or [], status["containerStatuses"]
-    found = dict(status)
+    final = dict(status)
     if not was_initializing and _reached_main_containers(pod["spec"], inits, mains):
-        found["containerStatuses"] = [_ended(container) for container in mains]
+        final["containerStatuses"] = [_ended(container) for container in mains]
     if inits:
+        # Init containers after the last one that has started were never due to run, and stay waiting.
         reached = max((number for number, init in enumerate(inits, 1) if _has_begun(init)), default=1)
-        found["initContainerStatuses"] = [*map(_ended, inits[:reached]), *inits[reached:]]
+        final["initContainerStatuses"] = [*map(_ended, inits[:reached]), *inits[reached:]]
     if status["phase"] not in TERMINAL and not is_static(pod):
-        found["phase"] = "Failed"
-    return found
+        final["phase"] = "Failed"
+    return final
 
 
 def _reached_main_containers(spec: Object, inits: list[Object], mains: list[Object]) -> bool:

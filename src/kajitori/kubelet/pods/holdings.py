@@ -4,6 +4,8 @@ from enum import Enum, auto
 
 
 class Holding(Enum):
+    """Something that a pod occupies on its node, and that must be released when the pod ends."""
+
     DEVICES = auto()
     VOLUMES = auto()
     """Mounts, emptyDirs and tokens. The data of claims and host paths stays."""
@@ -18,8 +20,10 @@ class Holding(Enum):
 FREED_WHEN_FINISHED = (Holding.DEVICES, Holding.VOLUMES, Holding.WATCHES, Holding.CGROUP)
 """Containers and logs stay, for `kubectl logs`."""
 FREED_WHEN_EVICTED = (Holding.CONTAINERS, Holding.LOGS, *FREED_WHEN_FINISHED)
-"""Also for a finished pod on a node that is short of disk space, and for a deleted pod. That one then loses its
-directory and its object too: see the action `Finish`."""
+"""Everything is released when a pod is evicted or deleted, or has finished on a node that is short of disk space.
+
+The action `Finish` then also removes a deleted pod's directory and its API object.
+"""
 
 EVICTIONS = ("Evicted", "Preempting")
 """The reasons in the status of a pod that had to make room."""

@@ -16,11 +16,11 @@ HOSTNAME_LENGTH_MAX = 64
 
 
 class LongHostname(Exception):
-    """Its message is that of the FailedCreatePodSandBox event."""
+    """The pod's FQDN is too long for a host name. The message goes into the FailedCreatePodSandBox event."""
 
 
 def hosts_text(pod: Object, ips: tuple[str, ...], hostname: str, domain: str, host_file: str) -> str:
-    """`host_file` is the text of the node's own /etc/hosts, for pods on the node's network."""
+    """Return the content of a pod's /etc/hosts. Pods with `hostNetwork` get `host_file`, the text of the node's."""
     if pod["spec"].get("hostNetwork"):
         text = "# Kubernetes-managed hosts file (host network).\n" + host_file
     else:
@@ -35,7 +35,7 @@ def hosts_text(pod: Object, ips: tuple[str, ...], hostname: str, domain: str, ho
 
 
 def with_node(host_file: str, ip: str, name: str) -> str:
-    """The machine's own file, with the node's name added, which need not be the machine's."""
+    """Return the text of the machine's /etc/hosts, with a line for the node's name added if it has none."""
     return host_file if name in host_file.split() else f"{host_file.rstrip()}\n{ip}\t{name}\n".lstrip()
 
 

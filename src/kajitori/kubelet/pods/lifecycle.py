@@ -38,9 +38,9 @@ REPLACEMENT_MAX_S = 10.0
 
 
 def decide(state: PodState, now_s: float) -> Plan:
-    """The next actions for a pod. Notes in `state` what it has begun to wait for.
+    """Return the next actions for a pod. This also updates the back-offs, deadlines and stop reasons in `state`.
 
-    `now_s` is monotonic, like every moment in `state`, because wall clocks are adjusted at times.
+    `now_s` is a time on the monotonic clock, because the wall clock can be adjusted.
     """
     plan = Plan()
     if not state.observed or state.finished:
@@ -53,8 +53,8 @@ def decide(state: PodState, now_s: float) -> Plan:
     else:
         _compute_pod_actions(state, now_s, plan)
         _hold_status(state, now_s, plan)
-    free = [action for action in plan.actions if action.key not in state.busy]
-    plan.actions = [action for action in free if _is_due(state, action, now_s, plan)]
+    not_running = [action for action in plan.actions if action.key not in state.busy]
+    plan.actions = [action for action in not_running if _is_due(state, action, now_s, plan)]
     return plan
 
 
@@ -190,7 +190,8 @@ def _create_sandbox(state: PodState, now_s: float, plan: Plan) -> None:
         return
     old = state.sandboxes[0] if state.sandboxes else None
     if old is not None and state.containers and state.spec.get("restartPolicy") == "Never":
-        # The containers that ran must not run again, and the others would have to do without them.
+        # With restartPolicy Never, containers that have run must not run again in a new sandbox. So the pod fails,
+        # without a reason of its own in the status.
         state.end = PodEnd("", "")
         plan.wake(now_s)
         return
@@ -205,23 +206,25 @@ def _create_sandbox(state: PodState, now_s: float, plan: Plan) -> None:
 
 
 def _init_done(state: PodState, now_s: float, plan: Plan) -> bool:
-    """Start the next init container. Returns whether the main containers may run. Sidecars are kept running along the
-    way."""
+    """Plan the start of the next init container, and return whether the main containers may start.
+
+    Sidecars that have exited are restarted too.
+    """
     inits: list[Object] = list(state.spec.get("initContainers") or ())
     mains_began = any(state.in_sandbox(c["name"]) for c in state.spec["containers"])
     for index, container in enumerate(inits):
         record = state.in_sandbox(container["name"])
-        # A later container proves that this one had its turn, even if the runtime has lost its record.
-        passed = mains_began or any(state.in_sandbox(later["name"]) for later in inits[index + 1 :])
+        # If a later container exists, this one has completed or started, even if the runtime has lost its record.
+        is_past = mains_began or any(state.in_sandbox(later["name"]) for later in inits[index + 1 :])
         if is_sidecar(container):
             if record is None or record.state is not ContainerState.RUNNING:
                 _start(state, container, ContainerKind.SIDECAR, now_s, plan)
-                if not passed:
+                if not is_past:
                     return False
-            elif not passed and not is_started(state, record):
+            elif not is_past and not is_started(state, record):
                 return False
             continue
-        if passed or has_succeeded(record):
+        if is_past or has_succeeded(record):
             continue
         if record is None or restarts(state.spec, container, record, init=True):
             _start(state, container, ContainerKind.INIT, now_s, plan)
@@ -240,7 +243,10 @@ def is_started(state: PodState, record: ContainerRecord) -> bool:
 
 
 def _start(state: PodState, container: Object, kind: ContainerKind, now_s: float, plan: Plan) -> bool:
-    """Start the container if it is due. Returns whether it starts now, or is about to."""
+    """Plan the container's start, unless it must wait for its volumes or a back-off.
+
+    Returns True if later containers must wait for this one: it is starting, or its first start waits for a volume.
+    """
     name = container["name"]
     record = state.latest(name)
     if state.is_starting(name):
@@ -249,12 +255,14 @@ def _start(state: PodState, container: Object, kind: ContainerKind, now_s: float
         # A first start keeps its place in the order; a restart holds up no other container.
         return record is None
     # A new image starts without the back-off that the old one had earned.
-    is_new = record is not None and has_changed(container, record)
-    backoff = None if is_new else state.backoffs.get(name)
-    turn = next_turn(backoff, state.ended_s(record), now_s, state.backoff_max_s)
-    if turn.due_s > now_s:
-        plan.wake(turn.due_s)
-        message = f"back-off {go_duration(int(turn.wait_s))} restarting failed container={name} pod={state.full_name}"
+    has_new_image = record is not None and has_changed(container, record)
+    backoff = None if has_new_image else state.backoffs.get(name)
+    next_start = next_turn(backoff, state.ended_s(record), now_s, state.backoff_max_s)
+    if next_start.due_s > now_s:
+        plan.wake(next_start.due_s)
+        message = (
+            f"back-off {go_duration(int(next_start.wait_s))} restarting failed container={name} pod={state.full_name}"
+        )
         waiting = Waiting("CrashLoopBackOff", message)
         if state.waiting.get(name) != waiting:
             state.waiting[name] = waiting
@@ -266,7 +274,7 @@ def _start(state: PodState, container: Object, kind: ContainerKind, now_s: float
     if state.retry_at_s.get(start.key, 0.0) > now_s:
         # The last start has failed, for example without an image. Waiting for the retry is no further crash.
         return False
-    state.backoffs[name] = turn.after
+    state.backoffs[name] = next_start.after
     return True
 
 
@@ -296,24 +304,30 @@ def _is_starting_sidecar(state: PodState, container: Object, record: ContainerRe
 
 
 def _is_stopped_elsewhere(state: PodState, record: ContainerRecord, reason: StopReason) -> bool:
-    """Whether the stop is part of a larger step, which has its own order and grace period."""
+    """Whether other code stops this container, with its own order and grace period.
+
+    `_create_sandbox` does so after the sandbox was lost, and the start action after a failed postStart hook.
+    """
     if reason is StopReason.LOST_SANDBOX:
         return state.sandbox is None
     return state.is_stopped_by_its_start(record)
 
 
 def _resize(state: PodState, plan: Plan) -> None:
-    """Give running containers the resources that the pod was granted: in place, one at a time, or by a restart."""
+    """Plan the next step in applying the pod's granted resources to its running containers.
+
+    Containers are resized in place, one at a time, or stopped if their `resizePolicy` requires a restart.
+    """
     for record in state.running():
         container = container_named(state.spec, record.name)
-        have = applied(record, state.resized)
-        if container is None or have is None or not differs(state.pod, container, record, state.resized):
+        current = applied(record, state.resized)
+        if container is None or current is None or not differs(state.pod, container, record, state.resized):
             state.resizing.discard(record.name)
             continue
         if state.resize_generation is None:
-            # An earlier agent has granted the resources.
+            # The resize was granted before the node agent restarted.
             state.resize_generation = state.pod["metadata"].get("generation") or 0
-        if needs_restart(state.pod, container, have):
+        if needs_restart(state.pod, container, current):
             state.resizing.add(record.name)
             state.request_stop(record, StopReason.RESIZE)
         else:
@@ -327,7 +341,10 @@ def _resize(state: PodState, plan: Plan) -> None:
 
 
 def _remove_dead_containers(state: PodState, plan: Plan) -> None:
-    """Remove the runs whose logs nobody can ask for any more, and the old sandboxes that hold no other runs."""
+    """Plan the removal of exited containers, except the newest ones, whose logs `kubectl logs` can still show.
+
+    Old sandboxes are stopped, and removed once they hold none of the kept containers.
+    """
     kept_sandboxes = {state.sandboxes[0].id} if state.sandboxes else set()
     for records in state.containers.values():
         for record in records[1 + DEAD_CONTAINERS_KEPT :]:

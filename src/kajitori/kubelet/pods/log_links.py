@@ -30,24 +30,30 @@ NAME_BYTES_MAX = 255
 
 
 def make_pod_logs(config: KubeletConfig, pod: Object, *, idle: bool = False) -> None:
-    """Make the pod's directory of logs if it is missing. `idle` says that none of its containers runs."""
-    ours = config.log_directory(namespace_of(pod), name_of(pod), uid_of(pod))
-    if ours.is_dir():
-        if idle and config.system_logs is not None and not ours.is_symlink():
-            _move(ours, config.system_logs / PODS / ours.name, idle=True)
+    """Create the pod's log directory if it is missing.
+
+    `idle` means that none of its containers is running, so that an existing directory can be moved safely.
+    """
+    agent_path = config.log_directory(namespace_of(pod), name_of(pod), uid_of(pod))
+    if agent_path.is_dir():
+        if idle and config.system_logs is not None and not agent_path.is_symlink():
+            _move(agent_path, config.system_logs / PODS / agent_path.name, idle=True)
         return
-    ours.parent.mkdir(parents=True, exist_ok=True)
+    agent_path.parent.mkdir(parents=True, exist_ok=True)
     if config.system_logs is None:
-        ours.mkdir()
+        agent_path.mkdir()
         return
-    shown = config.system_logs / PODS / ours.name
-    shown.mkdir(parents=True, exist_ok=True)
-    if not ours.is_symlink():
-        ours.symlink_to(shown)
+    visible = config.system_logs / PODS / agent_path.name
+    visible.mkdir(parents=True, exist_ok=True)
+    if not agent_path.is_symlink():
+        agent_path.symlink_to(visible)
 
 
 def link_log(config: KubeletConfig, pod: Object, record: ContainerRecord) -> None:
-    """Show a run's log in `containers/`. The link is relative, so that it holds wherever the logs are mounted."""
+    """Create the symlink to a container's log in `containers/`.
+
+    It is relative, so that it works wherever a log collector mounts the logs.
+    """
     if config.system_logs is None:
         return
     link = _link(config.system_logs, pod, record)
@@ -59,7 +65,7 @@ def link_log(config: KubeletConfig, pod: Object, record: ContainerRecord) -> Non
 
 
 def remove_log(config: KubeletConfig, pod: Object, record: ContainerRecord) -> None:
-    """Remove the log of a run that nobody can ask for any more."""
+    """Remove the log files of one run of a container, and their symlink in `containers/`."""
     directory = config.log_directory(namespace_of(pod), name_of(pod), uid_of(pod)) / record.name
     for file in directory.glob(f"{record.attempt}.log*"):
         file.unlink(missing_ok=True)
@@ -67,19 +73,22 @@ def remove_log(config: KubeletConfig, pod: Object, record: ContainerRecord) -> N
         _link(config.system_logs, pod, record).unlink(missing_ok=True)
 
 
-def remove_pod_logs(ours: Path, system_logs: Path | None) -> None:
-    """`ours` is the pod's directory of logs as the agent knows it. Raises OSError."""
-    shown = ours.parent / ours.readlink() if ours.is_symlink() else ours
-    if shown.is_symlink():  # the agent made a directory here, so the link's target is somebody else's
-        shown.unlink()
-    remove_tree(shown)
-    if ours.is_symlink():
-        ours.unlink(missing_ok=True)
+def remove_pod_logs(agent_path: Path, system_logs: Path | None) -> None:
+    """Remove a pod's log directory and all symlinks to it. Raises OSError.
+
+    `agent_path` is the pod's entry in the node agent's own log directory, which is usually a symlink to the real one.
+    """
+    visible = agent_path.parent / agent_path.readlink() if agent_path.is_symlink() else agent_path
+    if visible.is_symlink():  # the agent made a directory here, so the link's target is somebody else's
+        visible.unlink()
+    remove_tree(visible)
+    if agent_path.is_symlink():
+        agent_path.unlink(missing_ok=True)
     if system_logs is not None:
-        namespace, _, rest = ours.name.partition("_")
+        namespace, _, rest = agent_path.name.partition("_")
         name = rest.rpartition("_")[0]
         for link in _links(system_logs, f"{name}_{namespace}_"):
-            if f"/{ours.name}/" in str(link.readlink()):
+            if f"/{agent_path.name}/" in str(link.readlink()):
                 link.unlink(missing_ok=True)
 
 
@@ -94,39 +103,43 @@ def settle_logs(config: KubeletConfig, pods: Collection[str]) -> None:
         _make_folders(config.system_logs)
     if not has_logs:
         return
-    for ours in list(config.pod_logs_dir.iterdir()):
+    for agent_path in list(config.pod_logs_dir.iterdir()):
         try:
-            if ours.name.rpartition("_")[2] not in pods:
-                remove_pod_logs(ours, config.system_logs)
-            elif config.system_logs is not None and not ours.is_symlink():
-                _move(ours, config.system_logs / PODS / ours.name)
+            if agent_path.name.rpartition("_")[2] not in pods:
+                remove_pod_logs(agent_path, config.system_logs)
+            elif config.system_logs is not None and not agent_path.is_symlink():
+                _move(agent_path, config.system_logs / PODS / agent_path.name)
         except OSError as error:
-            logger.warning("logs in %s: %s", ours, error)
+            logger.warning("logs in %s: %s", agent_path, error)
 
 
-def _move(ours: Path, shown: Path, *, idle: bool = False) -> None:
-    """Within one file system, files that are being written to move along; across two, they stay for now."""
-    shown.parent.mkdir(parents=True, exist_ok=True)
+def _move(agent_path: Path, visible: Path, *, idle: bool = False) -> None:
+    """Move a pod's log directory to `visible`, where log collectors look, and leave a symlink at `agent_path`.
+
+    Across file systems, the files must be copied. That is done only if the pod is `idle`, because a running container
+    would continue to write to the old files.
+    """
+    visible.parent.mkdir(parents=True, exist_ok=True)
     try:
-        ours.rename(shown)
+        agent_path.rename(visible)
     except OSError as error:
         if error.errno != errno.EXDEV:
             raise
         if not idle:
             return
-        shutil.copytree(ours, shown, dirs_exist_ok=True)
-        remove_tree(ours)
-    ours.symlink_to(shown)
+        shutil.copytree(agent_path, visible, dirs_exist_ok=True)
+        remove_tree(agent_path)
+    agent_path.symlink_to(visible)
 
 
 def purge_logs(pod_logs_dir: Path, system_logs: Path | None) -> None:
     """Remove all of this node's logs outside its own directory."""
     if pod_logs_dir.is_dir():
-        for ours in list(pod_logs_dir.iterdir()):
+        for agent_path in list(pod_logs_dir.iterdir()):
             try:
-                remove_pod_logs(ours, system_logs)
+                remove_pod_logs(agent_path, system_logs)
             except OSError as error:
-                logger.warning("logs in %s: %s", ours, error)
+                logger.warning("logs in %s: %s", agent_path, error)
     if system_logs is not None:
         for name in (CONTAINERS, PODS):
             with contextlib.suppress(OSError):
@@ -134,15 +147,18 @@ def purge_logs(pod_logs_dir: Path, system_logs: Path | None) -> None:
 
 
 def views(config: KubeletConfig, mounts: list[Mount]) -> list[Mount]:
-    """The mounts of a container, changed so that it sees its own node's logs in the usual place. Raises OSError."""
+    """Return a container's mounts, changed so that its view of /var/log shows this node's pod logs. Raises OSError.
+
+    This matters only for a node that shares its machine with another, and so keeps its logs elsewhere.
+    """
     if config.system_logs in (None, SYSTEM_LOGS):
         return mounts
-    shown = [view for mount in mounts for view in _viewed(config, mount)]
-    if len(shown) > len(mounts):
+    visible = [view for mount in mounts for view in _viewed(config, mount)]
+    if len(visible) > len(mounts):
         # The runtime cannot make a mount point below a read-only mount. The folders are missing before the first node's
         # first pod, and after the purge of another cluster.
         _make_folders(SYSTEM_LOGS, config.system_logs or SYSTEM_LOGS)
-    return list(dict.fromkeys(shown))
+    return list(dict.fromkeys(visible))
 
 
 def _make_folders(*folders: Path) -> None:
@@ -152,6 +168,11 @@ def _make_folders(*folders: Path) -> None:
 
 
 def _viewed(config: KubeletConfig, mount: Mount) -> Iterator[Mount]:
+    """Yield the mounts that replace one mount, so that it shows this node's logs in place of the machine's.
+
+    A mount of a path within /var/log/pods or /var/log/containers is redirected. A mount of a parent directory gets two
+    further mounts on top.
+    """
     assert config.system_logs is not None
     source = Path(mount.host_path)
     for name in (PODS, CONTAINERS):

@@ -16,14 +16,14 @@ PAGE_SOURCE = "http"
 
 
 class ManifestUrl:
-    """The last valid content of the page counts until the page has another valid one."""
+    """Reads static pods from a URL. If a read fails or is invalid, `pods` keeps the last valid result."""
 
     def __init__(self, url: str, headers: Mapping[str, tuple[str, ...]], node_name: str) -> None:
         self._url = url
         self._headers = {name: ", ".join(values) for name, values in headers.items()}
         self._node_name = node_name
         self._text = b""
-        self._complained = ""
+        self._logged_error = ""
         self.pods: tuple[Object, ...] = ()
 
     @property
@@ -36,11 +36,11 @@ class ManifestUrl:
             text = await self._fetch()
             if text != self._text:
                 self.pods, self._text = self._read(text), text
-            self._complained = ""
+            self._logged_error = ""
         except (OSError, BadManifest) as error:
-            if self._complained != (why := str(error)):
+            if self._logged_error != (why := str(error)):
                 logger.warning("static pods of %s: %s", self._url, why)
-            self._complained = why
+            self._logged_error = why
 
     async def _fetch(self) -> bytes:
         request = Fetch(self._url, self._headers, bytes_max=FILE_BYTES_MAX, timeout_s=LIMIT_S)

@@ -28,7 +28,10 @@ class _Name(NamedTuple):
 
 
 class WatchedObjects:
-    """`on_change(pod_uid)` is called when something that the pod refers to has changed."""
+    """Provides the ConfigMaps, Secrets, tokens and other API objects that this node's pods refer to.
+
+    `on_change(pod_uid)` is called when a watched object that the pod uses has changed.
+    """
 
     def __init__(self, client: Client, cache: Cache, clock: Clock, on_change: Callable[[str], None]) -> None:
         self._client = client
@@ -39,8 +42,11 @@ class WatchedObjects:
         self._users: dict[_Name, set[str]] = {}
 
     async def get(self, pod_uid: str, resource: Resource, namespace: str, name: str) -> Object | None:
-        """The object, or None if it does not exist. It comes from the watch once that has listed; until then from the
-        server, so that the first use waits for one request only."""
+        """Return an object that a pod refers to, or None if it does not exist.
+
+        A ConfigMap or Secret is watched from now on, and read from that cache. Until the cache has synced, it is
+        fetched directly, so that the first use waits for only one request.
+        """
         if resource.plural not in WATCHED:
             return await self._fetch(resource, namespace, name)
         informer = self.watch(pod_uid, resource, namespace, name)

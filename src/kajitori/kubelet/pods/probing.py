@@ -62,16 +62,19 @@ class PodProbes:
                 self._probers[record.id] = self._start_prober(record, container)
 
     def _begin_probing(self, record: ContainerRecord) -> None:
-        """Set a container's first verdicts. Those that an earlier agent has reported stay, so that a restart of the
-        agent makes no pod unready."""
+        """Set the initial probe results of a running container.
+
+        If the pod's status already shows this container, its `started` and `ready` are kept, so that a restart of the
+        node agent does not make pods unready.
+        """
         container = container_named(self._state.spec, record.name) or {}
-        known = next(
+        reported = next(
             (s for s in reported_containers(self._state.pod) if s.get("containerID") == container_id(record)),
             None,
         )
-        started = not container.get("startupProbe") or bool(known and known.get("started"))
-        ready = not container.get("readinessProbe") or bool(known and known.get("ready"))
-        self._state.probes[record.id] = ProbeState(started, ready, adopted=known is not None)
+        started = not container.get("startupProbe") or bool(reported and reported.get("started"))
+        ready = not container.get("readinessProbe") or bool(reported and reported.get("ready"))
+        self._state.probes[record.id] = ProbeState(started, ready, adopted=reported is not None)
 
     def _start_prober(self, record: ContainerRecord, container: Object) -> asyncio.Task[None]:
         def ip() -> str:
@@ -85,11 +88,11 @@ class PodProbes:
             self._record_event("Warning", reason, message, record.name)
 
         pod = self._state.pod
-        place = record.name, name_of(pod), namespace_of(pod)
+        metric_labels = record.name, name_of(pod), namespace_of(pod)
 
         def record_probe(kind: ProbeKind, result: str, took_s: float) -> None:
-            self._context.metrics.probes.add(str(kind), result, *place, self._state.uid)
-            self._context.metrics.probe_durations.add(took_s, str(kind), *place)
+            self._context.metrics.probes.add(str(kind), result, *metric_labels, self._state.uid)
+            self._context.metrics.probe_durations.add(took_s, str(kind), *metric_labels)
 
         known = self._state.probes[record.id]
         prober = Prober(
@@ -108,7 +111,7 @@ class PodProbes:
         )
 
     def _probed(self, record: ContainerRecord, kind: ProbeKind, passed: bool) -> None:
-        """Take in a probe's new verdict."""
+        """Record a probe's new result. A failed startup or liveness probe requests a stop of the container."""
         probes = self._state.probes.get(record.id)
         if probes is None:
             return

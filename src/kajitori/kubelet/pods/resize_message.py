@@ -6,17 +6,26 @@ from kajitori.api.meta import Object
 
 
 def resize_message(step: str, pod: Object, generation: int | None, error: str = "") -> str:
-    """`step` ends the words "Pod resize"; `generation` is that of the pod that asked for the resources."""
-    shown: Object = {}
+    """Return the message of a resize event, such as `Pod resize completed: {"containers":[...],"generation":2}`.
+
+    `step` is the word after "Pod resize". `generation` is the pod's `metadata.generation` that requested the resize.
+    """
+    summary: Object = {}
     for field in ("initContainers", "containers"):
-        if listed := pod["spec"].get(field):
-            shown[field] = [{"name": each["name"], "resources": _sorted(each.get("resources"))} for each in listed]
-    shown["generation"] = generation or 0
+        containers = pod["spec"].get(field)
+        if containers:
+            summary[field] = [_container_summary(container) for container in containers]
+    summary["generation"] = generation or 0
     if error:
-        shown["error"] = error
-    return f"Pod resize {step}: {orjson.dumps(shown).decode()}"
+        summary["error"] = error
+    return f"Pod resize {step}: {orjson.dumps(summary).decode()}"
 
 
-def _sorted(resources: Object | None) -> Object:
-    found = {side: dict(sorted((resources or {}).get(side, {}).items())) for side in ("limits", "requests")}
-    return {side: amounts for side, amounts in found.items() if amounts}
+def _container_summary(container: Object) -> Object:
+    """Return a container's name with its limits and requests, sorted by resource name as in Go's JSON."""
+    resources = container.get("resources") or {}
+    sorted_resources = {}
+    for field in ("limits", "requests"):
+        if quantities := resources.get(field):
+            sorted_resources[field] = dict(sorted(quantities.items()))
+    return {"name": container["name"], "resources": sorted_resources}

@@ -1,5 +1,4 @@
-"""Compares the CPU and memory of running containers (KEP-1287): the amounts applied, those wanted, and those that the
-node can give."""
+"""In-place resize (KEP-1287): compares the CPU and memory that containers have with those that their pod requests."""
 
 import json
 from collections.abc import Iterable, Mapping
@@ -15,96 +14,123 @@ from kajitori.kubelet.runtime.interface import ContainerRecord
 RESIZABLE = ("cpu", "memory")
 DEFERRED = "Deferred"
 Amounts = dict[str, dict[str, str]]
-"""Amounts of CPU and memory, under `limits` and `requests`; those of the whole pod are under `pod limits` and `pod
-requests`."""
+"""A container's CPU and memory quantities, such as `{"limits": {"cpu": "1"}, "requests": {"memory": "64Mi"}}`.
+
+The pod-level resources are included under the keys `pod limits` and `pod requests`.
+"""
 
 
 def resizable(pod: Object, container: Object) -> Amounts:
-    """The amounts for a container: its own, and its pod's, which hold where it has none (KEP-5419)."""
-    found = {}
+    """Return the CPU and memory requests and limits that the spec gives a container, and its pod (KEP-5419)."""
+    result = {}
     for owner, prefix in ((container, ""), (pod["spec"], "pod ")):
         for side in ("limits", "requests"):
-            reported = (owner.get("resources") or {}).get(side) or {}
-            if amounts := {name: str(reported[name]) for name in RESIZABLE if name in reported}:
-                found[prefix + side] = amounts
-    return found
+            quantities = (owner.get("resources") or {}).get(side) or {}
+            if amounts := {name: str(quantities[name]) for name in RESIZABLE if name in quantities}:
+                result[prefix + side] = amounts
+    return result
 
 
 def note(pod: Object, container: Object) -> str:
-    """The amounts as the note that is written on a container when it is made."""
+    """Return the container's CPU and memory settings as JSON, for the annotation that it gets in the runtime."""
     return json.dumps(resizable(pod, container), sort_keys=True)
 
 
 def amounts_in_force(pod: Object) -> dict[str, Amounts]:
-    """The amounts that an earlier agent has given to running containers, by their ids. Their notes may be older."""
-    shown = as_reported(pod, in_force=True)
-    return {
-        entry["containerID"].partition("://")[2]: resizable(shown, container)
-        for entry in reported_containers(pod)
-        if "running" in entry["state"] and "resources" in entry
-        if (container := container_named(shown["spec"], entry["name"])) is not None
-    }
+    """Return the CPU and memory that each running container has according to the pod's status, by container ID.
+
+    The node agent needs this after its own restart. The runtime's annotation on a container has only the values from
+    its creation, and misses any in-place resize since then.
+    """
+    reported_pod = as_reported(pod, in_force=True)
+    by_container_id = {}
+    for status in reported_containers(pod):
+        if "running" not in status["state"] or "resources" not in status:
+            continue
+        container = container_named(reported_pod["spec"], status["name"])
+        if container is not None:
+            _, _, container_id = status["containerID"].partition("://")  # containerd://<id>
+            by_container_id[container_id] = resizable(reported_pod, container)
+    return by_container_id
 
 
 def applied(record: ContainerRecord, remembered: Mapping[str, Amounts]) -> Amounts | None:
-    """The amounts that a running container has; None for one that was made without a note."""
+    """Return the CPU and memory that a running container has now, or None if that is unknown.
+
+    `remembered` has the results of in-place resizes, by container ID. Any other container still has the values in the
+    annotation from its creation.
+    """
     if record.id in remembered:
         return remembered[record.id]
     text = record.annotations.get(labels.CONTAINER_RESOURCES)
     if not text:
         return None
-    found: Amounts = json.loads(text)
-    return found
+    at_creation: Amounts = json.loads(text)
+    return at_creation
 
 
 def _same(left: Amounts, right: Amounts) -> bool:
     def counted(amounts: Amounts) -> dict[tuple[str, str], int]:
-        return {(side, name): amount(name, text) for side, found in amounts.items() for name, text in found.items()}
+        return {
+            (side, name): amount(name, text)
+            for side, quantities in amounts.items()
+            for name, text in quantities.items()
+        }
 
     return counted(left) == counted(right)
 
 
 def differs(pod: Object, container: Object, record: ContainerRecord, remembered: Mapping[str, Amounts]) -> bool:
-    have = applied(record, remembered)
-    return have is not None and not _same(have, resizable(pod, container))
+    """Whether a running container's CPU or memory differs from what the pod's spec asks for."""
+    current = applied(record, remembered)
+    return current is not None and not _same(current, resizable(pod, container))
 
 
 def outdated_amounts(state: PodState) -> dict[str, Amounts]:
-    """The amounts of the running containers that a resize has not reached yet, by container name."""
-    found = {}
+    """Return the current CPU and memory of each running container that still has to be resized, by its name."""
+    outdated = {}
     for record in state.running():
-        container, have = container_named(state.spec, record.name), applied(record, state.resized)
-        if container is not None and have is not None and differs(state.pod, container, record, state.resized):
-            found[record.name] = have
-    return found
+        container, current = container_named(state.spec, record.name), applied(record, state.resized)
+        if container is not None and current is not None and differs(state.pod, container, record, state.resized):
+            outdated[record.name] = current
+    return outdated
 
 
 def in_force(resources: Object | None, have: Amounts | None, prefix: str = "") -> Object:
-    """`resources` with the CPU and memory of `have`: a container's own, or its pod's where `prefix` is "pod "."""
-    found = {}
+    """Return a `resources` field with its CPU and memory replaced by the actual values in `have`, if that is given.
+
+    With the `prefix` "pod ", the pod-level values of `have` are used instead of the container's.
+    """
+    result = {}
     for side in ("limits", "requests"):
         amounts = (resources or {}).get(side) or {}
         if have is not None:
-            fixed = {name: text for name, text in amounts.items() if name not in RESIZABLE}
-            amounts = fixed | (have.get(prefix + side) or {})
+            other_resources = {name: text for name, text in amounts.items() if name not in RESIZABLE}
+            amounts = other_resources | (have.get(prefix + side) or {})
         if amounts:
-            found[side] = amounts
-    return found
+            result[side] = amounts
+    return result
 
 
 def needs_restart(pod: Object, container: Object, have: Amounts) -> bool:
     """Whether the container's resizePolicy requires a restart for a resource that changes. Where the container has no
     limit, its pod's counts as its own."""
-    now, then = _in_force(resizable(pod, container)), _in_force(have)
-    changed = {name for side, name in now.keys() | then.keys() if now.get((side, name)) != then.get((side, name))}
+    wanted, current = _effective_values(resizable(pod, container)), _effective_values(have)
+    changed = {
+        name for side, name in wanted.keys() | current.keys() if wanted.get((side, name)) != current.get((side, name))
+    }
     policies = container.get("resizePolicy") or ()
     return any(p["resourceName"] in changed and p.get("restartPolicy") == "RestartContainer" for p in policies)
 
 
-def _in_force(amounts: Amounts) -> dict[tuple[str, str], int]:
+def _effective_values(amounts: Amounts) -> dict[tuple[str, str], int]:
+    """Return a container's requests and limits as numbers, with keys such as `("limits", "cpu")`.
+
+    Where the container has no limit, the pod-level limit applies.
+    """
     limits = (amounts.get("pod limits") or {}) | (amounts.get("limits") or {})
     sides = {"limits": limits, "requests": amounts.get("requests") or {}}
-    return {(side, name): amount(name, text) for side, found in sides.items() for name, text in found.items()}
+    return {(side, name): amount(name, text) for side, quantities in sides.items() for name, text in quantities.items()}
 
 
 def shrinks_memory(have: Amounts | None, want: Amounts, side: str = "limits") -> bool:
@@ -114,20 +140,25 @@ def shrinks_memory(have: Amounts | None, want: Amounts, side: str = "limits") ->
 
 
 def exceeded(wanted: Mapping[str, tuple[int, int]]) -> str:
-    """Why memory limits cannot be lowered, "" when they can: the kernel would kill processes that exceed them. `wanted`
-    has the new limit and the usage in bytes by the limit's owner; a limit of 0 is none."""
-    found = [
+    """Return an error message if the usage has reached one of the new memory limits; otherwise "".
+
+    Setting such a limit would make the kernel kill processes. `wanted` maps a name for the message, such as "pod", to
+    the new limit and the usage in bytes. A limit of 0 means unlimited.
+    """
+    problems = [
         f"attempting to set {owner} memory limit ({limit}) below current usage ({used})"
         for owner, (limit, used) in wanted.items()
         if limit and used >= limit
     ]
-    listed = f"[{', '.join(found)}]" if len(found) > 1 else "".join(found)
-    return f"cannot decrease memory limits: {listed}" if found else ""
+    listed = f"[{', '.join(problems)}]" if len(problems) > 1 else "".join(problems)
+    return f"cannot decrease memory limits: {listed}" if problems else ""
 
 
 def rejected(pod: Object, others: Iterable[Object], allocatable: Mapping[str, str]) -> tuple[str, str] | None:
-    """Why the node cannot give the resources that the pod now requests: what it is out of, and the message of the pod's
-    condition. The API server rejects what the node could never give."""
+    """Return a reason and a message if the pod's new requests do not fit on the node beside the `others`; else None.
+
+    Such a resize is only deferred. The API server has already rejected requests that could never fit.
+    """
     wanted = pod_requests(pod)
     used: dict[str, int] = dict.fromkeys(RESIZABLE, 0)
     for other in others:

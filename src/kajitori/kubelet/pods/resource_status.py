@@ -11,32 +11,39 @@ from kajitori.kubelet.pods.state import PodState
 
 
 def pod_resources(state: PodState) -> Object:
-    """`allocatedResources` and `resources`."""
+    """Return the pod-level `allocatedResources` and `resources` fields of the pod's status."""
     allocated, spec = _of_pod(state.spec, "requests"), _spec_in_force(state)
     requests, limits = (_of_pod(spec, side) for side in ("requests", "limits"))
     containers = [*spec["containers"], *(spec.get("initContainers") or ())]
     for name in RESIZABLE:
+        # The pod has a limit for a resource only if every container is limited.
         if not all(name in container_limits({"spec": spec}, container) for container in containers):
             limits.pop(name, None)
     shown = {"requests": {name: requests[name] for name in RESIZABLE if name in requests}, "limits": limits}
-    found: Object = {"resources": {side: amounts for side, amounts in shown.items() if amounts}}
-    return found | ({"allocatedResources": allocated} if allocated else {})
+    fields: Object = {"resources": {side: amounts for side, amounts in shown.items() if amounts}}
+    return fields | ({"allocatedResources": allocated} if allocated else {})
 
 
 def _spec_in_force(state: PodState) -> Object:
-    """The spec with the amounts that running containers have. The pod keeps its old ones until a resize has reached all
-    of them."""
-    old = outdated_amounts(state)
-    if not old:
+    """Return the pod's spec with the CPU and memory that its running containers actually have.
+
+    The pod-level resources keep their old values until all containers have been resized.
+    """
+    outdated = outdated_amounts(state)
+    if not outdated:
         return state.spec
-    whole = in_force(state.spec.get("resources"), next(iter(old.values())), "pod ")
-    pod = with_resources(state.pod, lambda c: in_force(c.get("resources"), old.get(c["name"])), whole)
+    pod_level = in_force(state.spec.get("resources"), next(iter(outdated.values())), "pod ")
+    pod = with_resources(state.pod, lambda c: in_force(c.get("resources"), outdated.get(c["name"])), pod_level)
     return pod["spec"]  # type: ignore[no-any-return]
 
 
 def _of_pod(spec: Object, side: str) -> dict[str, str]:
-    found = needed_together(spec, side) | ((spec.get("resources") or {}).get(side) or {})
+    """Return the pod's total "requests" or "limits" (`side`), including its overhead.
+
+    A pod-level value takes precedence over the total of the containers.
+    """
+    totals = needed_together(spec, side) | ((spec.get("resources") or {}).get(side) or {})
     for name, extra in (spec.get("overhead") or {}).items():
-        if side == "requests" or name in found:
-            found[name] = add(found.get(name, "0"), extra)
-    return found
+        if side == "requests" or name in totals:
+            totals[name] = add(totals.get(name, "0"), extra)
+    return totals

@@ -22,38 +22,45 @@ CONDITION = "AllContainersRestarting"
 
 
 def is_restarting_all(state: PodState) -> bool:
-    """Whether all containers are being restarted, also when the previous agent began it: containers that were ended for
-    this do not end the pod."""
+    """Whether all containers are being restarted, so that their exits do not end the pod.
+
+    A restart that began before the node agent restarted is recognized by the pod's condition.
+    """
     reported = may_restart_all(state.spec) and condition_is(state.pod, CONDITION)
-    return state.restarting_all or (reported and any(True for _ in _asking(state)))
+    return state.restarting_all or (reported and any(True for _ in _triggering_runs(state)))
 
 
 def restart_all(state: PodState, now_s: float, plan: Plan) -> bool:
-    """Take the next step of a restart of all containers. Returns whether the pod is busy with one. The wait before it
-    grows each time, as for a crashing container."""
+    """Plan the next step of a `RestartAllContainers` rule, and return whether such a restart is in progress.
+
+    All containers are killed and then removed, so that they start again from the beginning. Repeated restarts back off
+    like those of a crashing container.
+    """
     if not may_restart_all(state.spec):
         return False
-    asking = list(_asking(state))
+    triggers = list(_triggering_runs(state))
     if not state.restarting_all:
-        if not asking:
+        if not triggers:
             return False
-        turn = next_turn(state.backoffs.get(asking[0].name), state.ended_s(asking[0]), now_s, state.backoff_max_s)
-        if turn.due_s > now_s:
+        next_start = next_turn(
+            state.backoffs.get(triggers[0].name), state.ended_s(triggers[0]), now_s, state.backoff_max_s
+        )
+        if next_start.due_s > now_s:
             return False
-        state.backoffs[asking[0].name] = turn.after
+        state.backoffs[triggers[0].name] = next_start.after
         state.restarting_all = True
     names = [container["name"] for container in _containers(state)]
-    left = [record for name in reversed(names) for record in state.containers.get(name, ())]
-    running = [record for record in left if record.state is ContainerState.RUNNING]
+    remaining = [record for name in reversed(names) for record in state.containers.get(name, ())]
+    running = [record for record in remaining if record.state is ContainerState.RUNNING]
     for record in running:
         kill(state, record, now_s, "", plan, now_s)
     if not running:
-        others = [record for record in left if record not in asking]
-        # Those that asked go last, as the proof for the next agent that a restart is in progress.
-        plan.actions += [RemoveContainer(record.id) for record in others or left]
-        for name in state.last_ended.keys() & {record.name for record in left}:
+        others = [record for record in remaining if record not in triggers]
+        # The triggering containers are removed last: they show a restarted node agent that this is in progress.
+        plan.actions += [RemoveContainer(record.id) for record in others or remaining]
+        for name in state.last_ended.keys() & {record.name for record in remaining}:
             state.last_ended[name] = _as_removed(state.last_ended[name])
-    state.restarting_all = bool(left)
+    state.restarting_all = bool(remaining)
     return state.restarting_all
 
 
@@ -67,8 +74,8 @@ def _containers(state: PodState) -> list[Object]:
     return [*(state.spec.get("initContainers") or ()), *state.spec["containers"]]
 
 
-def _asking(state: PodState) -> Iterator[ContainerRecord]:
-    """The runs whose end asks for a restart of all containers."""
+def _triggering_runs(state: PodState) -> Iterator[ContainerRecord]:
+    """Yield each container's latest run if its exit code matches a `RestartAllContainers` rule."""
     for container in _containers(state):
         for record in state.containers.get(container["name"], ())[:1]:
             if record.state is ContainerState.EXITED and rule_action(container, record.exit_code) == RESTART_ALL:

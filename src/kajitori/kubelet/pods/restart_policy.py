@@ -36,8 +36,11 @@ class NextStart:
 def next_turn(
     backoff: CrashBackoff | None, ended_s: float | None, now_s: float, max_s: float = BACKOFF_MAX_S
 ) -> NextStart:
-    """When a container that ended at `ended_s` may start again. The first restart is immediate; then the wait is 10 s,
-    doubling up to `max_s`. Ten quiet minutes reset it."""
+    """Return when a container that exited at `ended_s` may start again, and its back-off after that start.
+
+    The first restart is immediate. Then the delay is 10 s, and doubles up to `max_s`. Ten minutes without a restart
+    reset it. `ended_s` is None if the container has not exited, so that it can start at once.
+    """
     first = CrashBackoff(min(BACKOFF_INITIAL_S, max_s), now_s)
     if ended_s is None:
         return NextStart(now_s, 0.0, backoff or CrashBackoff(0.0, now_s))

@@ -26,7 +26,10 @@ def _port_mappings(pod: Object) -> tuple[PortMapping, ...]:
 
 
 def _manifest(pod: Object) -> str:
-    """The part of the pod that is needed to end it properly if the API has forgotten it."""
+    """Return a reduced pod as JSON, for an annotation on its sandbox.
+
+    It has what the node agent needs to stop the pod gracefully if the API object no longer exists.
+    """
     spec = pod["spec"]
     kept = ("name", "image", "lifecycle", "restartPolicy", "terminationMessagePath", "terminationMessagePolicy")
     containers = {
@@ -47,15 +50,17 @@ def sandbox_config(
     runtime_handler: str = "",
     users: UserRange | None = None,
 ) -> SandboxConfig:
-    """Raises LongHostname. The sandbox's own process does not get the pod's seccomp profile, which may forbid what it
-    needs."""
+    """Build the runtime's configuration for a pod's sandbox. Raises LongHostname.
+
+    The pod's seccomp profile is not applied to the sandbox, because it might forbid calls that the pause process needs.
+    """
     context = pod["spec"].get("securityContext") or {}
     groups = [*(context.get("supplementalGroups") or ())]
     if context.get("fsGroup") is not None:
         groups.append(context["fsGroup"])
     containers = [*(pod["spec"].get("initContainers") or ()), *pod["spec"]["containers"]]
     dns, _ = pod_dns(pod, host_dns, config.cluster_dns, config.cluster_domain)
-    together, overhead = sandbox_resources(pod)
+    total_resources, overhead = sandbox_resources(pod)
     return SandboxConfig(
         name=name_of(pod),
         uid=uid_of(pod),
@@ -76,7 +81,7 @@ def sandbox_config(
         selinux=selinux_label(context),
         strict_groups=has_strict_groups(pod),
         runtime_handler=runtime_handler,
-        resources=together,
+        resources=total_resources,
         overhead=overhead if pod["spec"].get("overhead") else None,
         sysctls={entry["name"]: entry["value"] for entry in context.get("sysctls") or ()},
     )

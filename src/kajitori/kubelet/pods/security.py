@@ -98,20 +98,26 @@ def container_security(
     *,
     seccomp_default: bool = False,
 ) -> Security:
-    """With `seccomp_default`, a container without a profile gets the runtime's instead of none. Raises ConfigProblem
-    when the container would break `runAsNonRoot`, or its image's user does not exist on this node."""
+    """Combine the container's and the pod's `securityContext` into the runtime's security settings.
+
+    With `seccomp_default`, a container without a seccomp profile gets RuntimeDefault instead of Unconfined. Raises
+    ConfigProblem if the container would violate `runAsNonRoot`, or if a rootless node lacks the image's user ID.
+    """
     default_profile = ProfileKind.RUNTIME_DEFAULT if seccomp_default else ProfileKind.UNCONFINED
-    of_pod = pod["spec"].get("securityContext") or {}
-    own = container.get("securityContext") or {}
-    user, group = _first("runAsUser", own, of_pod), _first("runAsGroup", own, of_pod)
-    non_root = own.get("runAsNonRoot", of_pod.get("runAsNonRoot"))
+    pod_context = pod["spec"].get("securityContext") or {}
+    container_context = container.get("securityContext") or {}
+    user, group = (
+        _first("runAsUser", container_context, pod_context),
+        _first("runAsGroup", container_context, pod_context),
+    )
+    non_root = container_context.get("runAsNonRoot", pod_context.get("runAsNonRoot"))
     _check_non_root(pod, container, image, user, required=bool(non_root))
-    capabilities = own.get("capabilities") or {}
-    privileged = bool(own.get("privileged"))
-    unmasked = privileged or own.get("procMount") == "Unmasked"
-    groups = [*(of_pod.get("supplementalGroups") or ()), *extra_groups]
-    if of_pod.get("fsGroup") is not None:
-        groups.append(of_pod["fsGroup"])
+    capabilities = container_context.get("capabilities") or {}
+    privileged = bool(container_context.get("privileged"))
+    unmasked = privileged or container_context.get("procMount") == "Unmasked"
+    groups = [*(pod_context.get("supplementalGroups") or ()), *extra_groups]
+    if pod_context.get("fsGroup") is not None:
+        groups.append(pod_context["fsGroup"])
     run_as_user, username = user, ""
     if user is None and image is not None and image.username:
         username = image.username
@@ -130,16 +136,16 @@ def container_security(
         run_as_user=run_as_user,
         run_as_group=group,
         run_as_username=username,
-        read_only_root=bool(own.get("readOnlyRootFilesystem")),
+        read_only_root=bool(container_context.get("readOnlyRootFilesystem")),
         supplemental_groups=tuple(dict.fromkeys(groups)),
-        no_new_privileges=own.get("allowPrivilegeEscalation") is False,
+        no_new_privileges=container_context.get("allowPrivilegeEscalation") is False,
         masked_paths=() if unmasked else masked_paths(),
         read_only_paths=() if unmasked else READ_ONLY_PATHS,
         seccomp=SecurityProfile(ProfileKind.UNCONFINED)
         if privileged
-        else seccomp_profile(own, of_pod, default=default_profile),
-        apparmor=apparmor_profile(own, of_pod),
-        selinux=selinux_label(own, of_pod),
+        else seccomp_profile(container_context, pod_context, default=default_profile),
+        apparmor=apparmor_profile(container_context, pod_context),
+        selinux=selinux_label(container_context, pod_context),
         strict_groups=has_strict_groups(pod),
     )
 

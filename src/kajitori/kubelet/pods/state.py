@@ -50,11 +50,16 @@ class ProbeState:
     started: bool
     ready: bool
     adopted: bool = False
-    """Whether an earlier agent has begun them."""
+    """Whether the container was already being probed before the node agent restarted."""
 
 
 @dataclass(slots=True)
 class PodState:
+    """Everything that the node agent knows about one pod.
+
+    A "run" is one instance of a container in the runtime; each restart creates a new one, with the next attempt number.
+    """
+
     pod: Object
     """The object, with the resources that the node has granted."""
     observed: bool = False
@@ -113,17 +118,17 @@ class PodState:
     wanted: Object | None = None
     """The object as it is in the API, while the node cannot give the resources that it asks for."""
     resize_rejected: tuple[str, str] | None = None
-    """The reason and message of the rejection, meanwhile."""
+    """The reason and message with which the node has deferred the resize in `wanted`."""
     resize_waits_since_s: float | None = None
-    """Since when, on the monotonic clock."""
+    """When that resize was first deferred, on the monotonic clock."""
     resize_generation: int | None = None
     """The generation of the object whose resources were granted last, until all running containers have them."""
     resize_error: str = ""
-    """Why a resize that was granted has not come about."""
+    """The reason why a granted resize could not be applied; empty if there is none."""
     end: PodEnd | None = None
     ending_since_s: float | None = None
     was_initializing: bool = False
-    """Whether the pod's end found an init container running."""
+    """Whether an init container was running when the pod began to end."""
     started_s: float | None = None
     """When the node took the pod on, since the epoch: status.startTime."""
     began_s: float | None = None
@@ -139,7 +144,7 @@ class PodState:
 
     @property
     def torn_down(self) -> bool:
-        """Whether nothing runs, and all that a finished pod gives back is freed."""
+        """Whether the pod has ended, and its devices, volumes, watches and cgroup have been released."""
         return self.freed.issuperset(FREED_WHEN_FINISHED)
 
     @property
@@ -154,11 +159,14 @@ class PodState:
         return any(self.running()) or any(self.is_starting(each["name"]) for each in containers_of(self.spec))
 
     def is_stopped_by_its_start(self, record: ContainerRecord) -> bool:
-        """Whether the action that started this run is stopping it, because its postStart hook has failed."""
+        """Whether the container's postStart hook has failed, and its start action is still stopping it."""
         return self.stops.get(record.id) is StopReason.POST_START and self.is_starting(record.name)
 
     def request_stop(self, record: ContainerRecord, reason: StopReason) -> None:
-        """Note that a running container is to stop, if the reason applies to its kind. The first reason stays."""
+        """Record that a running container must be stopped, unless this reason does not apply to its kind.
+
+        If it already has a reason, that one is kept.
+        """
         if kind_of(self.spec, record.name) in STOP_RULES[reason].kinds:
             self.stops.setdefault(record.id, reason)
 
@@ -201,7 +209,7 @@ class PodState:
         return record if record and self.sandboxes and record.sandbox_id == self.sandboxes[0].id else None
 
     def next_attempt(self, name: str) -> int:
-        """The number of the next run: how often the container has been restarted then."""
+        """Return the attempt number for the container's next run, which will be its `restartCount`."""
         if name in self.attempts:
             return self.attempts[name] + 1
         for status in reported_containers(self.pod):
@@ -216,8 +224,10 @@ class PodState:
                     yield record
 
     def _latest_runs(self) -> Iterator[ContainerRecord]:
-        """The runs that must be remembered when their records are gone; none during a restart of all containers, which
-        removes records in order to start over."""
+        """Yield the latest run of each container that has started, so that its disappearance can be noticed.
+
+        Nothing is yielded during a restart of all containers, which removes them on purpose.
+        """
         for records in self.containers.values():
             if records[0].state is not ContainerState.CREATED and not self.restarting_all:
                 yield records[0]
@@ -246,7 +256,7 @@ class PodState:
         self.observed = True
 
     def _find_lost_runs(self, known_runs: Sequence[ContainerRecord]) -> None:
-        """A known run is lost when the runtime has neither its record nor that of a later run."""
+        """Update `lost` with the known runs for which the runtime lists neither that run nor a later one."""
         candidates = {} if self.restarting_all else self.lost | {run.name: _as_lost(run) for run in known_runs}
         self.lost = {
             name: run
@@ -255,7 +265,7 @@ class PodState:
         }
 
     def _remember_runs(self) -> None:
-        """Keep what the status needs when the records have been removed."""
+        """Remember each container's attempt number and last two exits, which the status needs after their removal."""
         for name, records in self.containers.items():
             self.attempts[name] = max(self.attempts.get(name, 0), records[0].attempt)
             ended = [record for record in records if record.state is ContainerState.EXITED]
@@ -287,12 +297,16 @@ def reported_containers(pod: Object) -> Iterator[Object]:
 
 
 def reported_runs(pod: Object) -> Iterator[ContainerRecord]:
-    """The runs that the object shows, as far as it describes them. If the pod's containers may all be restarted in
-    place, ended runs are left out: they may be from before a restart, and say nothing about what is still to run."""
+    """Yield a record for each running or terminated container in the pod's status.
+
+    For a pod with a `RestartAllContainers` rule, terminated containers are skipped: they may be from before such a
+    restart, and would then have to run again.
+    """
     for status in reported_containers(pod):
         shown = status.get("state") or {}
         running, ended = shown.get("running"), shown.get("terminated")
-        if not status.get("containerID") or (running is None and (ended is None or may_restart_all(pod["spec"]))):
+        is_known_run = running is not None or (ended is not None and not may_restart_all(pod["spec"]))
+        if not status.get("containerID") or not is_known_run:
             continue
         yield ContainerRecord(
             id=status["containerID"].partition("://")[2],
@@ -316,7 +330,7 @@ def _moment(shown: Object | None, field: str) -> float:
 
 
 def _as_lost(run: ContainerRecord) -> ContainerRecord:
-    """The run as ended, with upstream's code and reason if nobody has seen its exit."""
+    """Return a run that has vanished from the runtime as exited: with ContainerStatusUnknown, if it was running."""
     if run.state is ContainerState.EXITED:
         return run
     end = ContainerState.EXITED

@@ -29,8 +29,10 @@ def static_pod(text: bytes, file: Path, node: str) -> Object:
 
 
 def completed(pod: Object, place: str, source: str, node: str) -> Object:
-    """The pod with its uid and defaults. `place` is hashed into the pod's uid; `source` names the kind of place.
-    Raises BadManifest."""
+    """Return a static pod with its name suffix, uid and defaults filled in. Raises BadManifest.
+
+    `place` is the file or URL that it comes from, and is hashed into the uid. `source` is "file" or "http".
+    """
     try:
         return _complete(pod, place, source, node)
     except (AttributeError, KeyError, TypeError, ValueError) as error:  # no API server has checked the types

@@ -30,7 +30,7 @@ from kajitori.kubelet.pods.worker import PodWorker
 
 logger = logging.getLogger(__name__)
 
-LOOK_EVERY_S, NODE_LOOK_S, GATHER_S = 20.0, 2.0, 1.0
+CHECK_INTERVAL_S, NODE_CHECK_INTERVAL_S, GATHER_S = 20.0, 2.0, 1.0
 
 
 @dataclass(slots=True)
@@ -45,7 +45,10 @@ ListFiles = Callable[[], list[Path]]
 
 
 def manifest_files(config: KubeletConfig) -> ListFiles | None:
-    """Those of `staticPodPath`, or else those that are mounted into the node's usual directory."""
+    """Return a function that lists the static pod manifests, or None if the node has no directory for them.
+
+    They are in `staticPodPath`, or else among the files that are mounted into the node's default manifest directory.
+    """
     if (path := config.static_pod_path) is not None:
         return lambda: sorted(path.iterdir()) if path.is_dir() else [path]
     if (files := node_files(config)) is not None and files.has_mounts(STATIC_PODS):
@@ -54,6 +57,8 @@ def manifest_files(config: KubeletConfig) -> ListFiles | None:
 
 
 class StaticPods:
+    """Runs the static pods from manifest files and a URL (`page`), and keeps their mirror pods in the API."""
+
     def __init__(
         self,
         list_files: ListFiles | None,
@@ -66,9 +71,12 @@ class StaticPods:
         node: Callable[[], Object | None],
         end_earlier_versions: Callable[[Collection[Object]], Awaitable[None]],
     ) -> None:
-        """`workers` are those of all pods, by uid; `start` starts a new one. `end_earlier_versions` gives a worker to
-        what still runs under the names of new pods. Without files and a page, this only removes the mirrors that an
-        earlier agent left."""
+        """Set up the sync, which `run` starts.
+
+        `workers` has the workers of all pods by uid, and `start` starts a new one. `end_earlier_versions` stops what is
+        left of older pods with the same names as the given ones. Without files and a URL, only leftover mirror pods are
+        removed.
+        """
         self._list_files = list_files
         self._page = page
         self._node_name = node_name
@@ -79,7 +87,7 @@ class StaticPods:
         self._node = node
         self._end_earlier_versions = end_earlier_versions
         self._read: dict[Path, _Manifest] = {}
-        self._own: set[str] = set()
+        self._started_uids: set[str] = set()
         self._mirrors: dict[ObjectKey, Object] = {}
         self._wanted: dict[str, Object] = {}
         """The pods that the files and the page describe, by uid."""
@@ -101,13 +109,13 @@ class StaticPods:
         while True:
             self._pods_changed.clear()
             await self._sync()
-            await self._wait(self._pods_changed, LOOK_EVERY_S if self._list_files else None)
+            await self._wait(self._pods_changed, CHECK_INTERVAL_S if self._list_files else None)
 
     async def _follow_page(self, page: ManifestUrl) -> None:
         while True:
             await page.refresh()
             self._pods_changed.set()
-            await self._clock.sleep(LOOK_EVERY_S)
+            await self._clock.sleep(CHECK_INTERVAL_S)
 
     async def _keep_mirrors(self) -> None:
         await self.files_read.wait()
@@ -118,7 +126,7 @@ class StaticPods:
             except (StatusError, Disconnected) as error:
                 logger.info("cannot sync mirror pods: %s", error)
             # A mirror belongs to the Node, which may not be registered yet.
-            again_s = LOOK_EVERY_S if self._node() else NODE_LOOK_S
+            again_s = CHECK_INTERVAL_S if self._node() else NODE_CHECK_INTERVAL_S
             await self._wait(self._mirrors_changed, again_s if self._wanted or self._mirrors else None)
 
     async def _wait(self, changed: asyncio.Event, limit_s: float | None) -> None:
@@ -152,7 +160,7 @@ class StaticPods:
         """Start the pods that the files and the page describe, and end those that they no longer do."""
         is_page_read = self._page is None or self._page.was_read
         wanted = {uid_of(pod): pod for pod in (*self._of_files(), *self._of_page())}
-        for uid in self._own - wanted.keys():
+        for uid in self._started_uids - wanted.keys():
             if worker := self._workers.get(uid):
                 worker.remove()
         if wanted.keys() - self._workers.keys():
@@ -163,7 +171,7 @@ class StaticPods:
             if uid not in self._workers and key_of(pod) not in taken:
                 taken.add(key_of(pod))
                 self._start(pod)
-        self._own = (self._own | wanted.keys()) & self._workers.keys()
+        self._started_uids = (self._started_uids | wanted.keys()) & self._workers.keys()
         self._wanted, self._has_started_page = wanted, is_page_read
         self.files_read.set()
         self._mirrors_changed.set()

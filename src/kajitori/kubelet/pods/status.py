@@ -53,7 +53,7 @@ def next_status(state: PodState, node: NodeAddress, now_s: float) -> Object:
         _next_container_status(state, c, "initContainerStatuses", old, ending) for c in spec.get("initContainers") or ()
     ]
     mains = [_next_container_status(state, c, "containerStatuses", old, ending) for c in spec["containers"]]
-    extras = [container_status(state, c, ending=ending) for c in spec.get("ephemeralContainers") or ()]
+    ephemerals = [container_status(state, c, ending=ending) for c in spec.get("ephemeralContainers") or ()]
     phase = _phase(state, old)
     status: Object = {
         "phase": phase,
@@ -68,8 +68,8 @@ def next_status(state: PodState, node: NodeAddress, now_s: float) -> Object:
     }
     if inits:
         status["initContainerStatuses"] = inits
-    if extras:
-        status["ephemeralContainerStatuses"] = sorted(extras, key=itemgetter("name"))
+    if ephemerals:
+        status["ephemeralContainerStatuses"] = sorted(ephemerals, key=itemgetter("name"))
     ips = _pod_ips(state, node, old)
     if ips:
         status |= {"podIP": ips[0], "podIPs": [{"ip": ip} for ip in ips]}
@@ -77,14 +77,17 @@ def next_status(state: PodState, node: NodeAddress, now_s: float) -> Object:
         status |= {"reason": state.end.reason, "message": state.end.message}
     elif phase in TERMINAL and phase == old.get("phase"):  # an earlier agent may have ended the pod
         status |= {"reason": old.get("reason"), "message": old.get("message")}
-    found = {key: value for key, value in status.items() if value is not None}
+    status_to_report = {key: value for key, value in status.items() if value is not None}
     if state.torn_down or phase in TERMINAL:
-        return final_status(state.pod, found, was_initializing=state.was_initializing)
-    return found
+        return final_status(state.pod, status_to_report, was_initializing=state.was_initializing)
+    return status_to_report
 
 
 def _next_container_status(state: PodState, container: Object, field: str, old: Object, ending: bool) -> Object:
-    """The container's status to report: its current one, or the reported one where that has to stay."""
+    """Return the status to report for a container: normally the current one, but sometimes the one in `old`.
+
+    `field` is the list in the pod's status that has this container.
+    """
     status = container_status(state, container, ending=ending)
     reported: Object | None = next((s for s in old.get(field) or () if s["name"] == container["name"]), None)
     if reported is None:
@@ -125,8 +128,10 @@ def known_status(state: PodState) -> Object:
 
 
 def _is_history(state: PodState, old: Object) -> bool:
-    """Whether the pod's last status has been reported, and its containers are gone or being removed, so that their
-    records can no longer confirm it."""
+    """Whether the pod's final status has been reported, and its containers are gone or being removed.
+
+    That status must then be kept, because it can no longer be computed from the runtime's records.
+    """
     is_sandbox_stopped = not condition_is({"status": old}, "PodReadyToStartContainers")
     if old.get("phase") not in TERMINAL or not is_sandbox_stopped:
         return False
@@ -207,9 +212,10 @@ def _is_initialized(state: PodState) -> bool:
 def _conditions(
     state: PodState, phase: str, inits: list[Object], mains: list[Object], old: Object, now: str
 ) -> list[Object]:
+    """Return the pod's conditions: those of the `old` status, with the node agent's own ones updated."""
     conditions = [dict(c) for c in old.get("conditions") or ()]
     generation = state.pod["metadata"].get("generation")
-    found = [
+    updates = [
         _ready_to_start(state),
         _initialized_condition(state, phase, inits),
         _ready_condition(state, phase, inits, mains),
@@ -217,12 +223,12 @@ def _conditions(
         {"type": "PodScheduled", "status": "True"},
     ]
     resizes = [] if phase in TERMINAL else _resize_conditions(state)
-    kept = {(c["type"], c.get("reason")) for c in resizes}
-    # A resize that waits for another reason than before begins to wait again.
-    conditions = [c for c in conditions if c["type"] not in RESIZES or (c["type"], c.get("reason")) in kept]
-    found += resizes + _restart_conditions(state)
+    current_resizes = {(c["type"], c.get("reason")) for c in resizes}
+    # Drop a resize condition that has ended or has a new reason, so that the new one gets new timestamps.
+    conditions = [c for c in conditions if c["type"] not in RESIZES or (c["type"], c.get("reason")) in current_resizes]
+    updates += resizes + _restart_conditions(state)
     if state.end is not None and state.end.reason in DISRUPTIONS and state.end.disrupted:
-        found.append(
+        updates.append(
             {
                 "type": "DisruptionTarget",
                 "status": "True",
@@ -230,32 +236,32 @@ def _conditions(
                 "message": state.end.message,
             }
         )
-    for condition in found:
+    for condition in updates:
         previous = condition_of({"status": {"conditions": conditions}}, condition["type"])
         first_probed = now if condition["type"] in RESIZES else None
         probed = previous.get("lastProbeTime") if previous else first_probed
-        known = {"lastProbeTime": probed, "observedGeneration": generation, **condition}
-        if known["observedGeneration"] is None:
-            del known["observedGeneration"]
+        updated = {"lastProbeTime": probed, "observedGeneration": generation, **condition}
+        if updated["observedGeneration"] is None:
+            del updated["observedGeneration"]
         if previous is not None:
-            for gone in ("reason", "message"):
-                if gone not in condition:
-                    previous.pop(gone, None)
-        set_condition(conditions, known, now)
+            for field in ("reason", "message"):
+                if field not in condition:
+                    previous.pop(field, None)
+        set_condition(conditions, updated, now)
     return conditions
 
 
 def _resize_conditions(state: PodState) -> list[Object]:
-    """The conditions about resizes, which exist only while one waits, or an earlier one is in progress."""
-    found: list[Object] = []
+    """Return PodResizePending if a resize is deferred, and PodResizeInProgress if one is being applied."""
+    conditions: list[Object] = []
     if state.resize_rejected:
         reason, message = state.resize_rejected
-        found.append({"type": PENDING, "status": "True", "reason": reason, "message": message})
+        conditions.append({"type": PENDING, "status": "True", "reason": reason, "message": message})
     if state.resize_generation is not None:
         error = {"reason": "Error", "message": state.resize_error} if state.resize_error else {}
         begun = {"status": "True", "observedGeneration": state.resize_generation}
-        found.append({"type": IN_PROGRESS, **begun, **error})
-    return found
+        conditions.append({"type": IN_PROGRESS, **begun, **error})
+    return conditions
 
 
 def _restart_conditions(state: PodState) -> list[Object]:
@@ -280,7 +286,11 @@ def _initialized_condition(state: PodState, phase: str, inits: list[Object]) -> 
         reason = {"reason": "PodCompleted"} if phase == "Succeeded" else {}
         return {"type": "Initialized", "status": "True"} | reason
     sidecars = _sidecars(state)
-    incomplete = [s["name"] for s in inits if not s["started" if s["name"] in sidecars else "ready"]]
+    incomplete = []
+    for status in inits:
+        is_complete = status["started"] if status["name"] in sidecars else status["ready"]
+        if not is_complete:
+            incomplete.append(status["name"])
     message = f"containers with incomplete status: [{' '.join(incomplete)}]"
     return {"type": "Initialized", "status": "False", "reason": "ContainersNotInitialized", "message": message}
 

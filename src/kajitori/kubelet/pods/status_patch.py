@@ -21,8 +21,10 @@ _POSITIONS = {kind: position for position, kind in enumerate(OWNED_CONDITIONS)}
 
 
 def status_patch(uid: str, old: Object, new: Object) -> Object:
-    """`uid` keeps the patch from reaching another pod of the same name. Fields that `new` lacks but `old` has are
-    removed."""
+    """Return the strategic merge patch that changes a pod's status from `old` to `new`.
+
+    Conditions that others own are not touched. The `uid` keeps the patch from applying to another pod of the same name.
+    """
     status: Object = {key: value for key, value in new.items() if key != "conditions"}
     for key in _OPTIONAL:
         if key in old and key not in new:
@@ -30,10 +32,10 @@ def status_patch(uid: str, old: Object, new: Object) -> Object:
     for key in _REPLACED_LISTS:
         if status.get(key):
             status[key] = [{"$patch": "replace"}, *status[key]]
-    present = {c["type"] for c in new.get("conditions") or ()}
-    gone = [c["type"] for c in old.get("conditions") or () if is_own(c)]
-    mine = sorted(filter(is_own, new.get("conditions") or ()), key=lambda c: _POSITIONS.get(c["type"], -1))
-    if mine:
-        status["conditions"] = [{"reason": None, "message": None, **c} for c in mine]
-        status["conditions"] += [{"type": kind, "$patch": "delete"} for kind in gone if kind not in present]
+    new_types = {c["type"] for c in new.get("conditions") or ()}
+    old_types = [c["type"] for c in old.get("conditions") or () if is_own(c)]
+    own_conditions = sorted(filter(is_own, new.get("conditions") or ()), key=lambda c: _POSITIONS.get(c["type"], -1))
+    if own_conditions:
+        status["conditions"] = [{"reason": None, "message": None, **c} for c in own_conditions]
+        status["conditions"] += [{"type": kind, "$patch": "delete"} for kind in old_types if kind not in new_types]
     return {"metadata": {"uid": uid}, "status": status}

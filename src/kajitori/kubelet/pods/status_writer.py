@@ -29,10 +29,10 @@ class StatusWriter:
         """The resource version of the object after the last write."""
 
     def is_overwritten(self, pod: Object) -> bool:
-        """Whether somebody else has since changed the fields that are this agent's: when a node becomes unreachable,
-        its pods are marked as unready.
+        """Whether someone else has changed the phase or this agent's conditions since the last write.
 
-        An object older than the last write says nothing about that.
+        The node lifecycle controller does so when it marks an unreachable node's pods as unready. The result is False
+        while a write is pending, and for a version of the pod that is not newer than the last write.
         """
         if self._wanted is not None or not self._revision or int(pod["metadata"]["resourceVersion"]) <= self._revision:
             return False
@@ -83,8 +83,10 @@ class StatusWriter:
                 self._wanted = None
 
     async def _is_gone(self, pod: Object) -> bool:
-        """Whether the API no longer has the pod, or another one has taken its name. A rejection alone does not prove
-        that: a server may abort a write after repeated conflicts."""
+        """Whether the pod has been deleted, or replaced by another of the same name.
+
+        A Conflict alone does not prove that, because the server also returns it after too many concurrent writes.
+        """
         try:
             return uid_of(await self._client.get(POD, name_of(pod), namespace_of(pod))) != uid_of(pod)
         except NotFound:

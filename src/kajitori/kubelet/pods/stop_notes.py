@@ -21,8 +21,10 @@ POWER_OFF = "power-off-stops"
 
 
 def note_power_off(config: KubeletConfig, container_ids: Iterable[str]) -> None:
-    """Call this before these containers get SIGTERM while no agent runs. They then count as having lost their sandbox,
-    whatever their exit codes."""
+    """Record the containers that the machine's shutdown is about to stop. Call this before they get SIGTERM.
+
+    After the next boot, they count as having lost their sandbox, whatever their exit codes were.
+    """
     try:
         replace_file(config.root_dir / POWER_OFF, " ".join(container_ids).encode(), durable=True)
     except OSError as error:
@@ -30,6 +32,8 @@ def note_power_off(config: KubeletConfig, container_ids: Iterable[str]) -> None:
 
 
 class StopNotes:
+    """Saves why a pod and its containers are being stopped in a file, so that a restarted node agent knows it."""
+
     def __init__(self, config: KubeletConfig, state: PodState) -> None:
         self._path = config.pod_dir(state.uid) / "stops.json"
         self._power_off = config.root_dir / POWER_OFF
@@ -37,7 +41,7 @@ class StopNotes:
         self._saved = self._document()
 
     def load(self) -> None:
-        """Enter the notes of an earlier agent into the state. Without readable ones, exit codes alone decide."""
+        """Load the saved stop reasons into the pod's state. Without them, exit codes alone decide restarts."""
         self._load_own()
         with suppress(OSError, ValueError):
             # The state drops the ids of other pods at its first observation.
@@ -58,8 +62,10 @@ class StopNotes:
         self._state.stops, self._state.end, self._saved = stops, end, notes
 
     def save(self) -> None:
-        """Write the notes if they have changed. A failure holds nothing up, because a stop may be what frees a full
-        disk."""
+        """Write the stop reasons to the file if they have changed.
+
+        A failure is only logged, because stopping a container may be what frees a full disk.
+        """
         if (notes := self._document()) == self._saved:
             return
         try:

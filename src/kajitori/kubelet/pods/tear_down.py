@@ -31,7 +31,7 @@ Drained = Callable[[], Awaitable[None]]
 
 
 class TearDownActions:
-    """Every public method raises ActionFailed."""
+    """Releases an ended pod's resources, and deletes the pod. Every public method can raise ActionFailed."""
 
     def __init__(
         self, context: NodeContext, state: PodState, volumes: VolumeActions, record_event: RecordEvent
@@ -42,7 +42,9 @@ class TearDownActions:
         self._record_event = record_event
 
     async def free(self, action: TearDown) -> None:
-        """Free each holding, even if another fails: a driver that is down must not keep the disk full."""
+        """Release each of the action's resources, even if another fails: a driver that is down must not keep the disk
+        full.
+        """
         steps = {
             Holding.DEVICES: self._release_devices,
             Holding.VOLUMES: self._volumes.release,

@@ -28,7 +28,7 @@ GRACE_DEFAULT_S = 30.0
 GRACE_OF_POD_MIN_S = 1.0
 """The least grace period, so that even a force deletion runs hooks and sends signals."""
 STOP_MIN_S = 2.0
-"""The least time between SIGTERM and SIGKILL, even when hooks and turns have used up the grace period."""
+"""The least time between SIGTERM and SIGKILL, even if a preStop hook or other containers used up the grace period."""
 
 
 def spec_grace_s(pod: Object) -> float:
@@ -48,7 +48,7 @@ def ending_grace_s(state: PodState) -> float:
 
 
 def end(state: PodState, now_s: float, plan: Plan) -> None:
-    """Plan the next step of a pod's end: its containers stop, then its sandbox, and then its holdings are freed."""
+    """Plan the next step in ending a pod: stop its containers, then its sandbox, then release its resources."""
     if state.ending_since_s is None:
         state.ending_since_s = now_s
         state.was_initializing = any(kind_of(state.spec, run.name) is ContainerKind.INIT for run in state.running())
@@ -75,7 +75,7 @@ def _is_setting_up(state: PodState) -> bool:
 
 
 def left_to_free(state: PodState) -> tuple[Holding, ...]:
-    """The holdings that an ended pod must give back, and still has."""
+    """Return the resources (volumes, cgroup, logs and so on) that an ended pod must still release."""
     reason = state.end.reason if state.end else status_of(state.pod).get("reason")
     frees_everything = state.is_leaving or state.is_reclaimed or reason in EVICTIONS
     due = FREED_WHEN_EVICTED if frees_everything else FREED_WHEN_FINISHED
@@ -113,21 +113,25 @@ def kill(
     *,
     is_its_turn: bool = True,
 ) -> None:
-    """Plan the next step in ending a container. Its deadline is only ever moved to an earlier time."""
-    known_s = state.kill_deadlines_s.get(record.id)
-    if known_s is None:
+    """Plan the next step in stopping a container: its preStop hook, then SIGTERM, with SIGKILL at `deadline_s`.
+
+    A later call can only move the deadline to an earlier time. `is_its_turn` is false for a sidecar that must wait for
+    other containers to exit; it then gets SIGTERM only at the deadline. `message` is for the Killing event.
+    """
+    kill_at_s = state.kill_deadlines_s.get(record.id)
+    if kill_at_s is None:
         plan.actions.append(Report("Normal", "Killing", message or f"Stopping container {record.name}", record.name))
     # A deadline that moves by less would only repeat the signal.
-    if known_s is None or deadline_s < known_s - GRACE_OF_POD_MIN_S / 2:
-        known_s = state.kill_deadlines_s[record.id] = deadline_s
-    left_s = known_s - now_s
+    if kill_at_s is None or deadline_s < kill_at_s - GRACE_OF_POD_MIN_S / 2:
+        kill_at_s = state.kill_deadlines_s[record.id] = deadline_s
+    left_s = kill_at_s - now_s
     if left_s > 0:
         container = container_named(state.spec, record.name) or {}
         if (container.get("lifecycle") or {}).get("preStop") and record.id not in state.pre_stopped:
             plan.actions.append(PreStop(record.id, record.name, left_s))
-            plan.wake(known_s)
+            plan.wake(kill_at_s)
             return
         if not is_its_turn:
-            plan.wake(known_s)
+            plan.wake(kill_at_s)
             return
-    plan.actions.append(StopContainer(record.id, record.name, max(left_s, STOP_MIN_S), known_s))
+    plan.actions.append(StopContainer(record.id, record.name, max(left_s, STOP_MIN_S), kill_at_s))

@@ -24,7 +24,7 @@ def read_message(host_path: str, policy: str, log: Path, exit_code: int) -> str:
 
 
 def share_of(text: str, containers: int) -> str:
-    """The part of a message that one of this many containers may report."""
+    """Truncate a termination message to one container's equal share of the pod's limit, `POD_BYTES_MAX`."""
     return text.encode()[: POD_BYTES_MAX // containers].decode(errors="ignore")
 
 

@@ -15,11 +15,14 @@ NOTE = "userns"
 
 
 class NoUserNamespace(Exception):
-    """Its message is that of the FailedCreatePodSandBox event."""
+    """The pod cannot get a user namespace. The message goes into the FailedCreatePodSandBox event."""
 
 
 def reject_without_support(handler: str, known: HandlerFeatures | None) -> None:
-    """Raises NoUserNamespace. `known` is None for a handler about which the runtime says nothing."""
+    """Raise NoUserNamespace unless the runtime handler supports user namespaces.
+
+    `known` has the handler's features, and is None if the runtime reports none for it.
+    """
     if known is not None and known.user_namespaces:
         return
     who = f'RuntimeClass handler "{handler}"' if handler else "runtime"
@@ -45,7 +48,7 @@ def user_range(pods_dir: Path, pod_uid: str) -> UserRange:
 
 
 def noted_range(pods_dir: Path, pod_uid: str) -> UserRange | None:
-    """None for a pod whose sandbox has the node's users."""
+    """Return the range of user IDs saved in the pod's directory; None if the pod has no user namespace."""
     return _noted(pods_dir / pod_uid / NOTE)
 
 

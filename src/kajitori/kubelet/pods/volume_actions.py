@@ -18,7 +18,7 @@ from kajitori.kubelet.volumes.problems import AttachLimitExceeded, VolumePending
 
 
 class VolumeActions:
-    """Every method raises ActionFailed."""
+    """Mounts, refreshes and releases the volumes of one pod. Every public method can raise ActionFailed."""
 
     def __init__(self, context: NodeContext, state: PodState, record_event: RecordEvent) -> None:
         self._context = context

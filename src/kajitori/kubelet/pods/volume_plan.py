@@ -9,16 +9,18 @@ from kajitori.kubelet.volumes.pod_volumes import USES
 
 
 def missing_volumes(state: PodState) -> list[str]:
-    """The names of the volumes that are not mounted yet. Those that no container uses never are, so they cannot
-    fail."""
+    """Return the names of the volumes that a container uses, but that are not mounted yet."""
     mounted, devices = used_volumes(state.pod)
     missing = (mounted | devices) - state.mounted_volumes
     return [volume["name"] for volume in state.spec.get("volumes") or () if volume["name"] in missing]
 
 
 def lacks_volumes(state: PodState, container: Object) -> bool:
-    """Whether a volume is missing that the container needs: one of its own, or any claim, whose PersistentVolume may
-    add a group to all containers."""
+    """Whether the container must wait for a volume that is not mounted yet.
+
+    It needs its own volumes, and also all of the pod's claims, because a PersistentVolume can add a supplemental group
+    to every container.
+    """
     needed = {use["name"] for field in USES for use in container.get(field) or ()}
     needed |= {volume["name"] for volume, _ in claims_of(state.pod)}
     return not needed.isdisjoint(missing_volumes(state))

@@ -63,6 +63,8 @@ LAG = Backoff(initial_s=0.01, max_s=10.0)
 
 
 class PodWorker:
+    """Manages one pod on this node: observes the runtime, runs the planned actions, and reports the status."""
+
     def __init__(self, context: NodeContext, pod: Object, known: Callable[[str, str], None]) -> None:
         """`known(runtime id, pod uid)` is called for every sandbox and container that is seen."""
         self._context = context
@@ -158,7 +160,7 @@ class PodWorker:
         self._wakeup.set()
 
     def stop(self, end: PodEnd) -> None:
-        """End the pod permanently, for example because it is evicted. One that is over keeps its own result."""
+        """End the pod permanently, for example to evict it. A pod that has already ended keeps its result."""
         if self.state.end is None and known_status(self.state).get("phase") not in TERMINAL:
             self.state.end = end
             self._wakeup.set()
@@ -210,12 +212,16 @@ class PodWorker:
             self._close()
 
     def _monotonic(self, at_s: float) -> float:
-        """A past moment of wall time on the monotonic clock, which is never adjusted."""
+        """Convert a past wall-clock time to the monotonic clock."""
         clock = self._context.clock
         return clock.monotonic() - max(0.0, clock.now() - at_s)
 
     def _count_suspended_time(self) -> None:
-        """`activeDeadlineSeconds` follows the wall clock forwards, but a step back does not extend it."""
+        """Count time during which the machine was suspended towards `activeDeadlineSeconds`.
+
+        The monotonic clock misses that time, so the pod's start is moved back when the wall clock has advanced further.
+        It is never moved forward, so setting the wall clock back does not extend the deadline.
+        """
         state = self.state
         if state.began_s is not None and state.started_s is not None:
             state.began_s = min(state.began_s, self._monotonic(state.started_s))
@@ -234,7 +240,7 @@ class PodWorker:
             watcher()
 
     async def _safe_step(self) -> None:
-        """An unexpected exception is logged and the step is retried, so that the pod keeps its worker."""
+        """Run one step. An unexpected exception is logged and the step is retried, so that the pod keeps its worker."""
         began_s = self._context.clock.monotonic()
         try:
             await self._step()
@@ -321,13 +327,18 @@ class PodWorker:
         return True
 
     def _list_may_be_incomplete(self, listed: set[str]) -> bool:
-        """Whether running containers are missing from the list, and it is too early to trust that. A runtime that has
-        just started may list nothing, and every container would be started a second time."""
+        """Whether to distrust the runtime's list, because containers that should be running are missing from it.
+
+        A runtime that has just started may list nothing, and every container would then be started a second time. So
+        another observation is scheduled, up to `MISSING_CHECKS_MAX` times.
+        """
         state = self.state
         reported = {run.id for run in reported_runs(state.pod) if run.state is ContainerState.RUNNING}
         missing = (state.alive() if state.observed else reported) - listed
         self._missing_counts = {runtime_id: self._missing_counts.get(runtime_id, 0) + 1 for runtime_id in missing}
-        attempts = min(self._missing_counts.values(), default=MISSING_CHECKS_MAX + 1)
+        if not missing:
+            return False
+        attempts = min(self._missing_counts.values())
         if attempts > MISSING_CHECKS_MAX:
             return False
         logger.warning(
@@ -351,23 +362,23 @@ class PodWorker:
         self._observe_after(LAG.delay_s(min(self._ended.values())) if self._ended else None)
 
     def _observe_after(self, delay_s: float | None) -> None:
-        """Schedule the next observation. It replaces an earlier timer, because each observation may set a new one."""
+        """Schedule the next observation of the runtime, in place of one that is scheduled. None only cancels that."""
         if self._observe_timer is not None:
             self._observe_timer.cancel()
         self._observe_timer = None if delay_s is None else self._context.clock.call_later(delay_s, self.runtime_changed)
 
     def _with_message(self, record: ContainerRecord) -> ContainerRecord:
-        """Add the message of an ended container, whose message file is read only once."""
+        """Return the record of an exited container with its termination message, which is read once and then cached."""
         if record.state is not ContainerState.EXITED:
             return record
         if record.id not in self._messages:
             log = self._context.config.log_directory(
                 namespace_of(self.state.pod), name_of(self.state.pod), self.state.uid
             )
-            notes = record.annotations
+            annotations = record.annotations
             message = read_message(
-                notes.get(labels.TERMINATION_HOST_PATH, ""),
-                notes.get(labels.TERMINATION_POLICY, "File"),
+                annotations.get(labels.TERMINATION_HOST_PATH, ""),
+                annotations.get(labels.TERMINATION_POLICY, "File"),
                 log / record.name / Path(f"{record.attempt}.log"),
                 record.exit_code,
             )
@@ -409,7 +420,8 @@ class PodWorker:
         try:
             await self._actions.perform(action, self._status.drained)
             self._failures.pop(key, None)
-            # A volume is refreshed as often as its object changes. Any other action that recurs has had no effect.
+            # An action that succeeds but is planned again and again has no effect, so it is throttled. Refreshes are
+            # exempt, because they recur whenever the volume's object changes.
             delay_s = 0.0 if is_refresh else self._pace.rest_s(key, clock.monotonic())
         except ActionFailed as failed:
             self._failures[key] = self._failures.get(key, 0) + 1
