@@ -36,7 +36,7 @@ class Flow:
 
 
 def is_stale(flow: Flow, wanted: Mapping[Destination, frozenset[Sender]]) -> bool:
-    """Whether this is a UDP flow to one of these destinations that is served by none of its endpoints."""
+    """Whether a UDP flow goes to one of the `wanted` destinations, but not to any of its current endpoints."""
     if flow.protocol != socket.IPPROTO_UDP:
         return False
     senders = wanted.get(flow.destination)
@@ -82,14 +82,15 @@ def _messages(data: bytes) -> Iterator[tuple[int, bytes]]:
 
 
 def _attributes(data: bytes) -> dict[int, bytes]:
-    found = {}
+    """Parse netlink attributes into their values by type. Each has a 4-byte header, and is padded to 4 bytes."""
+    by_type = {}
     while len(data) >= 4:
         length, kind = struct.unpack_from("=HH", data)
         if length < 4:
             break
-        found[kind & 0x3FFF] = data[4:length]
+        by_type[kind & 0x3FFF] = data[4:length]
         data = data[(length + 3) & ~3 :]
-    return found
+    return by_type
 
 
 def parse_flow(body: bytes, family: IPFamily = IPV4) -> Flow | None:

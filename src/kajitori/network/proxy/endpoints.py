@@ -38,13 +38,16 @@ class NodeView:
 
 @dataclass(frozen=True, slots=True)
 class Backends:
-    """The endpoints of a port: `everywhere` for a traffic policy of Cluster, `local` for Local. Those in `serving` keep
-    their existing flows. `machine` is `local` for load balancers, which know only machines."""
+    """The endpoints of one port of a Service, as seen from this node."""
 
     everywhere: tuple[Endpoint, ...]
+    """The endpoints for new connections under the traffic policy Cluster."""
     local: tuple[Endpoint, ...]
+    """The endpoints for new connections under the traffic policy Local: those on this node."""
     serving: tuple[Endpoint, ...] = ()
+    """The endpoints that may keep their existing UDP flows, including terminating ones."""
     machine: tuple[Endpoint, ...] = ()
+    """Like `local`, but for all nodes on this machine, because a load balancer cannot address those separately."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,10 +76,10 @@ def backends(
 
 
 class LargeBackends:
-    """`backends` for a Service with many endpoints, of which few change from one call to the next.
+    """Finds the endpoints of a large Service like `backends`, but reuses the work of the previous call.
 
-    It reads only the slices that have changed. And each endpoint keeps its position, which is its key in the kernel's
-    map: in a sorted list, one new endpoint would move half of the others.
+    Only changed slices are parsed. Each endpoint also keeps its position in the result, because that is its key in the
+    kernel's map: in a sorted list, one new endpoint would shift half of the others.
     """
 
     def __init__(self) -> None:
@@ -94,13 +97,16 @@ class LargeBackends:
             id(each): before.get(id(each)) or _ParsedSlice(each, list(_candidates(each, port_name, protocol, family)))
             for each in slices
         }
-        found = _choose(chain.from_iterable(each.candidates for each in parsed.values()), node)
-        self._order[port] = _keep_positions(self._order.get(port, ()), found.everywhere)
-        return replace(found, everywhere=self._order[port])
+        chosen = _choose(chain.from_iterable(each.candidates for each in parsed.values()), node)
+        self._order[port] = _keep_positions(self._order.get(port, ()), chosen.everywhere)
+        return replace(chosen, everywhere=self._order[port])
 
 
 def _keep_positions(before: Sequence[Endpoint], wanted: Sequence[Endpoint]) -> tuple[Endpoint, ...]:
-    """The `wanted` endpoints, as many as possible at the same positions as `before`. The others fill the gaps."""
+    """Return the `wanted` endpoints, with as many as possible at the same index as in `before`.
+
+    For example, before (a, b, c) and wanted (a, c, d) gives (a, d, c).
+    """
     positions = before[: len(wanted)]
     staying = set(positions).intersection(wanted)
     others = iter([endpoint for endpoint in wanted if endpoint not in staying])
@@ -108,9 +114,9 @@ def _keep_positions(before: Sequence[Endpoint], wanted: Sequence[Endpoint]) -> t
     return (*filled, *others)
 
 
-def _choose(found: Iterable[_Candidate], node: NodeView) -> Backends:
+def _choose(all_candidates: Iterable[_Candidate], node: NodeView) -> Backends:
     """Apply the Service API's rules to the candidates of one port."""
-    candidates = sorted(_one_each(found), key=attrgetter("endpoint"))
+    candidates = sorted(_one_each(all_candidates), key=attrgetter("endpoint"))
     ready = [each for each in candidates if each.ready]
     machine_nodes = {node.name, *node.behind}
     on_machine = [each for each in candidates if each.endpoint.node in machine_nodes]
@@ -128,15 +134,15 @@ def _endpoints(candidates: Iterable[_Candidate]) -> tuple[Endpoint, ...]:
 
 def count_ready(slices: Iterable[Object], node: str, family: IPFamily = IPV4) -> int:
     """The number of a Service's pods that are ready on a node, whatever their ports."""
-    found: set[str] = set()
+    ready_ips: set[str] = set()
     for each in slices:
         if each.get("addressType", "IPv4") != family.name:
             continue
         for entry in each.get("endpoints") or ():
             is_ready = (entry.get("conditions") or {}).get("ready") is not False
             if is_ready and entry.get("nodeName") == node and entry.get("addresses"):
-                found.add(entry["addresses"][0])
-    return len(found)
+                ready_ips.add(entry["addresses"][0])
+    return len(ready_ips)
 
 
 def _usable(candidates: Sequence[_Candidate]) -> list[_Candidate]:
@@ -146,8 +152,10 @@ def _usable(candidates: Sequence[_Candidate]) -> list[_Candidate]:
 
 
 def _hinted(candidates: list[_Candidate], node: NodeView) -> list[_Candidate]:
-    """Keep the endpoints hinted for this node, else those for its zone; a single endpoint without hints voids all
-    hints."""
+    """Apply topology hints: return the endpoints hinted for this node, or else for its zone, or else all of them.
+
+    Node or zone hints are used only if every endpoint has them.
+    """
     if candidates and all(c.hinted_nodes for c in candidates):
         mine = [c for c in candidates if node.name in c.hinted_nodes]
         if mine:
@@ -162,12 +170,12 @@ def _hinted(candidates: list[_Candidate], node: NodeView) -> list[_Candidate]:
 def _one_each(candidates: Iterable[_Candidate]) -> Iterable[_Candidate]:
     """One candidate per address. When an address has passed from a terminating pod to a new one, the new one counts,
     ready or not."""
-    found: dict[tuple[str, int], _Candidate] = {}
+    by_address: dict[tuple[str, int], _Candidate] = {}
     for candidate in candidates:
         key = candidate.endpoint.ip, candidate.endpoint.port
-        if key not in found or not candidate.terminating:
-            found[key] = candidate
-    return found.values()
+        if key not in by_address or not candidate.terminating:
+            by_address[key] = candidate
+    return by_address.values()
 
 
 def _candidates(endpoint_slice: Object, port_name: str, protocol: str, family: IPFamily) -> Iterator[_Candidate]:

@@ -19,6 +19,8 @@ _HEADERS = {"X-Content-Type-Options": "nosniff"}
 
 
 class ProxyHealth:
+    """Tracks whether changes of Services reach the kernel in time, for /healthz and /livez."""
+
     def __init__(
         self, clock: Clock, node: Callable[[], Object | None], families: Collection[IPFamily] = (IPV4,)
     ) -> None:
@@ -51,7 +53,10 @@ class ProxyHealth:
         return all(taint.get("key") != _LEAVING for taint in spec_of(node).get("taints") or ())
 
     def page(self, counter: Counter, *, of_node: bool) -> Callable[[Request], Awaitable[Response]]:
-        """`of_node` is true for /healthz, which also considers the node, and false for /livez."""
+        """Return the request handler for /healthz (`of_node`) or /livez. `counter` counts its responses.
+
+        /healthz also fails while the node is being removed.
+        """
 
         async def respond(_: Request) -> Response:
             healthy = self.is_healthy and (not of_node or self.node_is_eligible)

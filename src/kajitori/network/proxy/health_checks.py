@@ -46,7 +46,7 @@ class _CheckPort(StatusPort):
 
 
 class HealthChecks:
-    """Opens a port for each such Service, so at most as many as there are node ports."""
+    """Listens on the `healthCheckNodePort` of each Service that has one."""
 
     def __init__(self, clock: Clock, health: ProxyHealth, family: IPFamily = IPV4) -> None:
         self._clock = clock

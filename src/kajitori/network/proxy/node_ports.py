@@ -11,16 +11,16 @@ PRIMARY = "primary"
 
 
 def node_port_ranges(wanted: Sequence[str], node_ip: str, family: IPFamily = IPV4) -> tuple[str, ...]:
-    """Ranges that do not overlap. An empty result stands for all addresses, as does a list without this family's.
+    """Return the CIDRs of this family in which node ports are served, given the `--nodeport-addresses` values.
 
-    Raises ValueError, naming the wrong value and the reason.
+    Overlapping ranges are merged. An empty result means all addresses. Raises ValueError for an invalid value.
     """
     if PRIMARY in wanted:
         if len(wanted) > 1:
             raise ValueError(f"{', '.join(wanted)}: `{PRIMARY}` and ranges cannot be combined; specify one of the two")
         return (f"{node_ip}/{family.bits}",) if node_ip else ()
-    ranges = [found for text in wanted if (found := _range(text)).version == family.number]
-    if any(not found.prefixlen for found in ranges):
+    ranges = [cidr for text in wanted if (cidr := _range(text)).version == family.number]
+    if any(not cidr.prefixlen for cidr in ranges):
         return ()
     return tuple(map(str, collapsed(ranges)))
 
@@ -37,5 +37,5 @@ def _range(text: str) -> Network:
 def addresses_within(ranges: Iterable[str], links: Mapping[str, Iterable[str]]) -> tuple[str, ...]:
     """Those addresses of this machine's links, given in CIDR form, on which node ports are served."""
     networks = [ip_network(text) for text in ranges]
-    found = {address.partition("/")[0] for addresses in links.values() for address in addresses}
-    return tuple(sorted(ip for ip in found if any(within(ip, network) for network in networks)))
+    local_ips = {address.partition("/")[0] for addresses in links.values() for address in addresses}
+    return tuple(sorted(ip for ip in local_ips if any(within(ip, network) for network in networks)))

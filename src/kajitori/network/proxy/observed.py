@@ -46,11 +46,11 @@ def parse_table(listing: Iterable[Mapping[str, Any]], config: TableConfig) -> Ru
     client_sets = {}
     for item in listing:
         if verdicts := item.get("map"):
-            found = verdicts.get("elem") or ()
+            entries = verdicts.get("elem") or ()
             if verdicts["name"] in ENDPOINTS.values():
-                maps[verdicts["name"]] = {_joined(key): _joined(value) for key, value in found}
+                maps[verdicts["name"]] = {_joined(key): _joined(value) for key, value in entries}
             else:
-                maps[verdicts["name"]] = {_key(key): _verdict(value) for key, value in found}
+                maps[verdicts["name"]] = {_key(key): _verdict(value) for key, value in entries}
         elif members := item.get("set"):
             if members["name"] == HAIRPIN:
                 elements[HAIRPIN] = frozenset(_key(key) for key in members.get("elem") or ())

@@ -40,7 +40,7 @@ logger = logging.getLogger(__name__)
 
 _RETRY = Backoff(initial_s=0.2, max_s=30.0)
 _RANGES = ObjectKey("", "")
-"""Owns the ranges of Service addresses, as each Service owns its rules."""
+"""The key under which the Service CIDRs are stored in `Union`, beside the rules of each Service."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,9 +61,10 @@ class Reports:
 
 
 class Proxy:
-    """Compiles only the Services that have changed, and sends only the differences, as one transaction.
+    """Keeps the nftables rules of one address family equal to the cluster's Services.
 
-    It serves one address family. Bounded by the number of Services: a Service waits once, however often it changes.
+    It compiles only the Services that have changed, and sends only the differences, as one transaction. A Service is
+    queued at most once, however often it changes.
     """
 
     def __init__(
@@ -75,8 +76,11 @@ class Proxy:
         client: Client | None = None,
         reports: Reports | None = None,
     ) -> None:
-        """`client` writes an event for the owner of a Service whose rules are rejected. `reports` are shared with the
-        proxy of the other family."""
+        """Set up the proxy, which `run` starts.
+
+        With a `client`, a Service whose rules the kernel rejects gets an event. `reports` has the metrics and the
+        health, which are shared with the proxy of the other address family.
+        """
         self._family = config.rules.family
         self._kernel = kernel
         self._clock = clock
@@ -90,10 +94,10 @@ class Proxy:
         self._table = KernelTable(form_of(config.rules.table), clock)
         self._changes = Changes(clock, config.interval_s)
         self._dirty: set[ObjectKey] = set()
-        self._suspects: set[ObjectKey] = set()
+        self._unconfirmed: set[ObjectKey] = set()
         """Services whose current rules the kernel has not taken yet."""
         self._rejections: Rejections[Ruleset] = Rejections()
-        self._granted = Union()
+        self._desired = Union()
         """The rules of all Services except for those that the kernel rejects."""
         self._events = EventRecorder(client, clock, "kube-proxy", self._node.name) if client else None
         reports = reports or Reports(self._node.name, cache, clock, (self._family,))
@@ -124,11 +128,11 @@ class Proxy:
                 end()
 
     def _failed(self, error: Exception) -> None:
-        """After an error nobody knows what the kernel has, so the next sync writes the whole table."""
+        """Handle a failed sync. The kernel's state is then unknown, so the next sync rewrites the whole table."""
         logger.warning("cannot apply Service rules: %s; rebuilding the table", error)
         self._numbers.failures += 1
         self._table.distrust()
-        self._suspects.update(self._compiled.rules)
+        self._unconfirmed.update(self._compiled.rules)
 
     def _note_kernel(self) -> None:
         self._must_check_kernel = True
@@ -144,8 +148,11 @@ class Proxy:
             self._note_all()
 
     def _behind(self, known: frozenset[str], node: Object, *, is_gone: bool) -> frozenset[str]:
-        """The nodes behind this one, after a change of `node`. Only the first node of the cluster's first machine has
-        any: packets for that machine reach the others through it."""
+        """Return the names of the other nodes on this machine, `known`, updated for a change of `node`.
+
+        Only the first node of the cluster's first machine tracks them, because outside traffic for that machine reaches
+        the others through it.
+        """
         config = self._compiled.config
         nodes = ip_network(config.table.node_cidr)
         is_first_node = config.node_ip == str(nodes[1])
@@ -197,8 +204,8 @@ class Proxy:
         began_s = self._clock.monotonic()
         dirty, self._dirty = self._dirty, set()
         changed_udp = self._compiled.update(dirty)
-        self._suspects |= dirty
-        self._grant(dirty)
+        self._unconfirmed |= dirty
+        self._update_desired(dirty)
         await self._apply()
         self._checks.update(self._compiled.checked)
         self.health.updated(self._family)
@@ -210,32 +217,35 @@ class Proxy:
             # Only after the new rules: under the old ones, the next packet would create the same stale flow again.
             self._numbers.forgotten_flows += await asyncio.to_thread(forget_stale, changed_udp, self._family)
 
-    def _grant(self, keys: Iterable[ObjectKey]) -> None:
-        """Give these Services their current rules, except for those that are rejected."""
-        self._granted.put(_RANGES, compile_ranges(self._compiled.config))
+    def _update_desired(self, keys: Iterable[ObjectKey]) -> None:
+        """Put the compiled rules of these Services into the desired ruleset, unless the kernel has rejected them."""
+        self._desired.put(_RANGES, compile_ranges(self._compiled.config))
         for key in keys:
             rules = self._compiled.rules.get(key)
-            self._granted.put(key, None if self._rejections.holds(key, rules) else rules)
+            self._desired.put(key, None if self._rejections.holds(key, rules) else rules)
 
     async def _apply(self) -> None:
-        """Send the granted rules to the kernel. If it rejects them, send them again without the Services at fault, so
-        that one Service cannot stop the updates of all others."""
+        """Send the desired ruleset to the kernel.
+
+        If the kernel rejects it, send it again without the Services at fault, so that one Service cannot block the
+        updates of all others.
+        """
         now_s = self._clock.monotonic()
         accepted = await self._rejections.reconsider(self._rejected, now_s)
-        self._suspects.update(accepted)
-        self._grant(accepted)
+        self._unconfirmed.update(accepted)
+        self._update_desired(accepted)
         try:
-            await self._table.apply(self._granted.rules, self._granted.touched)
+            await self._table.apply(self._desired.rules, self._desired.touched)
         except CommandFailed as error:
             logger.info("cannot apply Service rules: %s; isolating the invalid Service", error)
             if await self._table.rejection(Ruleset()):
                 raise  # even the empty table is rejected, so no Service is to blame
-            if not await self._blame(now_s):
+            if not await self._exclude_rejected_services(now_s):
                 # Nothing is wrong with the rules, so the kernel's table is not what we think.
                 self._table.distrust()
-            await self._table.apply(self._granted.rules, self._granted.touched)
-        self._granted.settle()
-        self._suspects.clear()
+            await self._table.apply(self._desired.rules, self._desired.touched)
+        self._desired.settle()
+        self._unconfirmed.clear()
         if (next_s := self._rejections.next_s()) is not None:
             self._changes.mark_in(next_s - now_s)
 
@@ -244,9 +254,9 @@ class Proxy:
         rules = self._compiled.rules
         return await self._table.rejected({key: rules[key] for key in sorted(keys) if key in rules})
 
-    async def _blame(self, now_s: float) -> bool:
+    async def _exclude_rejected_services(self, now_s: float) -> bool:
         """Find the Services whose rules are rejected, and take them out. Returns whether there are any."""
-        rejected = await self._rejected([key for key in self._suspects if self._granted.has(key)])
+        rejected = await self._rejected([key for key in self._unconfirmed if self._desired.has(key)])
         for key, reason in rejected.items():
             self._rejections.blame(key, self._compiled.rules[key], reason, now_s)
             logger.warning("Service %s has no rules: the kernel rejects them: %s", key, reason)
@@ -255,5 +265,5 @@ class Proxy:
                 self._events.event(
                     document, WARNING, "RulesRefused", f"the Service cannot be reached on this node: {reason}"
                 )
-        self._grant(rejected)
+        self._update_desired(rejected)
         return bool(rejected)

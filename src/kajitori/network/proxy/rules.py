@@ -54,6 +54,7 @@ Chains = dict[str, tuple[str, ...]]
 FindBackends = Callable[[Iterable[Object], str, str, NodeView, IPFamily], Backends]
 """`endpoints.backends`, or a function with the same endpoints as its result."""
 
+_ANY_NODE_ADDRESS = ""
 _NAME_LENGTH_MAX = 100
 _NOT_IN_A_NAME = re.compile(r"[^a-zA-Z0-9/._-]")
 
@@ -115,26 +116,29 @@ def compile_ranges(config: RuleConfig) -> Ruleset:
 def udp_endpoints(
     service: Object, slices: Iterable[Object], config: RuleConfig, find: FindBackends = backends
 ) -> dict[Destination, frozenset[Sender]]:
-    """The endpoints that may serve each UDP destination: every address with the port, and "" with a node port.
+    """Return the endpoints that may keep receiving UDP flows, for each address at which clients reach the Service.
 
-    A flow stays with an endpoint that still serves while it terminates, whatever policies and hints say about new
+    For example, `{("10.96.0.10", 53): {("10.244.0.5", 5353)}}`. A node port has the address "". The proxy deletes the
+    conntrack entries that lead to any other endpoint.
+
+    Every serving endpoint is included, even a terminating one, because traffic policies and hints apply only to new
     flows.
     """
     addresses = _cluster_ips_in(service, config.family)
     if not addresses:
         return {}
-    spec, slices = service["spec"], list(slices)
-    found: dict[Destination, frozenset[Sender]] = {}
-    for port in spec.get("ports") or ():
-        if port.get("protocol") != "UDP":
+    slices = list(slices)  # they are read once for each port
+    by_destination: dict[Destination, frozenset[Sender]] = {}
+    for port_spec in service["spec"].get("ports") or ():
+        if port_spec.get("protocol") != "UDP":
             continue
-        compiled = _port_of(service, port, slices, config, find)
-        endpoints = frozenset((e.ip, e.port) for e in compiled.backends.serving)
+        port = _port_of(service, port_spec, slices, config, find)
+        endpoints = frozenset((endpoint.ip, endpoint.port) for endpoint in port.backends.serving)
         for ip in (*addresses, *_external_ips(service, config.family), *load_balancer_ips(service, config.family)):
-            found[ip, compiled.number] = endpoints
-        if compiled.node_port:
-            found["", compiled.node_port] = endpoints
-    return found
+            by_destination[ip, port.number] = endpoints
+        if port.node_port:
+            by_destination[_ANY_NODE_ADDRESS, port.node_port] = endpoints
+    return by_destination
 
 
 def health_check_port(service: Object) -> int:
@@ -172,15 +176,17 @@ def _port_of(
 ) -> _Port:
     """A port of the Service's spec, with its endpoints."""
     protocol = port.get("protocol") or "TCP"
-    label = port.get("name") or ""
-    found = find(slices, label, protocol, config.node, config.family)
+    port_name = port.get("name") or ""
+    port_backends = find(slices, port_name, protocol, config.node, config.family)
     spec = service["spec"]
     affinity_s = 0
     if spec.get("sessionAffinity") == "ClientIP":
         client_ip = (spec.get("sessionAffinityConfig") or {}).get("clientIP") or {}
         affinity_s = client_ip.get("timeoutSeconds") or DEFAULT_AFFINITY_S
     name = chain_name(f"{key_of(service)}/{protocol.lower()}/{port['port']}")
-    return _Port(name, protocol.lower(), port["port"], port.get("nodePort") or 0, found, affinity_s, config.family)
+    return _Port(
+        name, protocol.lower(), port["port"], port.get("nodePort") or 0, port_backends, affinity_s, config.family
+    )
 
 
 def chain_name(text: str) -> str:
@@ -193,13 +199,13 @@ def _compile_port(service: Object, addresses: list[str], port: _Port, config: Ru
     """The rules of one port. `addresses` are the Service's cluster IPs."""
     internal_local = service["spec"].get("internalTrafficPolicy") == "Local"
     external_local = service["spec"].get("externalTrafficPolicy") == "Local"
-    outside = [ip for ip in _external_ips(service, config.family) if _is_free(ip, config.ranges)]
+    external_ips = [ip for ip in _external_ips(service, config.family) if _is_free(ip, config.ranges)]
     balancers = load_balancer_ips(service, config.family)
     if not port.backends.everywhere and not port.backends.local:
-        return _rejecting(port, [*addresses, *outside, *balancers])
+        return _rejecting(port, [*addresses, *external_ips, *balancers])
 
     hairpin = {HAIRPIN: _hairpin(port.backends, config.node)}
-    is_exposed = bool(port.node_port or outside or balancers)
+    is_exposed = bool(port.node_port or external_ips or balancers)
     if not is_exposed and not port.affinity_s:
         endpoints = port.backends.local if internal_local else port.backends.everywhere
         spreading = spread(addresses, port.protocol, port.number, endpoints, config.family)
@@ -214,7 +220,7 @@ def _compile_port(service: Object, addresses: list[str], port: _Port, config: Ru
     if is_exposed:
         chains[port.chain("ext")] = _external(port, to_local if external_local else "")
     # An address that is listed twice keeps its first meaning.
-    for ip in outside:
+    for ip in external_ips:
         verdicts.setdefault(port.key(ip), to_external)
     if balancers:
         entry, balancer_chains = _load_balancer_chains(service, port, balancers, config.node_ip)
@@ -240,10 +246,13 @@ def _load_balancer_chains(service: Object, port: _Port, balancers: list[str], no
     return entry, chains | source_filter
 
 
-def _hairpin(found: Backends, node: NodeView) -> frozenset[str]:
-    """The elements for endpoints that may reach themselves through the Service here: not those of other nodes."""
+def _hairpin(port_backends: Backends, node: NodeView) -> frozenset[str]:
+    """Return the `source . destination` elements that match an endpoint's connection to itself through the Service.
+
+    Such hairpin connections are masqueraded. Endpoints on other nodes are left out.
+    """
     here = ("", node.name)
-    return frozenset([f"{e.ip} . {e.ip}" for e in (*found.everywhere, *found.local) if e.node in here])
+    return frozenset([f"{e.ip} . {e.ip}" for e in (*port_backends.everywhere, *port_backends.local) if e.node in here])
 
 
 def _is_free(ip: str, ranges: Iterable[Network]) -> bool:
@@ -258,8 +267,8 @@ def load_balancer_ips(service: Object, family: IPFamily = IPV4) -> list[str]:
     if service["spec"].get("type") != "LoadBalancer":
         return []
     ingress = (status_of(service).get("loadBalancer") or {}).get("ingress") or ()
-    found = family.of(i["ip"] for i in ingress if i.get("ip") and i.get("ipMode", "VIP") == "VIP")
-    return [family.written(ip) for ip in found]
+    ips = family.of(i["ip"] for i in ingress if i.get("ip") and i.get("ipMode", "VIP") == "VIP")
+    return [family.written(ip) for ip in ips]
 
 
 def _rejecting(port: _Port, addresses: Iterable[str]) -> Ruleset:
@@ -298,9 +307,14 @@ def _balance_with_affinity(port: _Port, chain: str, endpoints: tuple[Endpoint, .
 
 
 def _external(port: _Port, local: str) -> tuple[str, ...]:
-    """The rules for traffic from outside. Under the policy Local, `local` is the verdict for it, and the client keeps
-    its address; this node's pods, and the node itself, may still reach every endpoint. Pods of other nodes may not:
-    their packets come with their own address, which another node's endpoint would respond to directly."""
+    """Return the rules for traffic to a node port, an external IP or a load balancer's IP.
+
+    `local` is empty for `externalTrafficPolicy: Cluster`: the traffic is then masqueraded, and may go to any endpoint.
+
+    For the policy Local, `local` is the verdict that selects a local endpoint, and the client's address is kept. This
+    node and its pods may still reach every endpoint. Pods of other nodes may not, because a remote endpoint would
+    respond to them directly.
+    """
     everywhere = f"goto {port.chain('svc')}" if port.backends.everywhere else "drop"
     if not local:
         return MARK_FOR_MASQUERADE, everywhere
@@ -313,7 +327,10 @@ def _external(port: _Port, local: str) -> tuple[str, ...]:
 
 
 def _source_ranges(service: Object) -> list[str] | None:
-    """The clients of a load balancer; None for all. The annotation counts only without the field."""
+    """Return the CIDRs of the clients that may use the load balancer; None if all may.
+
+    They come from `loadBalancerSourceRanges`, or else from the annotation.
+    """
     annotated = annotations_of(service).get(ANNOTATION_SOURCE_RANGES, "").strip()
     texts = service["spec"].get("loadBalancerSourceRanges") or (annotated.split(",") if annotated else None)
     if texts is None:
@@ -328,9 +345,10 @@ def _source_ranges(service: Object) -> list[str] | None:
 def _filter_sources(
     port: _Port, allowed: list[str] | None, balancers: Iterable[str], node_ip: str, target: str
 ) -> tuple[str, Chains]:
-    """The first chain for load balancer addresses: `target`, or a filter before it if only some clients are `allowed`.
+    """Return the name of the chain that load balancer traffic enters first, and the chains to add for that.
 
-    A node that has such an address itself uses it as its source address, so it is allowed whenever the node itself is.
+    If all clients are allowed (`allowed` is None), that is `target`. Otherwise it is a new chain that drops the other
+    clients. If the node is allowed, so are the load balancer's IPs: a node that has such an IP uses it as its source.
     """
     family = port.family
     ranges = set(family.of(allowed or ()))

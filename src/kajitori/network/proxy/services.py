@@ -89,7 +89,7 @@ class CompiledServices:
         return udp_endpoints(service, slices, self.config, find)
 
     def _finder(self, key: ObjectKey, service: Object, slices: Iterable[Object]) -> FindBackends:
-        """The function that finds the Service's endpoints. For a large one, it remembers them."""
+        """Return the function that finds the Service's endpoints: `backends`, or for a large Service a caching one."""
         compiled_service, large = self._large.pop(key, (None, None))
         if sum(len(each.get("endpoints") or ()) for each in slices) <= SORTED_ENDPOINTS_MAX:
             return backends
@@ -101,15 +101,15 @@ class CompiledServices:
 
 
 def changed_destinations(before: Flows, now: Flows) -> dict[Destination, frozenset[Sender]]:
-    """Destinations with flows that may now be wrong, because an endpoint went or the first one came, with their
-    endpoints now.
+    """Return the UDP destinations whose conntrack entries may be stale, each with its current endpoints.
 
-    Flows to destinations without endpoints are left alone, as in kube-proxy: they would only be made again.
+    Those are the destinations that have lost an endpoint, or got their first. As in kube-proxy, a destination without
+    endpoints is skipped, because its entries would only be created again.
     """
-    found = {}
+    changed = {}
     for destination in before.keys() | now.keys():
         old, new = before.get(destination, frozenset()), now.get(destination, frozenset())
         has_lost_one, has_its_first = not old <= new, not old
         if new and (has_lost_one or has_its_first):
-            found[destination] = new
-    return found
+            changed[destination] = new
+    return changed

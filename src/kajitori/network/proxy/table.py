@@ -82,7 +82,10 @@ def skeleton(config: TableConfig) -> str:
 
 
 def version(config: TableConfig) -> str:
-    """The name of an empty chain, by which a later process knows whether it may build on the table it finds."""
+    """Return the name of an empty marker chain, which contains a hash of the table's fixed part.
+
+    A restarted proxy reuses the kernel's table only if that has this chain.
+    """
     return f"version-{hashlib.sha256(_body(config).encode()).hexdigest()[:16]}"
 
 
@@ -165,13 +168,19 @@ def _endpoints(family: IPFamily) -> str:
 
 
 def _intruders(family: IPFamily) -> str:
-    """Drops packets that the kernel would wrongly trust. The cheapest condition comes first, since every packet passes
-    it."""
+    """Return the rule that drops packets which the kernel would wrongly trust.
+
+    For IPv4, those are packets from outside to 127.0.0.0/8; for IPv6, router advertisements from pods. The cheapest
+    condition comes first, because every packet is checked.
+    """
     if family is IPV4:
         return 'ip daddr 127.0.0.0/8 iifname != "lo" drop'
     return f'icmpv6 type nd-router-advert iifname "{POD_BRIDGE}" drop'
 
 
 def _reset(family: IPFamily) -> str:
-    """Linux handles an ICMPv6 message only after it has sent its first packet again, a second later."""
+    """Return the rule that rejects TCP with a reset, which only IPv6 needs.
+
+    Linux acts on an ICMPv6 error only after it has retransmitted the first packet, a second later.
+    """
     return "" if family is IPV4 else "    meta l4proto tcp reject with tcp reset\n"

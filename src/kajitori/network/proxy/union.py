@@ -16,24 +16,24 @@ _NOTHING = Ruleset()
 
 
 class _Claims(Generic[Value]):
-    """Values by key. If several owners claim a key, the value of the first owner counts."""
+    """A map in which several owners can set the same key. `effective` has the value of the lowest-sorting owner."""
 
     def __init__(self) -> None:
-        self.found: dict[str, Value] = {}
+        self.effective: dict[str, Value] = {}
         self._owners: dict[str, Any] = {}
         self._others: dict[str, _Queue[Value]] = {}
-        """The claims behind the one that counts."""
+        """For each key, the claims of the other owners, which take effect when the current one is withdrawn."""
 
     def add(self, owner: Any, key: str, value: Value) -> None:
         """Record an owner's claim."""
         first = self._owners.get(key)
         if first is None or first == owner:
-            self._owners[key], self.found[key] = owner, value
+            self._owners[key], self.effective[key] = owner, value
             return
         others = self._others.setdefault(key, _Queue())
         if owner < first:
-            others.add(first, self.found[key])
-            self._owners[key], self.found[key] = owner, value
+            others.add(first, self.effective[key])
+            self._owners[key], self.effective[key] = owner, value
         else:
             others.add(owner, value)
 
@@ -44,21 +44,23 @@ class _Claims(Generic[Value]):
             assert others is not None
             others.claims.pop(owner)
         elif others:
-            self._owners[key], self.found[key] = others.take_first()
+            self._owners[key], self.effective[key] = others.take_first()
         else:
-            del self._owners[key], self.found[key]
+            del self._owners[key], self.effective[key]
         if others is not None and not others:
             del self._others[key]
 
 
 class _Queue(Generic[Value]):
-    """Claims of which the first owner's can be taken. All Services may share a key, so nothing iterates over the
-    claims."""
+    """The waiting claims for one key, from which that of the lowest-sorting owner can be taken.
+
+    It uses a heap, because all Services may claim the same key, and a scan would then be slow.
+    """
 
     def __init__(self) -> None:
         self.claims: dict[Any, Value] = {}
         self._order: list[Any] = []
-        """A heap of owners. Those who have gone stay for a while."""
+        """A heap of owners. It may still contain owners that have withdrawn; `take_first` skips them."""
 
     def __bool__(self) -> bool:
         return bool(self.claims)
@@ -113,12 +115,12 @@ class Union:
 
     @property
     def rules(self) -> Ruleset:
-        """A live view: it shows later changes, too."""
+        """The merged ruleset. It is a view that also reflects later changes, not a copy."""
         return Ruleset(
-            self._chains.found,
-            {name: claims.found for name, claims in self._maps.items()},
-            {name: claims.found.keys() for name, claims in self._elements.items()},
-            self._sets.found,
+            self._chains.effective,
+            {name: claims.effective for name, claims in self._maps.items()},
+            {name: claims.effective.keys() for name, claims in self._elements.items()},
+            self._sets.effective,
         )
 
     def _add(self, owner: Hashable, rules: Ruleset) -> None:
