@@ -34,36 +34,31 @@ async def running(cache, clock):
         await asyncio.gather(task, return_exceptions=True)
 
 
-def scenario(server, scenario, trim=None, **selection):
-    """Run `scenario(informer, heard, clock)` with an informer of pods that has synced."""
-
-    async def main():
-        clock = VirtualClock()
-        cache = Cache(server, clock, random.Random(1), trim=trim)
-        informer = cache.informer(POD, **selection)
-        heard = []
-        informer.subscribe(lambda kind, obj, old: heard.append((str(kind), obj["metadata"]["name"])))
-        async with running(cache, clock):
-            await cache.synced()
-            await scenario(informer, heard, clock)
-
-    asyncio.run(main())
+@asynccontextmanager
+async def synced_informer(server, trim=None, **selection):
+    """Yields an informer of pods that has synced, the list of its notifications, and the clock."""
+    clock = VirtualClock()
+    cache = Cache(server, clock, random.Random(1), trim=trim)
+    informer = cache.informer(POD, **selection)
+    heard = []
+    informer.subscribe(lambda kind, obj, old: heard.append((str(kind), obj["metadata"]["name"])))
+    async with running(cache, clock):
+        await cache.synced()
+        yield informer, heard, clock
 
 
-def test_initial_list_is_delivered_as_added(server):
+async def test_initial_list_is_delivered_as_added(server):
     server.put(pod("a"))
     server.put(pod("b"))
 
-    async def steps(informer, heard, clock):
+    async with synced_informer(server) as (informer, heard, _clock):
         assert heard == [("ADDED", "a"), ("ADDED", "b")]
         assert informer.get(A)["metadata"]["name"] == "a"
         assert len(informer.list()) == 2
 
-    scenario(server, steps)
 
-
-def test_changes_come_by_watch(server):
-    async def steps(informer, heard, clock):
+async def test_changes_come_by_watch(server):
+    async with synced_informer(server) as (informer, heard, clock):
         server.put(pod("a"))
         server.put(pod("a", nodeName="n1"))
         server.remove(A)
@@ -72,11 +67,9 @@ def test_changes_come_by_watch(server):
         assert informer.list() == []
         assert server.calls == ["list", "watch"]
 
-    scenario(server, steps)
 
-
-def test_handlers_see_old_and_new(server):
-    async def steps(informer, heard, clock):
+async def test_handlers_see_old_and_new(server):
+    async with synced_informer(server) as (informer, _heard, clock):
         seen = []
         server.put(pod("a"))
         await clock.settle()
@@ -89,11 +82,9 @@ def test_handlers_see_old_and_new(server):
         await clock.settle()
         assert len(seen) == 2
 
-    scenario(server, steps)
 
-
-def test_a_handler_that_fails_does_not_harm_the_others(server, caplog):
-    async def steps(informer, heard, clock):
+async def test_a_handler_that_fails_does_not_harm_the_others(server, caplog):
+    async with synced_informer(server) as (informer, heard, clock):
         heard.clear()
 
         def broken(kind, obj, old):
@@ -105,11 +96,9 @@ def test_a_handler_that_fails_does_not_harm_the_others(server, caplog):
         assert heard == [("ADDED", "a")]
         assert "a bug" in caplog.text
 
-    scenario(server, steps)
 
-
-def test_closed_watch_resumes_from_its_last_revision(server):
-    async def steps(informer, heard, clock):
+async def test_closed_watch_resumes_from_its_last_revision(server):
+    async with synced_informer(server) as (_informer, heard, clock):
         server.put(pod("a"))
         await clock.settle()
         server.hang_up()
@@ -119,11 +108,9 @@ def test_closed_watch_resumes_from_its_last_revision(server):
         assert server.watched_from == ["10", "12"]
         assert heard == [("ADDED", "a"), ("ADDED", "b")]
 
-    scenario(server, steps)
 
-
-def test_bookmarks_advance_the_resource_version(server):
-    async def steps(informer, heard, clock):
+async def test_bookmarks_advance_the_resource_version(server):
+    async with synced_informer(server) as (_informer, heard, clock):
         server.bookmark(500)
         await clock.advance(2)
         server.hang_up()
@@ -131,11 +118,9 @@ def test_bookmarks_advance_the_resource_version(server):
         assert server.watched_from == ["10", "500"]
         assert heard == []
 
-    scenario(server, steps)
 
-
-def test_lost_connection_is_retried_after_a_delay(server):
-    async def steps(informer, heard, clock):
+async def test_lost_connection_is_retried_after_a_delay(server):
+    async with synced_informer(server) as (_informer, heard, clock):
         server.fail = [Disconnected("no route")] * 3
         server.hang_up(Disconnected("reset"))
         await clock.settle()
@@ -146,26 +131,22 @@ def test_lost_connection_is_retried_after_a_delay(server):
         await clock.settle()
         assert heard == [("ADDED", "a")]
 
-    scenario(server, steps)
 
-
-def test_retry_delay_grows_to_its_limit(server):
-    async def steps(informer, heard, clock):
+async def test_retry_delay_grows_to_its_limit(server):
+    async with synced_informer(server) as (_informer, _heard, clock):
         server.fail = [Disconnected("no route")] * 3600
         server.hang_up(Disconnected("reset"))
         await clock.advance(3600)
         # The longest pause allows a try every 2 to 3 seconds.
         assert 1200 <= len(server.calls) <= 1810
 
-    scenario(server, steps)
 
-
-def test_expired_watch_relists_and_emits_the_difference(server):
+async def test_expired_watch_relists_and_emits_the_difference(server):
     server.put(pod("a"))
     server.put(pod("b"))
     server.put(pod("same"))
 
-    async def steps(informer, heard, clock):
+    async with synced_informer(server) as (_informer, heard, clock):
         heard.clear()
         server.hang_up()
         server._history.clear()
@@ -178,14 +159,12 @@ def test_expired_watch_relists_and_emits_the_difference(server):
         assert server.calls.count("list") == 2
         assert heard == [("DELETED", "a"), ("MODIFIED", "b"), ("ADDED", "new")]
 
-    scenario(server, steps)
 
-
-def test_revision_that_the_server_never_reaches_causes_a_relist(server):
+async def test_revision_that_the_server_never_reaches_causes_a_relist(server):
     """The server's store was replaced, so the revisions of the old one mean nothing to it."""
     server.put(pod("a"))
 
-    async def steps(informer, heard, clock):
+    async with synced_informer(server) as (_informer, _heard, clock):
         server.hang_up(Timeout.too_large(1000, 3))
         server.put(pod("b"))
         await clock.advance(5)
@@ -194,13 +173,11 @@ def test_revision_that_the_server_never_reaches_causes_a_relist(server):
         await clock.advance(5)
         assert server.calls.count("list") == 2
 
-    scenario(server, steps)
 
-
-def test_object_recreated_while_disconnected_is_deleted_and_added(server):
+async def test_object_recreated_while_disconnected_is_deleted_and_added(server):
     server.put(pod("a"))
 
-    async def steps(informer, heard, clock):
+    async with synced_informer(server) as (_informer, heard, clock):
         heard.clear()
         server.hang_up()
         server.remove(A)
@@ -210,89 +187,71 @@ def test_object_recreated_while_disconnected_is_deleted_and_added(server):
         await clock.advance(5)
         assert heard == [("DELETED", "a"), ("ADDED", "a")]
 
-    scenario(server, steps)
 
-
-def test_watch_that_keeps_closing_immediately_backs_off(server):
-    async def steps(informer, heard, clock):
+async def test_watch_that_keeps_closing_immediately_backs_off(server):
+    async with synced_informer(server) as (_informer, _heard, clock):
         for _ in range(300):
             server.hang_up()
             await clock.advance(0.1)
         assert server.calls.count("watch") <= 20
 
-    scenario(server, steps)
+
+async def test_a_rejected_list_is_tried_again(server):
+    clock = VirtualClock()
+    server.fail = [Forbidden("no"), Forbidden("no")]
+    server.put(pod("a"))
+    cache = Cache(server, clock)
+    informer = cache.informer(POD)
+    async with running(cache, clock):
+        assert not informer.has_synced
+        await clock.advance(5)
+        assert informer.has_synced and informer.get(A)
 
 
-def test_a_rejected_list_is_tried_again(server):
-    async def main():
-        clock = VirtualClock()
-        server.fail = [Forbidden("no"), Forbidden("no")]
-        server.put(pod("a"))
-        cache = Cache(server, clock)
-        informer = cache.informer(POD)
-        async with running(cache, clock):
-            assert not informer.has_synced
-            await clock.advance(5)
-            assert informer.has_synced and informer.get(A)
-
-    asyncio.run(main())
-
-
-def test_nothing_happens_while_nothing_changes(server):
-    async def steps(informer, heard, clock):
+async def test_nothing_happens_while_nothing_changes(server):
+    async with synced_informer(server) as (_informer, _heard, clock):
         await clock.advance(24 * 3600)
         assert server.calls == ["list", "watch"]
 
-    scenario(server, steps)
+
+async def test_the_same_arguments_give_the_same_informer(server):
+    cache = Cache(server, VirtualClock())
+    assert cache.informer(POD) is cache.informer(POD)
+    assert cache.informer(POD) is not cache.informer(POD, namespace="web")
+    assert cache.informer(POD, field_selector="spec.nodeName=a") is not cache.informer(POD)
+    assert cache.informer(POD) is not cache.informer(NODE)
 
 
-def test_the_same_arguments_give_the_same_informer(server):
-    async def main():
-        cache = Cache(server, VirtualClock())
-        assert cache.informer(POD) is cache.informer(POD)
-        assert cache.informer(POD) is not cache.informer(POD, namespace="web")
-        assert cache.informer(POD, field_selector="spec.nodeName=a") is not cache.informer(POD)
-        assert cache.informer(POD) is not cache.informer(NODE)
-
-    asyncio.run(main())
-
-
-def test_an_informer_declared_late_starts_at_once(server):
-    async def main():
-        clock = VirtualClock()
-        cache = Cache(server, clock)
-        async with running(cache, clock):
-            assert server.calls == []
-            informer = cache.informer(POD)
-            await cache.synced()
-            assert informer.has_synced
-
-    asyncio.run(main())
-
-
-def test_a_dropped_informer_stops_watching(server):
-    async def main():
-        clock = VirtualClock()
-        cache = Cache(server, clock)
+async def test_an_informer_declared_late_starts_at_once(server):
+    clock = VirtualClock()
+    cache = Cache(server, clock)
+    async with running(cache, clock):
+        assert server.calls == []
         informer = cache.informer(POD)
-        async with running(cache, clock):
-            cache.drop([informer])
-            server.put(pod("a"))
-            await clock.settle()
-            assert informer.list() == []
-            assert cache.informer(POD) is not informer
+        await cache.synced()
+        assert informer.has_synced
 
-    asyncio.run(main())
+
+async def test_a_dropped_informer_stops_watching(server):
+    clock = VirtualClock()
+    cache = Cache(server, clock)
+    informer = cache.informer(POD)
+    async with running(cache, clock):
+        cache.drop([informer])
+        server.put(pod("a"))
+        await clock.settle()
+        assert informer.list() == []
+        assert cache.informer(POD) is not informer
 
 
 def by_node(obj):
     return [node] if (node := obj["spec"].get("nodeName")) else []
 
 
-def test_an_index_follows_every_change(server):
+async def test_an_index_follows_every_change(server):
     server.put(pod("a", nodeName="n1"))
 
-    async def steps(informer, heard, clock):
+    async with synced_informer(server) as (informer, _heard, clock):
         informer.add_index("node", by_node)
         server.put(pod("b", nodeName="n1"))
         await clock.settle()
@@ -303,55 +262,46 @@ def test_an_index_follows_every_change(server):
         assert informer.by_index("node", "n1") == []
         assert [o["metadata"]["name"] for o in informer.by_index("node", "n2")] == ["a"]
 
-    scenario(server, steps)
 
-
-def test_index_name_cannot_be_reused_for_another_function(server):
-    async def steps(informer, heard, clock):
+async def test_index_name_cannot_be_reused_for_another_function(server):
+    async with synced_informer(server) as (informer, _heard, _clock):
         informer.add_index("node", by_node)
         informer.add_index("node", by_node)
         with pytest.raises(ValueError, match="another function"):
             informer.add_index("node", lambda obj: [])
 
-    scenario(server, steps)
 
-
-def test_lists_can_be_of_one_namespace(server):
+async def test_lists_can_be_of_one_namespace(server):
     server.put(pod("a", "web"))
     server.put(pod("a", "db"))
 
-    async def steps(informer, heard, clock):
+    async with synced_informer(server) as (informer, _heard, _clock):
         assert [o["metadata"]["namespace"] for o in informer.list("db")] == ["db"]
         assert informer.list("none") == []
         assert len(informer.list()) == 2
 
-    scenario(server, steps)
 
-
-def test_cache_can_strip_managed_fields(server):
+async def test_cache_can_strip_managed_fields(server):
     def managed(name):
         made = pod(name)
         made["metadata"]["managedFields"] = [{"manager": "someone"}]
         return made
 
-    async def main():
-        clock = VirtualClock()
-        cache = Cache(server, clock, trim=without_managers)
-        informer = cache.informer(POD)
-        server.put(managed("a"))
-        async with running(cache, clock):
-            server.put(managed("b"))
-            await clock.settle()
-            assert ["managedFields" in informer.get(key)["metadata"] for key in (A, B)] == [False, False]
-
-    asyncio.run(main())
+    clock = VirtualClock()
+    cache = Cache(server, clock, trim=without_managers)
+    informer = cache.informer(POD)
+    server.put(managed("a"))
+    async with running(cache, clock):
+        server.put(managed("b"))
+        await clock.settle()
+        assert ["managedFields" in informer.get(key)["metadata"] for key in (A, B)] == [False, False]
 
 
-def test_filtered_handler_sees_only_objects_that_match_or_matched(server):
+async def test_filtered_handler_sees_only_objects_that_match_or_matched(server):
     def node_of(obj):
         return obj["spec"]["nodeName"]
 
-    async def steps(informer, heard, clock):
+    async with synced_informer(server) as (informer, heard, clock):
         reported = []
         informer.subscribe(lambda kind, obj, old: reported.append(obj["spec"].get("nodeName")), only=(node_of, "n1"))
         for spec in ({"nodeName": "n0"}, {"nodeName": "n1"}, {"nodeName": "n2"}, {"nodeName": "n3"}, {}):
@@ -360,39 +310,34 @@ def test_filtered_handler_sees_only_objects_that_match_or_matched(server):
         assert reported == ["n1", "n2", None]  # if the function fails, the handler decides
         assert len(heard) == 5
 
-    scenario(server, steps)
 
-
-def test_interrupted_initial_list_is_corrected_by_the_next(monkeypatch):
+async def test_interrupted_initial_list_is_corrected_by_the_next(monkeypatch):
     monkeypatch.setattr("kajitori.client.informer.PAGE", 2)
 
-    async def main():
-        async with ControlPlane() as plane:
-            for name in "abcde":
-                await plane.client.create(CONFIG_MAP, {"metadata": {"name": name}}, "default")
-            listing, pages = plane.client.list, []
+    async with ControlPlane() as plane:
+        for name in "abcde":
+            await plane.client.create(CONFIG_MAP, {"metadata": {"name": name}}, "default")
+        listing, pages = plane.client.list, []
 
-            async def breaking(*arguments, **options):
-                pages.append(options)
-                if len(pages) == 2:
-                    await plane.client.delete(CONFIG_MAP, "a", "default")
-                    raise Disconnected("gone")
-                return await listing(*arguments, **options)
+        async def breaking(*arguments, **options):
+            pages.append(options)
+            if len(pages) == 2:
+                await plane.client.delete(CONFIG_MAP, "a", "default")
+                raise Disconnected("gone")
+            return await listing(*arguments, **options)
 
-            monkeypatch.setattr(plane.client, "list", breaking)
-            cache, heard = Cache(plane.client, plane.clock, trim=without_managers), []
-            informer = cache.informer(CONFIG_MAP, namespace="default")
-            informer.subscribe(lambda kind, obj, old: heard.append(f"{kind[0]} {obj['metadata']['name']}"))
-            async with running(cache, plane.virtual):
-                assert heard == ["A a", "A b"] and not informer.has_synced
-                await plane.virtual.advance(1)
-                assert heard[2:] == ["D a", "A c", "A d", "A e"] and informer.has_synced
-
-    asyncio.run(main())
+        monkeypatch.setattr(plane.client, "list", breaking)
+        cache, heard = Cache(plane.client, plane.clock, trim=without_managers), []
+        informer = cache.informer(CONFIG_MAP, namespace="default")
+        informer.subscribe(lambda kind, obj, old: heard.append(f"{kind[0]} {obj['metadata']['name']}"))
+        async with running(cache, plane.virtual):
+            assert heard == ["A a", "A b"] and not informer.has_synced
+            await plane.virtual.advance(1)
+            assert heard[2:] == ["D a", "A c", "A d", "A e"] and informer.has_synced
 
 
-def test_counts_and_indexes_follow_the_watch_also_for_compacted_objects(server):
-    async def check(informer, heard, clock):
+async def test_counts_and_indexes_follow_the_watch_also_for_compacted_objects(server):
+    async with synced_informer(server, trim=Compactor()) as (informer, _heard, clock):
         informer.add_index("node", lambda obj: [obj["spec"]["nodeName"]])
         for obj in (
             pod("a", nodeName="x"),
@@ -410,5 +355,3 @@ def test_counts_and_indexes_follow_the_watch_also_for_compacted_objects(server):
         assert neighbours == ["a", "b", "c"]
         has_neighbour, wanted = informer.beside()
         assert has_neighbour(pod("d", "other")) != wanted
-
-    scenario(server, check, trim=Compactor())

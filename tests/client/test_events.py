@@ -1,7 +1,7 @@
 """Events as a user reads them: repeats are counted, floods combined and cut, and the recorder never waits."""
 
-import asyncio
 from collections import Counter
+from contextlib import asynccontextmanager
 
 import pytest
 
@@ -15,24 +15,21 @@ POD = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web-1", "namespa
 NODE = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1", "uid": "u2"}}
 
 
-def record(server, scenario, busy=lambda: False):
-    async def main():
-        clock = VirtualClock()
-        recorder = EventRecorder(server, clock, "kubelet", "node-1", busy)
-        await scenario(recorder, clock)
-        await clock.settle()
-        await recorder.close()
-
-    asyncio.run(main())
-    return list(server.objects.values())
+@asynccontextmanager
+async def recording(server, busy=lambda: False):
+    clock = VirtualClock()
+    recorder = EventRecorder(server, clock, "kubelet", "node-1", busy)
+    yield recorder, clock
+    await clock.settle()
+    await recorder.close()
 
 
-def test_event_has_object_reason_and_message(server):
-    async def scenario(recorder, clock):
+async def test_event_has_object_reason_and_message(server):
+    async with recording(server) as (recorder, _clock):
         recorder.event(POD, "Normal", "Pulled", "Image present", field_path="spec.containers{web}")
         await recorder.flush()
 
-    (event,) = record(server, scenario)
+    (event,) = server.objects.values()
     name = event["metadata"].pop("name")
     assert name.startswith("web-1.") and int(name.removeprefix("web-1."), 16)
     event["metadata"] = {"namespace": event["metadata"]["namespace"]}
@@ -61,34 +58,34 @@ def test_event_has_object_reason_and_message(server):
     }
 
 
-def test_events_of_cluster_scoped_objects_are_in_default(server):
-    async def scenario(recorder, clock):
+async def test_events_of_cluster_scoped_objects_are_in_default(server):
+    async with recording(server) as (recorder, _clock):
         recorder.event(NODE, "Normal", "NodeReady", "ready")
 
-    (event,) = record(server, scenario)
+    (event,) = server.objects.values()
     assert event["metadata"]["namespace"] == "default"
     assert "namespace" not in event["involvedObject"]
 
 
-def test_repeated_event_increments_the_count(server):
-    async def scenario(recorder, clock):
+async def test_repeated_event_increments_the_count(server):
+    async with recording(server) as (recorder, clock):
         for _ in range(3):
             recorder.event(POD, "Warning", "BackOff", "restarting failed container")
             await clock.advance(30)
 
-    (event,) = record(server, scenario)
+    (event,) = server.objects.values()
     assert event["count"] == 3
     assert (event["firstTimestamp"], event["lastTimestamp"]) == ("2027-01-15T08:00:00Z", "2027-01-15T08:01:00Z")
     assert server.calls == ["create", "patch", "patch"]
 
 
-def test_event_with_an_action_uses_the_events_api(server):
-    async def scenario(recorder, clock):
+async def test_event_with_an_action_uses_the_events_api(server):
+    async with recording(server) as (recorder, clock):
         for _ in range(2):
             recorder.event(POD, "Warning", "FailedScheduling", "0/1 nodes", action="Scheduling", related=NODE)
             await clock.advance(30)
 
-    (event,) = record(server, scenario)
+    (event,) = server.objects.values()
     assert event["eventTime"] == "2027-01-15T08:00:00.000000Z"
     assert event["series"] == {"count": 2, "lastObservedTime": "2027-01-15T08:00:30.000000Z"}
     assert (event["action"], event["related"]["name"], event["source"]) == ("Scheduling", "n1", {})
@@ -96,10 +93,9 @@ def test_event_with_an_action_uses_the_events_api(server):
     assert "count" not in event and event["firstTimestamp"] is None
 
 
-def test_event_series_is_written_at_its_start_and_its_end(server):
+async def test_event_series_is_written_at_its_start_and_its_end(server):
     """This is how upstream's scheduler does it; the message stays the first."""
-
-    async def scenario(recorder, clock):
+    async with recording(server) as (recorder, clock):
         for number in range(10):
             recorder.event(POD, "Warning", "FailedScheduling", f"0/{number} nodes", action="Scheduling")
             await clock.advance(30)
@@ -109,37 +105,36 @@ def test_event_series_is_written_at_its_start_and_its_end(server):
         recorder.event(POD, "Warning", "FailedScheduling", "0/99 nodes", action="Scheduling")
         await clock.advance(3600)
 
-    first, second = record(server, scenario)
+    first, second = server.objects.values()
     assert first["series"] == {"count": 10, "lastObservedTime": "2027-01-15T08:04:30.000000Z"}
     assert (first["message"], second["message"]) == ("0/0 nodes", "0/99 nodes")
     assert "series" not in second
     assert server.calls == ["create", "patch", "patch", "create"]
 
 
-def test_ongoing_series_is_refreshed_before_it_expires(server):
-    async def scenario(recorder, clock):
+async def test_ongoing_series_is_refreshed_before_it_expires(server):
+    async with recording(server) as (recorder, clock):
         for _ in range(65):
             recorder.event(POD, "Warning", "FailedScheduling", "0/1 nodes", action="Scheduling")
             await clock.advance(60)
 
-    (event,) = record(server, scenario)
+    (event,) = server.objects.values()
     assert server.calls == ["create", "patch", "patch"]
     assert event["series"] == {"count": 36, "lastObservedTime": "2027-01-15T08:35:00.000000Z"}
 
 
-def test_repeats_that_wait_together_are_one_write(server):
-    async def scenario(recorder, clock):
+async def test_repeats_that_wait_together_are_one_write(server):
+    async with recording(server) as (recorder, _clock):
         for _ in range(5):
             recorder.event(POD, "Warning", "BackOff", "again")
 
-    (event,) = record(server, scenario)
+    (event,) = server.objects.values()
     assert (event["count"], server.calls) == (5, ["create"])
 
 
-def test_a_burst_is_not_sent_one_by_one(server):
+async def test_a_burst_is_not_sent_one_by_one(server):
     """One by one, with half a second for each response, these would take eight minutes."""
-
-    async def scenario(recorder, clock):
+    async with recording(server) as (recorder, clock):
         create = server.create
 
         async def slowly(*args, **options):
@@ -152,14 +147,13 @@ def test_a_burst_is_not_sent_one_by_one(server):
             recorder.event(pod, "Normal", "Scheduled", "x", action="Binding")
         await clock.advance(1000 * 0.5 / SENT_AT_ONCE)
 
-    assert len(record(server, scenario)) == 1000
+    assert len(server.objects) == 1000
 
 
-def test_a_busy_component_pauses_between_batches_of_events(server):
+async def test_a_busy_component_pauses_between_batches_of_events(server):
     busy = True
 
-    async def scenario(recorder, clock):
-        nonlocal busy
+    async with recording(server, lambda: busy) as (recorder, clock):
         create = server.create
 
         async def slowly(*args, **options):
@@ -174,49 +168,49 @@ def test_a_busy_component_pauses_between_batches_of_events(server):
         busy = False
         await clock.advance(1.1)
 
-    assert len(record(server, scenario, lambda: busy)) == 100
+    assert len(server.objects) == 100
 
 
-def test_different_events_at_one_moment_are_all_kept(server):
-    async def scenario(recorder, clock):
+async def test_different_events_at_one_moment_are_all_kept(server):
+    async with recording(server) as (recorder, _clock):
         for reason in ("Scheduled", "Pulled", "Created", "Started"):
             recorder.event(POD, "Normal", reason, "done")
 
-    assert [e["reason"] for e in record(server, scenario)] == ["Scheduled", "Pulled", "Created", "Started"]
+    assert [e["reason"] for e in server.objects.values()] == ["Scheduled", "Pulled", "Created", "Started"]
 
 
-def test_series_continues_after_its_event_expired(server):
-    async def scenario(recorder, clock):
+async def test_series_continues_after_its_event_expired(server):
+    async with recording(server) as (recorder, _clock):
         recorder.event(POD, "Warning", "BackOff", "again")
         await recorder.flush()
         server.objects.clear()
         recorder.event(POD, "Warning", "BackOff", "again")
 
-    (event,) = record(server, scenario)
+    (event,) = server.objects.values()
     assert event["count"] == 2
 
 
-def test_transient_errors_are_retried(server):
-    async def scenario(recorder, clock):
+async def test_transient_errors_are_retried(server):
+    async with recording(server) as (recorder, clock):
         server.fail = [Disconnected("reset"), ServiceUnavailable("starting")]
         recorder.event(POD, "Normal", "Pulled", "x")
         await clock.advance(10)
 
-    assert len(record(server, scenario)) == 1
+    assert len(server.objects) == 1
 
 
-def test_rejected_event_is_not_retried(server):
-    async def scenario(recorder, clock):
+async def test_rejected_event_is_not_retried(server):
+    async with recording(server) as (recorder, clock):
         server.fail = [Forbidden("namespace web is being terminated")]
         recorder.event(POD, "Normal", "Killing", "x")
         recorder.event(POD, "Normal", "Killed", "y")
         await clock.advance(60)
 
-    assert [e["reason"] for e in record(server, scenario)] == ["Killed"]
+    assert [e["reason"] for e in server.objects.values()] == ["Killed"]
 
 
-def test_lost_response_does_not_duplicate_an_event(server):
-    async def scenario(recorder, clock):
+async def test_lost_response_does_not_duplicate_an_event(server):
+    async with recording(server) as (recorder, clock):
         create = server.create
 
         async def lose_the_response(*args, **options):
@@ -229,7 +223,7 @@ def test_lost_response_does_not_duplicate_an_event(server):
         await clock.advance(10)
         recorder.event(POD, "Normal", "Pulled", "x")
 
-    (event,) = record(server, scenario)
+    (event,) = server.objects.values()
     assert event["count"] == 2
 
 
@@ -237,8 +231,8 @@ def pod_named(number):
     return {**POD, "metadata": {**POD["metadata"], "name": f"p{number}"}}
 
 
-def test_no_event_of_10_000_pods_is_dropped_or_doubled_however_often_they_are_retried(server, caplog):
-    async def scenario(recorder, clock):
+async def test_no_event_of_10_000_pods_is_dropped_or_doubled_however_often_they_are_retried(server, caplog):
+    async with recording(server) as (recorder, _clock):
         pods = [pod_named(number) for number in range(10_000)]
         for pod in pods * 5:
             recorder.event(pod, "Warning", "FailedScheduling", "no room", action="Scheduling")
@@ -246,7 +240,7 @@ def test_no_event_of_10_000_pods_is_dropped_or_doubled_however_often_they_are_re
             recorder.event(pod, "Normal", "Scheduled", "x", action="Binding")
         await recorder.flush()
 
-    kept = Counter((each["reason"], each.get("series", {}).get("count")) for each in record(server, scenario))
+    kept = Counter((each["reason"], each.get("series", {}).get("count")) for each in server.objects.values())
     assert kept == {("FailedScheduling", 5): 10_000, ("Scheduled", None): 10_000}
     assert not caplog.text
 
@@ -255,27 +249,27 @@ def dropped(reason):
     return sum(count for labels, count in DROPPED.family.read() if labels == {"component": "kubelet", "reason": reason})
 
 
-def test_the_oldest_events_beyond_the_bound_are_dropped_counted_and_logged(server, caplog, monkeypatch):
-    async def scenario(recorder, clock):
+async def test_the_oldest_events_beyond_the_bound_are_dropped_counted_and_logged(server, caplog, monkeypatch):
+    monkeypatch.setattr("kajitori.client.events.QUEUE_MAX", 10)
+    before = dropped("queue_full")
+    async with recording(server) as (recorder, _clock):
         for number in range(15):
             recorder.event(pod_named(number), "Normal", "Pulled", "x")
         await recorder.flush()
 
-    monkeypatch.setattr("kajitori.client.events.QUEUE_MAX", 10)
-    before = dropped("queue_full")
-    assert [each["involvedObject"]["name"] for each in record(server, scenario)] == [f"p{n}" for n in range(5, 15)]
+    assert [each["involvedObject"]["name"] for each in server.objects.values()] == [f"p{n}" for n in range(5, 15)]
     assert dropped("queue_full") - before == 5
     assert caplog.messages == [f"kubelet: more than 10 events were queued; dropped: {count}" for count in (1, 5)]
 
 
-def test_an_event_that_cannot_be_written_is_counted(server):
-    async def scenario(recorder, clock):
+async def test_an_event_that_cannot_be_written_is_counted(server):
+    before = dropped("api_unavailable")
+    async with recording(server) as (recorder, clock):
         server.fail = [Disconnected("down")] * 12
         recorder.event(POD, "Normal", "Pulled", "x")
         await clock.advance(600)
 
-    before = dropped("api_unavailable")
-    assert record(server, scenario) == []
+    assert list(server.objects.values()) == []
     assert dropped("api_unavailable") - before == 1
 
 

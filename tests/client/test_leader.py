@@ -2,6 +2,7 @@
 
 import asyncio
 import random
+from contextlib import asynccontextmanager
 from unittest.mock import AsyncMock, Mock
 
 import pytest
@@ -35,24 +36,22 @@ class Candidate:
         await asyncio.gather(self.task, return_exceptions=True)
 
 
-def play(server, scenario):
-    async def main():
-        clock = VirtualClock()
-        candidates = []
+@asynccontextmanager
+async def election(server):
+    clock = VirtualClock()
+    candidates = []
 
-        def candidate(identity):
-            candidates.append(Candidate(server, clock, identity))
-            return candidates[-1]
+    def candidate(identity):
+        candidates.append(Candidate(server, clock, identity))
+        return candidates[-1]
 
-        await scenario(candidate, clock)
-        for one in candidates:
-            await one.stop()
-
-    asyncio.run(main())
+    yield candidate, clock
+    for one in candidates:
+        await one.stop()
 
 
-def test_the_first_leads_and_renews(server):
-    async def scenario(candidate, clock):
+async def test_the_first_leads_and_renews(server):
+    async with election(server) as (candidate, clock):
         one = candidate("one")
         await clock.advance(60)
         assert one.acting and one.election.leading
@@ -62,22 +61,18 @@ def test_the_first_leads_and_renews(server):
         assert spec["acquireTime"] == "2027-01-15T08:00:00.000000Z"
         assert spec["renewTime"] == "2027-01-15T08:01:00.000000Z"
 
-    play(server, scenario)
 
-
-def test_the_second_stands_by(server):
-    async def scenario(candidate, clock):
+async def test_the_second_stands_by(server):
+    async with election(server) as (candidate, clock):
         candidate("one")
         await clock.settle()
         two = candidate("two")
         await clock.advance(300)
         assert not two.acting
 
-    play(server, scenario)
 
-
-def test_released_lease_is_acquired_immediately(server):
-    async def scenario(candidate, clock):
+async def test_released_lease_is_acquired_immediately(server):
+    async with election(server) as (candidate, clock):
         one = candidate("one")
         await clock.settle()
         two = candidate("two")
@@ -89,11 +84,9 @@ def test_released_lease_is_acquired_immediately(server):
         assert two.acting
         assert server.objects[LEASE]["spec"]["leaseTransitions"] == 1
 
-    play(server, scenario)
 
-
-def test_a_holder_that_died_is_replaced_after_the_lease_ran_out(server):
-    async def scenario(candidate, clock):
+async def test_a_holder_that_died_is_replaced_after_the_lease_ran_out(server):
+    async with election(server) as (candidate, clock):
         one = candidate("one")
         await clock.advance(10)
         one.election._client = None  # so that it cannot give the lease back
@@ -104,11 +97,9 @@ def test_a_holder_that_died_is_replaced_after_the_lease_ran_out(server):
         await clock.advance(6)
         assert two.acting
 
-    play(server, scenario)
 
-
-def test_leader_that_cannot_renew_stops_before_another_starts(server):
-    async def scenario(candidate, clock):
+async def test_leader_that_cannot_renew_stops_before_another_starts(server):
+    async with election(server) as (candidate, clock):
         one = candidate("one")
         await clock.advance(10)
         two = candidate("two")
@@ -123,8 +114,6 @@ def test_leader_that_cannot_renew_stops_before_another_starts(server):
         with pytest.raises(LeadershipLost, match="kube-system/controllers"):
             await one.task
 
-    play(server, scenario)
-
 
 class CutOff:
     async def get(self, *_, **__):
@@ -133,8 +122,8 @@ class CutOff:
     create = update = get
 
 
-def test_hung_api_server_causes_loss_of_leadership(server):
-    async def scenario(candidate, clock):
+async def test_hung_api_server_causes_loss_of_leadership(server):
+    async with election(server) as (candidate, clock):
         one = candidate("one")
         await clock.advance(10)
 
@@ -149,22 +138,18 @@ def test_hung_api_server_causes_loss_of_leadership(server):
         with pytest.raises(LeadershipLost):
             await one.task
 
-    play(server, scenario)
 
-
-def test_a_short_outage_changes_nothing(server):
-    async def scenario(candidate, clock):
+async def test_a_short_outage_changes_nothing(server):
+    async with election(server) as (candidate, clock):
         one = candidate("one")
         await clock.advance(10)
         server.fail = [Disconnected("restarting")] * 3
         await clock.advance(30)
         assert one.acting
 
-    play(server, scenario)
 
-
-def test_finished_work_releases_the_lease(server):
-    async def scenario(candidate, clock):
+async def test_finished_work_releases_the_lease(server):
+    async with election(server) as (candidate, clock):
         one = candidate("one")
         await clock.settle()
         one.finish.set()
@@ -172,16 +157,12 @@ def test_finished_work_releases_the_lease(server):
         assert one.task.done() and one.task.result() is None
         assert server.objects[LEASE]["spec"]["holderIdentity"] == ""
 
-    play(server, scenario)
 
-
-def test_of_two_that_start_together_one_leads(server):
-    async def scenario(candidate, clock):
+async def test_of_two_that_start_together_one_leads(server):
+    async with election(server) as (candidate, clock):
         one, two = candidate("one"), candidate("two")
         await clock.advance(30)
         assert one.acting != two.acting
-
-    play(server, scenario)
 
 
 @pytest.mark.parametrize("timing", [(10, 10.0, 2.0), (15, 2.0, 2.0), (15, 10.0, 0.0)])
@@ -190,7 +171,6 @@ def test_timing_that_allows_two_leaders_is_rejected(timing):
         LeaseTiming(*timing)
 
 
-@pytest.mark.anyio
 @pytest.mark.parametrize("is_alive", [True, False])
 async def test_a_candidate_that_does_not_wait_replaces_only_a_dead_holder(is_alive):
     clock, lead = VirtualClock(), AsyncMock()
@@ -216,13 +196,11 @@ async def test_a_candidate_that_does_not_wait_replaces_only_a_dead_holder(is_ali
         assert (released["holderIdentity"], released["leaseDurationSeconds"]) == ("", 1)
 
 
-def test_each_change_of_the_holder_is_counted_and_a_release_has_its_time(server):
-    async def scenario(candidate, clock):
+async def test_each_change_of_the_holder_is_counted_and_a_release_has_its_time(server):
+    async with election(server) as (candidate, clock):
         for transitions, name in enumerate("abc"):
             leader = candidate(name)
             await clock.advance(1)
             assert server.objects[LEASE]["spec"]["leaseTransitions"] == transitions
             await leader.stop()
         assert server.objects[LEASE]["spec"]["renewTime"] == "2027-01-15T08:00:03.000000Z"
-
-    play(server, scenario)

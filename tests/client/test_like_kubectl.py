@@ -5,7 +5,7 @@ import json
 import os
 import shutil
 import subprocess
-from contextlib import closing
+from contextlib import asynccontextmanager, closing
 from pathlib import Path
 from string import Template
 
@@ -209,23 +209,22 @@ def test_the_clients_do_what_kubectl_does(front, monkeypatch, name, reference):
     assert observe(with_http_client) == expected
 
 
-def on_transport(scenario):
-    async def run():
-        transport = UserTransport(read_kubeconfig(CONFIG), SystemClock(), "test", TransportSettings())
-        try:
-            return await scenario(transport)
-        finally:
-            await transport.close()
-
-    return asyncio.run(run())
+@asynccontextmanager
+async def open_transport():
+    transport = UserTransport(read_kubeconfig(CONFIG), SystemClock(), "test", TransportSettings())
+    try:
+        yield transport
+    finally:
+        await transport.close()
 
 
 async def probe(transport):
     return (await transport.request("GET", "/probe", b"", {})).status
 
 
-def test_requests_that_are_rejected_together_run_the_plugin_once(front):
-    async def scenario(transport):
+async def test_requests_that_are_rejected_together_run_the_plugin_once(front):
+    set_up(front, {"user": plugin()})
+    async with open_transport() as transport:
         for old, new in (("of-plugin", "second"), ("second", "third")):
             front.rejected.add(f"Bearer {old}")
             write_credential("token.json", token=new)
@@ -233,63 +232,58 @@ def test_requests_that_are_rejected_together_run_the_plugin_once(front):
         front.rejected.add("Bearer third")
         assert [await probe(transport) for _ in range(3)] == [401] * 3
 
-    set_up(front, {"user": plugin()})
-    on_transport(scenario)
     assert len(plugin_runs()) == 4
 
 
-def test_an_expired_certificate_is_replaced_with_its_connection(front):
-    async def scenario(transport):
+async def test_an_expired_certificate_is_replaced_with_its_connection(front):
+    set_up(front, {"user": plugin(), "cluster": {"server": "https://127.0.0.1:$TLS/k8s/c-1/"}})
+    write_credential("token.json", expirationTimestamp="2000-01-01T00:00:00Z", **certificate("ann"))
+    async with open_transport() as transport:
         with closing(BlockingClient(transport.access)) as blocking:
             for _ in range(2):
                 await probe(transport)
                 blocking.request("GET", "/probe")
                 write_credential("token.json", **certificate("bob"))
 
-    set_up(front, {"user": plugin(), "cluster": {"server": "https://127.0.0.1:$TLS/k8s/c-1/"}})
-    write_credential("token.json", expirationTimestamp="2000-01-01T00:00:00Z", **certificate("ann"))
-    on_transport(scenario)
     assert [each["certificate"] for each in front.seen] == ["ann", "ann", "bob", "bob"]
     assert {each["path"] for each in front.seen} == {"/k8s/c-1/probe"}
 
 
 @pytest.mark.parametrize("proxy", ["SOCKS5", "HTTPS proxy"])
-def test_watches_and_upgrades_use_the_proxy_and_watches_are_retried(front, proxy):
-    async def scenario(transport):
+async def test_watches_and_upgrades_use_the_proxy_and_watches_are_retried(front, proxy):
+    set_up(front, WORKS[proxy] | {"failures": [(429, 0)]})
+    async with open_transport() as transport:
         async with transport.stream("/probe") as (status, pieces):
             assert (status, [piece async for piece in pieces]) == (200, [b'{"ok": true}'])
         reader, writer = await transport.upgrade("/probe", {})
         assert await reader.readline() == b"HTTP/1.1 200 OK\r\n"
         writer.transport.abort()
 
-    set_up(front, WORKS[proxy] | {"failures": [(429, 0)]})
-    on_transport(scenario)
 
-
-def test_waits_and_responses_are_bounded(front, monkeypatch):
+async def test_waits_and_responses_are_bounded(front, monkeypatch):
     set_up(front, {"failures": [(429, 3600)]})
-    assert on_transport(probe) == 429
+    async with open_transport() as transport:
+        assert await probe(transport) == 429
     monkeypatch.setattr(responses, "DECOMPRESSED_BYTES_MAX", 5)
     with pytest.raises(Disconnected, match="larger than"):
-        on_transport(probe)
+        async with open_transport() as transport:
+            await probe(transport)
 
 
-def test_an_error_names_the_proxy_without_its_password_and_a_warning_names_an_unknown_field(front, caplog):
+async def test_an_error_names_the_proxy_without_its_password_and_a_warning_names_an_unknown_field(front, caplog):
     set_up(front, {"cluster": {"proxy-url": "socks5://u:hunter2@127.0.0.1:$CLOSED", "proxy": "x"}})
     with pytest.raises(Disconnected, match=r"the proxy socks5://127\.0\.0\.1") as raised:
-        on_transport(probe)
+        async with open_transport() as transport:
+            await probe(transport)
     assert "hunter2" not in str(raised.value)
     assert "cluster.proxy: unknown field" in caplog.text
 
 
-def test_components_neither_retry_nor_ask_for_gzip(front):
-    async def run():
-        client = DirectClient(read_kubeconfig(CONFIG), SystemClock())
-        assert (await client.raw("GET", "/probe"))[0] == 429
-        await client.close()
-
+async def test_components_neither_retry_nor_ask_for_gzip(front):
     set_up(front, WORKS["Retry-After"])
-    asyncio.run(run())
+    client = DirectClient(read_kubeconfig(CONFIG), SystemClock())
+    assert (await client.raw("GET", "/probe"))[0] == 429
+    await client.close()
     assert "accept-encoding" not in front.seen[0]
 
 

@@ -37,7 +37,7 @@ class Server:
             writer.close()
 
 
-def test_renewed_certificates_apply_to_the_next_connection(tmp_path: Path, make_ca) -> None:
+async def test_renewed_certificates_apply_to_the_next_connection(tmp_path: Path, make_ca) -> None:
     kubeconfig, ca = tmp_path / "kubeconfig", make_ca()
     certificate, key = ca.issue("server", ("127.0.0.1",))
     (tmp_path / "server.pem").write_bytes(certificate + key)
@@ -58,28 +58,25 @@ def test_renewed_certificates_apply_to_the_next_connection(tmp_path: Path, make_
             ),
         )
 
-    async def main() -> None:
-        server, clock = Server(), VirtualClock()
-        async with await asyncio.start_server(server.serve, "127.0.0.1", 0, ssl=tls) as listening:
-            port = listening.sockets[0].getsockname()[1]
-            write("first", port)
-            client = HttpClient(read_kubeconfig(kubeconfig), clock)
-            await client.get(POD, "a", "web")
-            write("second", port)
-            await client.get(POD, "a", "web")
-            await clock.advance(CHECK_INTERVAL_S)
-            await client.get(POD, "a", "web")
-            kubeconfig.write_text("half a fi")
-            await clock.advance(CHECK_INTERVAL_S)
-            await client.get(POD, "a", "web")
-            await client.close()
-        assert server.callers == ["first", "first", "second", "second"]
-
-    asyncio.run(main())
+    server, clock = Server(), VirtualClock()
+    async with await asyncio.start_server(server.serve, "127.0.0.1", 0, ssl=tls) as listening:
+        port = listening.sockets[0].getsockname()[1]
+        write("first", port)
+        client = HttpClient(read_kubeconfig(kubeconfig), clock)
+        await client.get(POD, "a", "web")
+        write("second", port)
+        await client.get(POD, "a", "web")
+        await clock.advance(CHECK_INTERVAL_S)
+        await client.get(POD, "a", "web")
+        kubeconfig.write_text("half a fi")
+        await clock.advance(CHECK_INTERVAL_S)
+        await client.get(POD, "a", "web")
+        await client.close()
+    assert server.callers == ["first", "first", "second", "second"]
 
 
 @pytest.mark.parametrize("has_certificate", [True, False])
-def test_after_a_rotation_only_the_new_ca_is_trusted(tmp_path: Path, make_ca, has_certificate) -> None:
+async def test_after_a_rotation_only_the_new_ca_is_trusted(tmp_path: Path, make_ca, has_certificate) -> None:
     def rotate() -> ssl.SSLContext:
         server = signed_by(ca())
         certificate, key = make_ca().issue("client")
@@ -93,7 +90,7 @@ def test_after_a_rotation_only_the_new_ca_is_trusted(tmp_path: Path, make_ca, ha
     old_server = rotate()
     address = RenewedAddress(Address("127.0.0.1", 1, None), read_kubeconfig(kubeconfig), clock)
     new_server = rotate()
-    asyncio.run(clock.advance(CHECK_INTERVAL_S))
+    await clock.advance(CHECK_INTERVAL_S)
     connect(address.current().tls, new_server)
     with pytest.raises(ssl.SSLCertVerificationError):
         connect(address.current().tls, old_server)

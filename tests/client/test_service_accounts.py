@@ -7,7 +7,6 @@ from dataclasses import replace
 from typing import Any
 
 import orjson
-import pytest
 
 from kajitori.api.errors import AlreadyExists, NotFound
 from kajitori.api.kinds.core import CONFIG_MAP
@@ -60,7 +59,7 @@ class Wire:
     async def close(self) -> None: ...
 
 
-class World:
+class ActingClient:
     def __init__(self, *accounts: str) -> None:
         self.clock = VirtualClock()
         self.accounts = Accounts(self.clock, *accounts)
@@ -72,49 +71,42 @@ class World:
         return (await self.wire.request("GET", CONFIG_MAP.path("default"), b"", {})).status
 
 
-def test_controller_uses_its_service_account_and_the_process_its_own_identity() -> None:
-    world = World("replicaset-controller")
+async def test_controller_uses_its_service_account_and_the_process_its_own_identity() -> None:
+    acting = ActingClient("replicaset-controller")
 
-    async def scenario() -> None:
-        await asyncio.gather(*(asyncio.create_task(world.ask("replicaset-controller")) for _ in range(3)))
-        await world.ask()
-
-    asyncio.run(scenario())
-    assert world.others.seen == ["replicaset-controller-1"] * 3
-    assert world.own.seen == [""]
+    await asyncio.gather(*(asyncio.create_task(acting.ask("replicaset-controller")) for _ in range(3)))
+    await acting.ask()
+    assert acting.others.seen == ["replicaset-controller-1"] * 3
+    assert acting.own.seen == [""]
 
 
-def test_missing_service_account_is_created() -> None:
-    world = World()
-    assert asyncio.run(world.ask("job-controller")) == 200
-    assert world.accounts.names == {"job-controller"}
+async def test_missing_service_account_is_created() -> None:
+    acting = ActingClient()
+    assert await acting.ask("job-controller") == 200
+    assert acting.accounts.names == {"job-controller"}
 
 
-def test_tokens_are_renewed_before_they_end() -> None:
-    world = World("job-controller")
+async def test_tokens_are_renewed_before_they_end() -> None:
+    acting = ActingClient("job-controller")
 
-    async def scenario() -> None:
-        await world.ask("job-controller")
-        await world.clock.advance(3000)
-        await world.ask("job-controller")
-
-    asyncio.run(scenario())
-    assert world.others.seen == ["job-controller-1", "job-controller-2"]
+    await acting.ask("job-controller")
+    await acting.clock.advance(3000)
+    await acting.ask("job-controller")
+    assert acting.others.seen == ["job-controller-1", "job-controller-2"]
 
 
-def test_rejected_token_is_replaced_once() -> None:
-    world = World("job-controller")
-    world.others.revoked = {"job-controller-1"}
-    assert asyncio.run(world.ask("job-controller")) == 200
-    world.others.revoked = {f"job-controller-{number}" for number in range(2, 9)}
-    assert asyncio.run(world.ask("job-controller")) == 401
-    assert world.accounts.issued == 3
+async def test_rejected_token_is_replaced_once() -> None:
+    acting = ActingClient("job-controller")
+    acting.others.revoked = {"job-controller-1"}
+    assert await acting.ask("job-controller") == 200
+    acting.others.revoked = {f"job-controller-{number}" for number in range(2, 9)}
+    assert await acting.ask("job-controller") == 401
+    assert acting.accounts.issued == 3
 
 
-@pytest.mark.anyio
 async def test_a_service_account_that_another_server_has_just_created_is_used() -> None:
-    world = World()
-    create = world.accounts.create
+    acting = ActingClient()
+    create = acting.accounts.create
 
     async def lose_race(resource, obj, *arguments, **options):
         created = await create(resource, obj, *arguments, **options)
@@ -122,11 +114,10 @@ async def test_a_service_account_that_another_server_has_just_created_is_used() 
             raise AlreadyExists.of("", "serviceaccounts", "job-controller")
         return created
 
-    world.accounts.create = lose_race
-    assert await world.ask("job-controller") == 200
+    acting.accounts.create = lose_race
+    assert await acting.ask("job-controller") == 200
 
 
-@pytest.mark.anyio
 async def test_a_controllers_connections_have_the_servers_settings_and_none_of_the_processs_credentials() -> None:
     """An API server prefers a client certificate to a token, so the controller would get the process's permissions."""
     clock, opened, sent, closed = VirtualClock(), [], [], []
@@ -183,16 +174,15 @@ async def test_a_controllers_connections_have_the_servers_settings_and_none_of_t
     ]
 
 
-@pytest.mark.anyio
 async def test_concurrent_requests_share_one_token_for_each_account_and_keep_it() -> None:
-    world = World("a", "b")
-    create = world.accounts.create
+    acting = ActingClient("a", "b")
+    create = acting.accounts.create
 
     async def slowly(*arguments, **options):
-        await world.clock.sleep(1)
+        await acting.clock.sleep(1)
         return await create(*arguments, **options)
 
-    world.accounts.create = slowly
-    requests = asyncio.gather(*map(world.ask, "aabb"))
-    await world.clock.advance(1)
-    assert (requests.result(), world.accounts.issued) == ([200] * 4, 2)
+    acting.accounts.create = slowly
+    requests = asyncio.gather(*map(acting.ask, "aabb"))
+    await acting.clock.advance(1)
+    assert (requests.result(), acting.accounts.issued) == ([200] * 4, 2)

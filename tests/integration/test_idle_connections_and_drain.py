@@ -56,77 +56,71 @@ def asked(server: ApiProcess, tls: ssl.SSLContext, path: str = "/livez") -> ssl.
     return connection
 
 
-def test_idle_connections_are_cheap_and_delay_no_requests(tmp_path: Path) -> None:
-    async def main() -> None:
-        server = ApiProcess(tmp_path)
-        with many_files():
-            server.start()
-        client, crowd = server.client(), []
-        try:
-            await server.ready(client)
-            assert server.process is not None
-            tls, pid = tls_of(server), server.process.pid
-            crowd.append(await asyncio.to_thread(asked, server, tls))
-            before = resident_bytes(pid)
-            with many_files():
-                for _ in range(IDLE):
-                    crowd.append(await asyncio.to_thread(asked, server, tls))
-                each = (resident_bytes(pid) - before) / IDLE
-                assert each < IDLE_BYTES_MAX, f"{IDLE} idle TLS connections take {each / 1024:.1f} KiB each"
-                wait = Wait("answers beside the idle connections", 2)
-                for _ in range(20):
-                    assert (await client.raw("GET", "/api/v1/namespaces"))[0] == 200
-                wait.done()
-        finally:
-            for connection in crowd:
-                connection.close()
-            await client.close()
-            server.kill()
-
-    asyncio.run(main())
-
-
-def test_graceful_shutdown_loses_no_write_and_aborts_no_request(tmp_path: Path) -> None:
-    async def main() -> None:
-        server = ApiProcess(tmp_path)
+async def test_idle_connections_are_cheap_and_delay_no_requests(tmp_path: Path) -> None:
+    server = ApiProcess(tmp_path)
+    with many_files():
         server.start()
-        client, acknowledged = server.client(), []
-        try:
-            await server.ready(client)
-            assert server.process is not None
-            reader, writer = await watching(server)
+    client, crowd = server.client(), []
+    try:
+        await server.ready(client)
+        assert server.process is not None
+        tls, pid = tls_of(server), server.process.pid
+        crowd.append(await asyncio.to_thread(asked, server, tls))
+        before = resident_bytes(pid)
+        with many_files():
+            for _ in range(IDLE):
+                crowd.append(await asyncio.to_thread(asked, server, tls))
+            each = (resident_bytes(pid) - before) / IDLE
+            assert each < IDLE_BYTES_MAX, f"{IDLE} idle TLS connections take {each / 1024:.1f} KiB each"
+            wait = Wait("answers beside the idle connections", 2)
+            for _ in range(20):
+                assert (await client.raw("GET", "/api/v1/namespaces"))[0] == 200
+            wait.done()
+    finally:
+        for connection in crowd:
+            connection.close()
+        await client.close()
+        server.kill()
 
-            async def create(number: int) -> None:
-                while True:
-                    name = f"c{number}-{len(acknowledged)}"
-                    try:
-                        await client.create(core.CONFIG_MAP, {"metadata": {"name": name, "namespace": "default"}})
-                    except Disconnected:
-                        return
-                    acknowledged.append(name)
 
-            writers = [asyncio.create_task(create(number)) for number in range(8)]
-            while len(acknowledged) < 50:
-                await asyncio.sleep(0.01)
-            server.process.send_signal(signal.SIGTERM)
-            # The watch ends with a last chunk, not in the middle of one.
-            assert (await asyncio.wait_for(reader.read(), LIMIT_S)).endswith(b"0\r\n\r\n")
-            writer.close()
-            await asyncio.wait_for(asyncio.gather(*writers), LIMIT_S)
-            assert await asyncio.to_thread(server.process.wait, LIMIT_S) == 0
-            with pytest.raises(ConnectionRefusedError):
-                await asyncio.open_connection("127.0.0.1", server.port)
-            server.start()
-            again = server.client()
-            await server.ready(again)
-            names = {obj["metadata"]["name"] for obj in (await again.list(core.CONFIG_MAP, "default")).items}
-            await again.close()
-            assert names.issuperset(acknowledged)
-        finally:
-            await client.close()
-            server.kill()
+async def test_graceful_shutdown_loses_no_write_and_aborts_no_request(tmp_path: Path) -> None:
+    server = ApiProcess(tmp_path)
+    server.start()
+    client, acknowledged = server.client(), []
+    try:
+        await server.ready(client)
+        assert server.process is not None
+        reader, writer = await watching(server)
 
-    asyncio.run(main())
+        async def create(number: int) -> None:
+            while True:
+                name = f"c{number}-{len(acknowledged)}"
+                try:
+                    await client.create(core.CONFIG_MAP, {"metadata": {"name": name, "namespace": "default"}})
+                except Disconnected:
+                    return
+                acknowledged.append(name)
+
+        writers = [asyncio.create_task(create(number)) for number in range(8)]
+        while len(acknowledged) < 50:
+            await asyncio.sleep(0.01)
+        server.process.send_signal(signal.SIGTERM)
+        # The watch ends with a last chunk, not in the middle of one.
+        assert (await asyncio.wait_for(reader.read(), LIMIT_S)).endswith(b"0\r\n\r\n")
+        writer.close()
+        await asyncio.wait_for(asyncio.gather(*writers), LIMIT_S)
+        assert await asyncio.to_thread(server.process.wait, LIMIT_S) == 0
+        with pytest.raises(ConnectionRefusedError):
+            await asyncio.open_connection("127.0.0.1", server.port)
+        server.start()
+        again = server.client()
+        await server.ready(again)
+        names = {obj["metadata"]["name"] for obj in (await again.list(core.CONFIG_MAP, "default")).items}
+        await again.close()
+        assert names.issuperset(acknowledged)
+    finally:
+        await client.close()
+        server.kill()
 
 
 async def watching(server: ApiProcess) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:

@@ -1,6 +1,5 @@
 """An etcd that requires TLS and a client's certificate, and the errors without them."""
 
-import asyncio
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -49,19 +48,16 @@ def etcd(tmp_path: Path) -> Iterator[EtcdCluster]:
     etcd.kill()
 
 
-def test_server_with_a_valid_client_certificate_connects(etcd: EtcdCluster, tmp_path: Path):
+async def test_server_with_a_valid_client_certificate_connects(etcd: EtcdCluster, tmp_path: Path):
     server = ApiProcess(tmp_path / "data", etcd.url)
     files = (f"--etcd-cafile={tmp_path}/ca.pem", f"--etcd-certfile={tmp_path}/client.pem")
     server.start(*files, f"--etcd-keyfile={tmp_path}/client.key")
 
-    async def main() -> None:
+    try:
         client = server.client()
         await server.ready(client)
         assert (await client.raw("GET", "/api/v1/namespaces/default"))[0] == 200
         await client.close()
-
-    try:
-        asyncio.run(main())
     finally:
         server.kill()
 

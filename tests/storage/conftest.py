@@ -110,14 +110,7 @@ def opened(request: pytest.FixtureRequest, backend: str, tmp_path: Path):
 
 
 @pytest.fixture
-def run(opened):
-    """Run `scenario(store)` to its end on an empty store."""
-
-    def run_(scenario, **options):
-        async def main():
-            async with opened(**options) as store:
-                return await asyncio.wait_for(scenario(store), LIMIT_S)
-
-        return asyncio.run(main())
-
-    return run_
+async def store(opened):
+    """An empty store."""
+    async with opened() as empty:
+        yield empty

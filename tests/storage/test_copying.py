@@ -34,46 +34,43 @@ def values(page) -> dict[str, bytes]:
     return {record.key: record.value for record in page.records}
 
 
-def test_a_store_moves_into_etcd_and_back(etcd, connected, tmp_path):
-    async def main():
-        before = await filled(tmp_path / "before.db", 2_500)
-        last, there = await before.revision(), await before.scan("")
-        target = await connected(etcd.address)
-        await target.close()
-        target = EtcdStorage(EtcdAddress.parse(etcd.address), SystemClock())
-        assert await copy_to_etcd(before, target, skipped=7) == 2_499
-        await target.close()
+async def test_a_store_moves_into_etcd_and_back(etcd, connected, tmp_path):
+    before = await filled(tmp_path / "before.db", 2_500)
+    last, there = await before.revision(), await before.scan("")
+    target = await connected(etcd.address)
+    await target.close()
+    target = EtcdStorage(EtcdAddress.parse(etcd.address), SystemClock())
+    assert await copy_to_etcd(before, target, skipped=7) == 2_499
+    await target.close()
 
-        moved = await connected(etcd.address)
-        page = await moved.scan("")
-        assert values(page) == values(there)
-        assert min(record.modified for record in page.records) > last
-        assert await moved.revision() > last + 7
-        for known in (last, last - 1, 3):
-            with pytest.raises(Compacted):
-                await anext(moved.watch("", known))
-            with pytest.raises(Compacted):
-                await moved.read("/things/00001", known)
-        with pytest.raises(Conflict):
-            await moved.commit(Put("/things/00001", b"late"), there.records[0].modified)
-        with pytest.raises(Conflict):
-            await moved.commit(Put("/things/00001", b"late"), ABSENT)
-        events = moved.watch("", page.revision)
-        record = page.records[0]
-        revision = await moved.commit(Put(record.key, b"new"), record.modified)
-        event = await anext(events)
-        assert (event.revision, event.previous, event.record.value) == (revision, record, b"new")
-        assert (await moved.read(record.key, page.revision)).value == record.value
-        assert await moved.history("", page.revision, revision, 10) == [event]
-        with pytest.raises(CannotOpen, match="already has objects"):
-            await copy_to_etcd(before, moved)
+    moved = await connected(etcd.address)
+    page = await moved.scan("")
+    assert values(page) == values(there)
+    assert min(record.modified for record in page.records) > last
+    assert await moved.revision() > last + 7
+    for known in (last, last - 1, 3):
+        with pytest.raises(Compacted):
+            await anext(moved.watch("", known))
+        with pytest.raises(Compacted):
+            await moved.read("/things/00001", known)
+    with pytest.raises(Conflict):
+        await moved.commit(Put("/things/00001", b"late"), there.records[0].modified)
+    with pytest.raises(Conflict):
+        await moved.commit(Put("/things/00001", b"late"), ABSENT)
+    events = moved.watch("", page.revision)
+    record = page.records[0]
+    revision = await moved.commit(Put(record.key, b"new"), record.modified)
+    event = await anext(events)
+    assert (event.revision, event.previous, event.record.value) == (revision, record, b"new")
+    assert (await moved.read(record.key, page.revision)).value == record.value
+    assert await moved.history("", page.revision, revision, 10) == [event]
+    with pytest.raises(CannotOpen, match="already has objects"):
+        await copy_to_etcd(before, moved)
 
-        assert await copy_to_sqlite(moved, tmp_path / "after.db") == 2_499
-        back = await SqliteStorage.open(tmp_path / "after.db")
-        assert values(await back.scan("")) == values(await moved.scan(""))
-        assert await back.revision() > await moved.revision()
-        assert await back.commit(Delete(record.key)) == await back.revision()
-        for store in (before, moved, back):
-            await store.close()
-
-    asyncio.run(main())
+    assert await copy_to_sqlite(moved, tmp_path / "after.db") == 2_499
+    back = await SqliteStorage.open(tmp_path / "after.db")
+    assert values(await back.scan("")) == values(await moved.scan(""))
+    assert await back.revision() > await moved.revision()
+    assert await back.commit(Delete(record.key)) == await back.revision()
+    for store in (before, moved, back):
+        await store.close()

@@ -62,7 +62,7 @@ def size(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str
     return str(request.param)
 
 
-def test_a_flipped_bit_is_never_served(whole: Path, tmp_path: Path, size: str):
+async def test_a_flipped_bit_is_never_served(whole: Path, tmp_path: Path, size: str):
     rng, content, rejected = random.Random(7), whole.read_bytes(), 0
     path = tmp_path / "state.db"
     for _ in range(120):
@@ -70,7 +70,7 @@ def test_a_flipped_bit_is_never_served(whole: Path, tmp_path: Path, size: str):
         damaged[rng.randrange(len(content))] ^= 1 << rng.randrange(8)
         path.write_bytes(damaged)
         try:
-            asyncio.run(read(path))
+            await read(path)
         except (CannotOpen, Unavailable) as error:
             assert str(error).startswith(f"{path}: "), error
             assert "\n" not in str(error)
@@ -79,17 +79,17 @@ def test_a_flipped_bit_is_never_served(whole: Path, tmp_path: Path, size: str):
     assert rejected > 60  # the others hit free space, or parts that are not read
 
 
-def test_a_torn_last_page_is_rejected_with_the_remedy(whole: Path, tmp_path: Path, size: str):
+async def test_a_torn_last_page_is_rejected_with_the_remedy(whole: Path, tmp_path: Path, size: str):
     path = tmp_path / "state.db"
     content = whole.read_bytes()
     path.write_bytes(content[: -4096 // 2])
     rejected = CannotOpen if size == "small" else (CannotOpen, Unavailable)
     with pytest.raises(rejected, match=rf"^{path}: the file is damaged \(.*\): restore a backup, or choose another"):
-        asyncio.run(read(path))
+        await read(path)
     suspicion(path).unlink(missing_ok=True)
     path.write_bytes(content[:-4096] + bytes(4096))
     with pytest.raises((CannotOpen, Unavailable), match=rf"^{path}: the file is damaged \(.*\): restore a backup"):
-        asyncio.run(read(path))
+        await read(path)
 
 
 def broken_index(whole: Path, path: Path) -> None:
@@ -114,13 +114,13 @@ def held_check(monkeypatch: pytest.MonkeyPatch) -> threading.Event:
     return may_begin
 
 
-def test_corruption_found_later_stops_the_store_and_fails_the_next_open(
+async def test_corruption_found_later_stops_the_store_and_fails_the_next_open(
     whole: Path, tmp_path: Path, size: str, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ):
     path, may_begin = tmp_path / "state.db", held_check(monkeypatch)
     broken_index(whole, path)
 
-    async def use() -> None:
+    if size == "large":
         store = await SqliteStorage.open(path)
         assert {record.key: record.value for record in (await store.scan("")).records} == PODS
         waiting = asyncio.ensure_future(anext(store.watch("", await store.revision())))
@@ -136,21 +136,18 @@ def test_corruption_found_later_stops_the_store_and_fails_the_next_open(
         with pytest.raises(Unavailable, match="damaged"):
             await store.read("/pods/1")
         await store.close()
-
-    if size == "large":
-        asyncio.run(use())
         assert "the file is damaged" in caplog.text
     for _ in range(2):
         with pytest.raises(CannotOpen, match=rf"^{path}: the file is damaged \(.*\): restore a backup"):
-            asyncio.run(SqliteStorage.open(path))
+            await SqliteStorage.open(path)
         if size == "small":
             return
     shutil.copy(whole, path)
-    asyncio.run(read(path))
+    await read(path)
     assert not suspicion(path).exists()
 
 
-def test_writes_wait_for_the_integrity_check_of_a_large_file(
+async def test_writes_wait_for_the_integrity_check_of_a_large_file(
     whole: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ):
     path = tmp_path / "state.db"
@@ -158,110 +155,94 @@ def test_writes_wait_for_the_integrity_check_of_a_large_file(
     monkeypatch.setattr(sqlite_check, "AT_ONCE_BYTES", 0)
     may_end = held_check(monkeypatch)
 
-    async def main() -> None:
-        store = await SqliteStorage.open(path)
-        newest = await store.revision()
-        writing = [asyncio.ensure_future(store.commit(Put("/more", b"%d" % n))) for n in range(3)]
-        past = asyncio.ensure_future(store.read("/pods/1", newest - 1))
-        # Current records can be read, at their revision too.
-        assert len((await store.scan("")).records) == len((await store.scan("", at=newest)).records) == len(PODS)
-        assert (await store.read("/pods/1")).value == PODS["/pods/1"]
-        assert not past.done() and not any(write.done() for write in writing)
-        may_end.set()
-        assert await asyncio.gather(*writing) == [newest + 1, newest + 2, newest + 3]
-        assert (await past).value == PODS["/pods/1"]
-        await store.close()
-
-    asyncio.run(main())
+    store = await SqliteStorage.open(path)
+    newest = await store.revision()
+    writing = [asyncio.ensure_future(store.commit(Put("/more", b"%d" % n))) for n in range(3)]
+    past = asyncio.ensure_future(store.read("/pods/1", newest - 1))
+    # Current records can be read, at their revision too.
+    assert len((await store.scan("")).records) == len((await store.scan("", at=newest)).records) == len(PODS)
+    assert (await store.read("/pods/1")).value == PODS["/pods/1"]
+    assert not past.done() and not any(write.done() for write in writing)
+    may_end.set()
+    assert await asyncio.gather(*writing) == [newest + 1, newest + 2, newest + 3]
+    assert (await past).value == PODS["/pods/1"]
+    await store.close()
 
 
-def test_store_can_be_closed_during_the_integrity_check(whole: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
+async def test_store_can_be_closed_during_the_integrity_check(
+    whole: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+):
     path = tmp_path / "state.db"
     shutil.copy(whole, path)
     monkeypatch.setattr(sqlite_check, "AT_ONCE_BYTES", 0)
 
-    async def main() -> None:
-        store = await SqliteStorage.open(path)
-        writing = asyncio.ensure_future(store.commit(Put("/more", b"1")))
-        await asyncio.sleep(0)
-        await store.close()
-        with pytest.raises(Unavailable, match="closed"):
-            await writing
-        again = await SqliteStorage.open(path)
-        await again.commit(Put("/more", b"1"))
-        await again.close()
-
-    asyncio.run(main())
+    store = await SqliteStorage.open(path)
+    writing = asyncio.ensure_future(store.commit(Put("/more", b"1")))
+    await asyncio.sleep(0)
+    await store.close()
+    with pytest.raises(Unavailable, match="closed"):
+        await writing
+    again = await SqliteStorage.open(path)
+    await again.commit(Put("/more", b"1"))
+    await again.close()
 
 
-def test_current_record_missing_from_history_is_corruption(whole: Path, tmp_path: Path):
+async def test_current_record_missing_from_history_is_corruption(whole: Path, tmp_path: Path):
     path = tmp_path / "state.db"
     shutil.copy(whole, path)
     connection = apsw.Connection(str(path))
     connection.execute("DELETE FROM history WHERE revision = (SELECT revision FROM current WHERE key = '/pods/7')")
     connection.close()
 
-    async def main() -> None:
-        store = await SqliteStorage.open(path)
-        for asked in (store.scan(""), store.read("/pods/7")):
-            with pytest.raises(Unavailable, match=r"/pods/7 at revision \d+ is missing"):
-                await asked
-        await store.close()
-
-    asyncio.run(main())
+    store = await SqliteStorage.open(path)
+    for asked in (store.scan(""), store.read("/pods/7")):
+        with pytest.raises(Unavailable, match=r"/pods/7 at revision \d+ is missing"):
+            await asked
+    await store.close()
 
 
-def test_externally_modified_value_is_reported(whole: Path, tmp_path: Path):
+async def test_externally_modified_value_is_reported(whole: Path, tmp_path: Path):
     path = tmp_path / "state.db"
     shutil.copy(whole, path)
     connection = apsw.Connection(str(path))
     connection.execute("UPDATE history SET value = ? WHERE key = '/pods/7' AND value != 'before'", (b"7 other",))
     connection.close()
     with pytest.raises(Unavailable, match=r"the file is damaged \(.*/pods/7 at revision \d+ does not match"):
-        asyncio.run(read(path))
+        await read(path)
 
 
-def test_file_without_checksums_is_migrated(whole: Path, tmp_path: Path):
+async def test_file_without_checksums_is_migrated(whole: Path, tmp_path: Path):
     path = tmp_path / "state.db"
     shutil.copy(whole, path)
     connection = apsw.Connection(str(path))
     connection.execute("ALTER TABLE history DROP COLUMN checksum")
     connection.close()
-    asyncio.run(read(path))
+    await read(path)
 
-    async def more() -> None:
-        store = await SqliteStorage.open(path)
-        assert await store.commit(Put("/more", b"1")) == FIRST + 2 * len(PODS) + 3
-        await store.close()
-
-    asyncio.run(more())
+    store = await SqliteStorage.open(path)
+    assert await store.commit(Put("/more", b"1")) == FIRST + 2 * len(PODS) + 3
+    await store.close()
     connection = apsw.Connection(str(path))
     assert connection.execute("SELECT count(*) FROM history WHERE checksum IS NOT NULL").fetchall() == [(1,)]
     connection.close()
 
 
-def test_garbage_after_the_wal_is_not_corruption(tmp_path: Path):
+async def test_garbage_after_the_wal_is_not_corruption(tmp_path: Path):
     """The log's end after a kill or a power failure was never acknowledged."""
-
-    async def crash() -> None:
-        store = await SqliteStorage.open(tmp_path / "state.db")
-        for key, value in PODS.items():
-            await store.commit(Put(key, value))
-        for name in ("state.db", "state.db-wal"):
-            shutil.copy(tmp_path / name, tmp_path / f"crashed-{name}")
-        await store.close()
-
-    async def check(path: Path) -> None:
-        store = await SqliteStorage.open(path)
-        assert {record.key: record.value for record in (await store.scan("")).records} == PODS
-        assert await store.commit(Put("/more", b"1")) == FIRST + len(PODS) + 1
-        await store.close()
-
-    asyncio.run(crash())
+    store = await SqliteStorage.open(tmp_path / "state.db")
+    for key, value in PODS.items():
+        await store.commit(Put(key, value))
+    for name in ("state.db", "state.db-wal"):
+        shutil.copy(tmp_path / name, tmp_path / f"crashed-{name}")
+    await store.close()
     log, rng = (tmp_path / "crashed-state.db-wal").read_bytes(), random.Random(3)
     for turn, tail in enumerate((rng.randbytes(5_000), bytes(9_000), log[32:4_152], log[-2_000:])):
         folder = tmp_path / str(turn)
         folder.mkdir()
         shutil.copy(tmp_path / "crashed-state.db", folder / "state.db")
         (folder / "state.db-wal").write_bytes(log + tail)
-        asyncio.run(check(folder / "state.db"))
+        path = folder / "state.db"
+        store = await SqliteStorage.open(path)
+        assert {record.key: record.value for record in (await store.scan("")).records} == PODS
+        assert await store.commit(Put("/more", b"1")) == FIRST + len(PODS) + 1
+        await store.close()

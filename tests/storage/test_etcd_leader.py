@@ -1,7 +1,8 @@
 """When a member of etcd does not respond, requests go to one that has a leader."""
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
 from typing import Any
 
 import grpc
@@ -63,30 +64,25 @@ class Wire:
         return pb.RangeResponse(header=pb.ResponseHeader(revision=7))
 
 
-def run(wire_of: Callable[[Calls], Wire], test: Callable[[Calls, Wire, VirtualClock], Any]) -> None:
-    """Run a test in which the first member has just left a request without a response."""
-
-    async def main() -> None:
-        clock = VirtualClock()
-        calls = Calls(EtcdAddress((A, B, C)), clock)
-        wire = wire_of(calls)
-        calls.leave(A)
-        await test(calls, wire, clock)
-        await calls.close()
-
-    asyncio.run(main())
+@asynccontextmanager
+async def first_member_left(wire_of: Callable[[Calls], Wire]) -> AsyncIterator[tuple[Calls, Wire, VirtualClock]]:
+    """Yields calls whose first member has just left a request without a response."""
+    clock = VirtualClock()
+    calls = Calls(EtcdAddress((A, B, C)), clock)
+    wire = wire_of(calls)
+    calls.leave(A)
+    yield calls, wire, clock
+    await calls.close()
 
 
-def test_a_dead_member_is_passed_over() -> None:
-    async def test(calls: Calls, wire: Wire, clock: VirtualClock) -> None:
+async def test_a_dead_member_is_passed_over() -> None:
+    async with first_member_left(lambda calls: Wire(calls, leader=C, silent={B})) as (calls, wire, _clock):
         await calls.range(pb.RangeRequest())
         assert wire.asked == [C]
 
-    run(lambda calls: Wire(calls, leader=C, silent={B}), test)
 
-
-def test_requests_wait_for_a_new_leader() -> None:
-    async def test(calls: Calls, wire: Wire, clock: VirtualClock) -> None:
+async def test_requests_wait_for_a_new_leader() -> None:
+    async with first_member_left(lambda calls: Wire(calls, leader=B, silent={B})) as (calls, wire, clock):
         asking = asyncio.ensure_future(calls.range(pb.RangeRequest()))
         await clock.advance(1)
         assert wire.asked == []
@@ -95,17 +91,13 @@ def test_requests_wait_for_a_new_leader() -> None:
         await asking
         assert wire.asked == [C]
 
-    run(lambda calls: Wire(calls, leader=B, silent={B}), test)
 
-
-def test_without_a_leader_the_next_member_reports_the_error() -> None:
-    async def test(calls: Calls, wire: Wire, clock: VirtualClock) -> None:
+async def test_without_a_leader_the_next_member_reports_the_error() -> None:
+    async with first_member_left(lambda calls: Wire(calls, leader="", silent=set())) as (calls, wire, clock):
         asking = asyncio.ensure_future(calls.range(pb.RangeRequest()))
         await clock.advance(FOUND_MAX_S + AGAIN_S)
         await asking
         assert wire.asked == [B]
-
-    run(lambda calls: Wire(calls, leader="", silent=set()), test)
 
 
 class Minority(Wire):
@@ -127,42 +119,36 @@ class Minority(Wire):
         raise grpc.aio.AioRpcError(grpc.StatusCode.UNAVAILABLE, nothing, nothing, "Connection refused")
 
 
-def test_a_long_read_is_tried_elsewhere_too() -> None:
-    async def main() -> None:
-        clock = VirtualClock()
-        calls = Calls(EtcdAddress((A, B, C)), clock)
+async def test_a_long_read_is_tried_elsewhere_too() -> None:
+    clock = VirtualClock()
+    calls = Calls(EtcdAddress((A, B, C)), clock)
 
-        async def call_to(member: str, method: str, _request: Any, _read: Any, limit_s: float) -> Any:
-            if member == A:
-                await clock.sleep(limit_s)
-                nothing = grpc.aio.Metadata()
-                raise grpc.aio.AioRpcError(grpc.StatusCode.DEADLINE_EXCEEDED, nothing, nothing, "Deadline Exceeded")
-            if method.endswith("Status"):
-                return follows(member, B)
-            await clock.sleep(2)
-            return pb.RangeResponse(count=7)
+    async def call_to(member: str, method: str, _request: Any, _read: Any, limit_s: float) -> Any:
+        if member == A:
+            await clock.sleep(limit_s)
+            nothing = grpc.aio.Metadata()
+            raise grpc.aio.AioRpcError(grpc.StatusCode.DEADLINE_EXCEEDED, nothing, nothing, "Deadline Exceeded")
+        if method.endswith("Status"):
+            return follows(member, B)
+        await clock.sleep(2)
+        return pb.RangeResponse(count=7)
 
-        calls.members.call_to = call_to  # type: ignore[method-assign, assignment]
-        reading = asyncio.ensure_future(calls.range(pb.RangeRequest()))
-        await clock.advance(CALL_TIMEOUT_S + 3)
-        assert (await reading).count == 7
-        await calls.close()
-
-    asyncio.run(main())
+    calls.members.call_to = call_to  # type: ignore[method-assign, assignment]
+    reading = asyncio.ensure_future(calls.range(pb.RangeRequest()))
+    await clock.advance(CALL_TIMEOUT_S + 3)
+    assert (await reading).count == 7
+    await calls.close()
 
 
-def test_without_a_majority_every_request_ends_in_time() -> None:
-    async def main() -> None:
-        clock = VirtualClock()
-        calls = Calls(EtcdAddress((A, B, C)), clock)
-        Minority(calls, clock)
-        put = pb.RequestOp(request_put=pb.PutRequest(key=b"a"))
-        reading = [asyncio.ensure_future(calls.range(pb.RangeRequest(), limit_s)) for limit_s in (SOON_S, 4.0)]
-        writing = asyncio.ensure_future(Writes(calls, clock).write(None, put, b"a"))
-        await clock.advance(CALL_TIMEOUT_S + 0.1)
-        assert all(isinstance(each.exception(), Unavailable) for each in reading)
-        await clock.advance(WRITE_LIMIT_S - CALL_TIMEOUT_S)
-        assert isinstance(writing.exception(), OutcomeUnknown)
-        await calls.close()
-
-    asyncio.run(main())
+async def test_without_a_majority_every_request_ends_in_time() -> None:
+    clock = VirtualClock()
+    calls = Calls(EtcdAddress((A, B, C)), clock)
+    Minority(calls, clock)
+    put = pb.RequestOp(request_put=pb.PutRequest(key=b"a"))
+    reading = [asyncio.ensure_future(calls.range(pb.RangeRequest(), limit_s)) for limit_s in (SOON_S, 4.0)]
+    writing = asyncio.ensure_future(Writes(calls, clock).write(None, put, b"a"))
+    await clock.advance(CALL_TIMEOUT_S + 0.1)
+    assert all(isinstance(each.exception(), Unavailable) for each in reading)
+    await clock.advance(WRITE_LIMIT_S - CALL_TIMEOUT_S)
+    assert isinstance(writing.exception(), OutcomeUnknown)
+    await calls.close()

@@ -1,7 +1,7 @@
 """A write whose response is lost is carried out once, whatever became of it."""
 
-import asyncio
 from collections.abc import Callable
+from contextlib import asynccontextmanager
 from typing import Any
 
 import pytest
@@ -42,78 +42,64 @@ class Unreliable:
 
 
 @pytest.fixture
-def scenario(etcd: Any, connected: Any) -> Any:
-    """Run a test with a store that has a record at A, and with its watch from then on."""
+def unreliable_store(etcd: Any, connected: Any) -> Any:
+    """Returns a context manager for a store that has a record at A, and its watch from then on."""
 
-    def run(arrives: bool, test: Any) -> None:
-        async def main() -> None:
-            await (await connected(etcd.address)).close()
-            store = EtcdStorage(EtcdAddress.parse(etcd.address), SystemClock())
-            first = await store.commit(Put(A, b"1"))
-            events = store.watch("", first)
-            await test(store, Unreliable(store, arrives=arrives), first, events)
-            await store.close()
+    @asynccontextmanager
+    async def start(arrives: bool):
+        await (await connected(etcd.address)).close()
+        store = EtcdStorage(EtcdAddress.parse(etcd.address), SystemClock())
+        first = await store.commit(Put(A, b"1"))
+        events = store.watch("", first)
+        yield store, Unreliable(store, arrives=arrives), first, events
+        await store.close()
 
-        asyncio.run(main())
-
-    return run
+    return start
 
 
 @pytest.mark.parametrize("arrives", [True, False])
-def test_write_with_a_lost_response_is_applied_once(scenario: Any, arrives: bool) -> None:
-    async def test(store: EtcdStorage, wire: Unreliable, first: int, events: Any) -> None:
+async def test_write_with_a_lost_response_is_applied_once(unreliable_store, arrives: bool) -> None:
+    async with unreliable_store(arrives) as (store, wire, first, events):
         second = await store.commit(Put(A, b"2"), first)
         third = await store.commit(Put(A, b"3"), second)
         seen = [await anext(events), await anext(events)]
         assert [(event.revision, event.record.value) for event in seen] == [(second, b"2"), (third, b"3")]
         assert wire.lost == 1
 
-    scenario(arrives, test)
-
 
 @pytest.mark.parametrize("arrives", [True, False])
-def test_delete_with_a_lost_response_is_applied_once(scenario: Any, arrives: bool) -> None:
-    async def test(store: EtcdStorage, wire: Unreliable, first: int, events: Any) -> None:
+async def test_delete_with_a_lost_response_is_applied_once(unreliable_store, arrives: bool) -> None:
+    async with unreliable_store(arrives) as (store, _wire, first, events):
         revision = await store.commit(Delete(A), first)
         event = await anext(events)
         assert (event.revision, event.record) == (revision, None)
 
-    scenario(arrives, test)
 
-
-def test_delayed_write_is_fenced_off(scenario: Any) -> None:
-    async def test(store: EtcdStorage, wire: Unreliable, first: int, events: Any) -> None:
+async def test_delayed_write_is_fenced_off(unreliable_store) -> None:
+    async with unreliable_store(False) as (store, wire, _first, _events):
         revision = await store.commit(Put("/pods/b", b"1"), ABSENT)
         await store.commit(Delete("/pods/b"), revision)
         assert not (await wire.deliver()).succeeded
         assert await store.read("/pods/b") is None
 
-    scenario(False, test)
 
-
-def test_a_conflict_stays_a_conflict(scenario: Any) -> None:
-    async def test(store: EtcdStorage, wire: Unreliable, first: int, events: Any) -> None:
+async def test_a_conflict_stays_a_conflict(unreliable_store) -> None:
+    async with unreliable_store(True) as (store, _wire, first, _events):
         with pytest.raises(Conflict) as caught:
             await store.commit(Put(A, b"2"), first - 1)
         assert caught.value.current.value == b"1"
 
-    scenario(True, test)
-
 
 @pytest.mark.parametrize("size_bytes", [1_700_000, 2_500_000])
-def test_a_value_that_is_too_large_is_rejected_at_once(etcd: Any, connected: Any, size_bytes: int) -> None:
-    async def main() -> None:
-        store = await connected(etcd.address)
-        before = await store.revision()
-        with pytest.raises(TooLarge, match="max-request-bytes"):
-            await store.commit(Put(A, b"x" * size_bytes))
-        assert await store.revision() == before, "the fence was not raised"
-        await store.close()
-
-    asyncio.run(main())
+async def test_a_value_that_is_too_large_is_rejected_at_once(etcd: Any, connected: Any, size_bytes: int) -> None:
+    store = await connected(etcd.address)
+    before = await store.revision()
+    with pytest.raises(TooLarge, match="max-request-bytes"):
+        await store.commit(Put(A, b"x" * size_bytes))
+    assert await store.revision() == before, "the fence was not raised"
+    await store.close()
 
 
-@pytest.mark.anyio
 async def test_deletion_from_a_full_etcd_keeps_its_precondition(etcd, connected, monkeypatch):
     store = await connected(etcd.address)
     try:
