@@ -13,6 +13,7 @@ from kajitori.api.kinds.core import POD
 from kajitori.api.meta import condition_is
 from kajitori.api.objects.pods import SOURCE, is_critical
 from kajitori.api.well_known import ANNOTATION_MIRROR_POD
+from kajitori.client.fetch import fetch_url_blocking
 from kajitori.kubelet.pods import static_pods
 from kajitori.kubelet.pods.manifest_url import ManifestUrl
 from kajitori.kubelet.pods.static_manifest import BadManifest, static_pod
@@ -138,9 +139,14 @@ class Page(BaseHTTPRequestHandler):
         """Keeps the test's output clean."""
 
 
+async def fetch_while_time_stands_still(request, _clock):
+    """Virtual time does not wait for a socket, so the event loop does."""
+    return fetch_url_blocking(request)
+
+
 async def test_static_pods_are_read_from_a_url(monkeypatch):
     monkeypatch.setenv("no_proxy", "127.0.0.1")
-
+    monkeypatch.setattr("kajitori.kubelet.pods.manifest_url.fetch_url", fetch_while_time_stands_still)
     with HTTPServer(("127.0.0.1", 0), Page) as server:
         thread = Thread(target=server.serve_forever)
         thread.start()
