@@ -24,8 +24,9 @@ def with_claim(name: str, **spec: object) -> tuple[dict[str, object], dict[str, 
     return obj("PersistentVolumeClaim", name, spec=wanted), pod(name, main, volumes=volumes)
 
 
-def test_a_sized_volume_is_limited_cloned_restored_and_expanded(space: Space) -> None:
-    fields = {"parameters": {"enforceSize": "true"}, "allowVolumeExpansion": True}
+@pytest.mark.parametrize("volume_type", ["hostPath", "local"])
+def test_a_sized_volume_is_limited_cloned_restored_and_expanded(space: Space, volume_type: str) -> None:
+    fields = {"parameters": {"enforceSize": "true", "volumeType": volume_type}, "allowVolumeExpansion": True}
     space.apply(obj("StorageClass", "sized", "storage.k8s.io/v1", provisioner="kajitori.io/local-path", **fields))
     first = with_claim("first", storageClassName="sized")
     space.apply(*first)
@@ -46,7 +47,23 @@ def test_a_sized_volume_is_limited_cloned_restored_and_expanded(space: Space) ->
     space.until("pvc", "first", "status.capacity.storage", "64Mi")
     space.ready("first")
     assert space.sh("first", f"cat /data/file; {fill}") == "kept"
+    assert volume_type in space.get("pv", space.get("pvc", "first")["spec"]["volumeName"])["spec"]
+    space.delete("pods,pvc,volumesnapshots", "--all")
     space.delete("storageclass", "sized")
+
+
+def test_only_the_first_pod_of_a_local_volume_gives_it_to_its_group(space: Space) -> None:
+    claim, database = with_claim("private")
+    database["spec"]["securityContext"] = {"fsGroup": 2000}
+    space.apply(claim, database)
+    space.ready("private")
+    space.sh("private", "mkdir /data/tables; chmod 00700 /data/tables")
+    space.apply(obj("Pod", "reader", spec=database["spec"] | {"securityContext": {"fsGroup": 3000}}))
+    space.ready("reader")
+    assert space.sh("reader", "stat -c '%g %a' /data /data/tables").split() == ["2000", "2777", "2000", "700"]
+    space.kubectl("patch", "pvc", "private", "-p", '{"spec": {"resources": {"requests": {"storage": "64Mi"}}}}')
+    space.until("pvc", "private", "status.capacity.storage", "64Mi")
+    assert "VolumeResizeFailed" not in space.events("pod/private")
 
 
 def test_mounts_propagate_below_the_kubelets_directory(space: Space, cluster: NamedCluster) -> None:

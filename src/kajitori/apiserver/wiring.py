@@ -172,6 +172,8 @@ class SecurityConfig:
     """Whether the kinds of the Gateway API are installed."""
     has_volumes: bool = True
     """Whether this cluster's own nodes serve Ingresses and local-path volumes: then there is a default class."""
+    has_local_volumes: bool = False
+    """Whether a new default StorageClass provisions volumes of type `local`."""
     local_registry: str = ""
     joining: JoiningFacts | None = None
     """Facts for machines that join; None if no other machine reaches this server."""
@@ -501,6 +503,7 @@ def _facts(config: SecurityConfig, trust: Trust, clock: Clock, *, has_pod_groups
         has_ingress=config.has_ingress,
         has_dns=config.has_dns,
         has_volumes=config.has_volumes,
+        has_local_volumes=config.has_local_volumes,
         local_registry=config.local_registry,
         has_pod_groups=has_pod_groups,
         now=timestamp(clock.now()),

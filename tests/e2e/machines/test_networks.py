@@ -128,7 +128,7 @@ def test_join_names_faults_and_takes_the_options_of_up(lab: Laboratory) -> None:
     eventually(lambda: join_command(server)[2] == command[2], "the server follows its worker")
     server.kajitori("image", "load", str(busybox_archive()))
     url = run_pod(server, "a2")
-    assert server.kubectl("get", "pv", "-o", "jsonpath={..hostPath.path}").startswith(f"{data[1]}/volumes/")
+    assert server.kubectl("get", "pv", "-o", "jsonpath={..local.path}").startswith(f"{data[1]}/volumes/")
     assert "no backup of claim default/a2" in server.kajitori("status")
 
     worker.kajitori("restart", *data, "--backup-interval", "1", "--registry-mirror", "images.test=http://127.0.0.1:9")

@@ -1,6 +1,6 @@
 """The contract of local-path volumes: directories on one node, made for a claim and removed with its volume.
 
-The provisioner (a controller) makes a PersistentVolume of type hostPath on the node that the scheduler selected and
+The provisioner (a controller) makes a PersistentVolume of the class's `VOLUME_TYPE` on the selected node, and
 puts `CLEANUP_FINALIZER` on it. The node agent named by `NODE_ANNOTATION` watches for volumes that `awaits_cleanup` says
 are its own: it removes the directory if `removes_data`, then takes the finalizer off. When the node itself has been
 deleted, the provisioner takes it off.
@@ -40,6 +40,10 @@ SIZE_FILE = "size"
 """Beside the image: the size of its file system in bytes. The image is larger after an expansion that failed."""
 ENFORCE_SIZE = "enforceSize"
 """The parameter of a StorageClass whose volumes have an enforced size."""
+VOLUME_TYPE = "volumeType"
+"""The parameter of a StorageClass that selects `LOCAL` or, by default, `HOST_PATH`. Only a `local` volume appears in
+its pods' directories, where backup agents read it, and follows their `fsGroup`."""
+LOCAL, HOST_PATH = "local", "hostPath"
 SHARED_MODES = frozenset(("ReadWriteMany", "ReadOnlyMany"))
 
 CLASS, FORMER_CLASS = "standard", "local-path"
@@ -47,13 +51,14 @@ CLASS, FORMER_CLASS = "standard", "local-path"
 PROVISIONED_BY_ANNOTATION = "pv.kubernetes.io/provisioned-by"
 
 
-def storage_class(name: str, *, is_default: bool) -> Object:
+def storage_class(name: str, *, is_default: bool, is_local: bool = False) -> Object:
     annotations = {"annotations": {ANNOTATION_DEFAULT_STORAGE_CLASS: "true"}} if is_default else {}
     return {
         "apiVersion": "storage.k8s.io/v1",
         "kind": "StorageClass",
         "metadata": {"name": name, **annotations},
         "provisioner": PROVISIONER,
+        **({"parameters": {VOLUME_TYPE: LOCAL}} if is_local else {}),
         "reclaimPolicy": "Delete",
         "volumeBindingMode": "WaitForFirstConsumer",
         "allowVolumeExpansion": True,
@@ -72,6 +77,14 @@ def enforces_size(storage_class: Object) -> bool:
     return (storage_class.get("parameters") or {}).get(ENFORCE_SIZE) == "true"
 
 
+def volume_type(storage_class: Object) -> str:
+    return str((storage_class.get("parameters") or {}).get(VOLUME_TYPE, HOST_PATH))
+
+
+def has_type_local(volume: Object) -> bool:
+    return is_local_path(volume) and LOCAL in volume["spec"]
+
+
 def is_sized(volume: Object) -> bool:
     return is_local_path(volume) and SIZED_ANNOTATION in annotations_of(volume)
 
@@ -87,7 +100,8 @@ def is_created_in_advance(volume: Object) -> bool:
 
 
 def path_of(volume: Object) -> str:
-    return str((volume["spec"].get("hostPath") or {}).get("path") or "")
+    source = volume["spec"].get(LOCAL) or volume["spec"].get(HOST_PATH) or {}
+    return str(source.get("path") or "")
 
 
 def node_of(volume: Object) -> str:

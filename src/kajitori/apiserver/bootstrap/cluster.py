@@ -58,6 +58,8 @@ class ClusterFacts:
     """Whether there is a Service kube-dns; an API server that runs alone has none."""
     has_volumes: bool = True
     """Whether our nodes provide local-path volumes."""
+    has_local_volumes: bool = False
+    """Whether a new default class provisions them with the type `local`."""
     has_pod_groups: bool = False
     """Whether Workloads and PodGroups are served, so that the default roles include them."""
     local_registry: str = ""
@@ -129,9 +131,10 @@ def volume_classes(facts: ClusterFacts, present: Collection[Object]) -> Iterator
     """The default StorageClass for our volumes. If there is any class for them, none is created, because the first
     releases used another name. It does not take the place of the user's default class."""
     if facts.has_volumes and not any(found.get("provisioner") == local_path.PROVISIONER for found in present):
+        is_default = not default_class(present, OF_STORAGE)
         yield (
             storage.STORAGE_CLASS,
-            local_path.storage_class(local_path.CLASS, is_default=not default_class(present, OF_STORAGE)),
+            local_path.storage_class(local_path.CLASS, is_default=is_default, is_local=facts.has_local_volumes),
         )
 
 

@@ -230,6 +230,7 @@ async def _serve(
         has_dns=has_dns,
         local_registry=record.local_registry,
         has_volumes=bool(record.nodes or record.runs_simulator) and not record.is_copy,
+        has_local_volumes=not layout.kind.is_dir(),  # kind provisions hostPath volumes
         signing_s=loops.signing_s,
         signing_cas=signing_cas(loops.cas),
         others_do=loops.others_do,

@@ -14,7 +14,7 @@ from kajitori.cluster.datadir.address_ranges import Ranges, ranges_of
 from kajitori.cluster.datadir.flags import Flags
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.options import NODE_FIELDS, NODE_NETWORK, ClusterOptions
-from kajitori.cluster.datadir.volume_format import MANAGED_VOLUMES, OWN_NODES, PLAIN_VOLUMES, volume_format
+from kajitori.cluster.datadir.volume_format import LOCAL_VOLUMES, MANAGED_VOLUMES, OWN_NODES, PLAIN_VOLUMES, volume_format
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
 from kajitori.kit.system.locks import locked_directory
@@ -27,7 +27,7 @@ OTHER_FEATURES = 5
 """The cluster has another Kubernetes version, or a feature gate that earlier versions would ignore."""
 OWN_MACHINE = 7
 """The machine has an option that earlier versions would ignore: they would use another network, or save no volumes."""
-FORMAT = OWN_MACHINE
+FORMAT = LOCAL_VOLUMES
 """The highest format that this version reads. A change that the previous version would misread adds one."""
 
 FIRST_RELEASE = "1.36"
@@ -278,6 +278,8 @@ def _broken(layout: Layout, reason: str) -> BrokenRecord:
 
 
 def _format(record: ClusterRecord, of_volumes: int) -> int:
+    if of_volumes == LOCAL_VOLUMES:
+        return LOCAL_VOLUMES
     if record.changed(("node_ip", "virtual_ip", "backup_volumes")):
         return OWN_MACHINE
     if of_volumes == OWN_NODES or record.changed(NODE_FIELDS) or "forwarding" in record.disable:

@@ -14,10 +14,14 @@ MANAGED_VOLUMES = 2
 image's directory, or on an empty one."""
 OWN_NODES = 6
 """Nodes have their own files or options. Earlier versions would start pods on empty directories, or on the host's."""
+LOCAL_VOLUMES = 8
+"""A node has provisioned volumes of type `local`, which earlier versions would neither mount nor clone correctly."""
 
 
 def volume_format(volumes: Path) -> int:
-    """Raises OSError."""
+    """`volumes` is that directory in the data directory. Raises OSError."""
+    if any(volumes.parent.glob("nodes/*/kubelet/local-volumes/*")):  # see `kubelet.node.local_path_marks`
+        return LOCAL_VOLUMES
     if any(volumes.glob("node-*/paths.json")):
         return OWN_NODES
     found = volumes.iterdir() if volumes.is_dir() else ()

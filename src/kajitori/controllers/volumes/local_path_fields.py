@@ -20,7 +20,10 @@ CLASS_IMPLEMENTED = frozenset(
     {"allowedTopologies", "allowVolumeExpansion", "parameters", "provisioner", "reclaimPolicy", "volumeBindingMode"}
 )
 CLASS_REJECTED = {"mountOptions": "a directory is not mounted with options of its own: use a class without them"}
-_PARAMETERS = {(local_path.ENFORCE_SIZE, "true"), (local_path.ENFORCE_SIZE, "false")}
+_PARAMETERS = {
+    local_path.ENFORCE_SIZE: ("true", "false"),
+    local_path.VOLUME_TYPE: (local_path.LOCAL, local_path.HOST_PATH),
+}
 
 
 def source_of(claim: Object) -> Object:
@@ -37,8 +40,9 @@ def unsupported(claim: Object, storage_class: Object | None = None) -> str:
         why = "use a PersistentVolumeClaim or VolumeSnapshot in the same namespace, or a class of a CSI driver"
         return f"claim.spec.dataSourceRef of kind {source['kind']} is not supported: {why}"
     for key, value in ((storage_class or {}).get("parameters") or {}).items():
-        if (key, value) not in _PARAMETERS:
-            return f'StorageClass field parameters has {key}: "{value}": only enforceSize: "true" is supported'
+        if value not in _PARAMETERS.get(key, ()):
+            supported = " and ".join(f"{name} ({' or '.join(values)})" for name, values in _PARAMETERS.items())
+            return f'StorageClass field parameters has {key}: "{value}": only {supported} are supported'
     of_claim = _rejected("claim.spec.", claim["spec"], CLAIM_REJECTED)
     return of_claim or _rejected("StorageClass field ", storage_class or {}, CLASS_REJECTED)
 

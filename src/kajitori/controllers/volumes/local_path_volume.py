@@ -47,11 +47,7 @@ def make_volume(
             "persistentVolumeReclaimPolicy": storage_class.get("reclaimPolicy") or "Delete",
             "storageClassName": name_of(storage_class),
             "volumeMode": "Filesystem",
-            # The type is for other kubelets, which do not know the annotation.
-            "hostPath": {
-                "path": local_path.directory(_directory_of(node) or volumes_dir, name),
-                "type": "DirectoryOrCreate",
-            },
+            **_source(storage_class, node, local_path.directory(_directory_of(node) or volumes_dir, name)),
             "nodeAffinity": {
                 "required": {"nodeSelectorTerms": [{"matchExpressions": [_nodes(claim, node, nodes, chosen_names)]}]}
             },
@@ -64,6 +60,14 @@ def make_volume(
             },
         },
     }
+
+
+def _source(storage_class: Object, node: Object, path: str) -> Object:
+    """The field that names the directory. Other kubelets do not know our annotations, and create only a hostPath."""
+    is_our_node = bool(_directory_of(node)) or SIMULATED in labels_of(node)
+    if local_path.volume_type(storage_class) == local_path.LOCAL and is_our_node:
+        return {local_path.LOCAL: {"path": path}}
+    return {local_path.HOST_PATH: {"path": path, "type": "DirectoryOrCreate"}}
 
 
 def _directory_of(node: Object) -> str:

@@ -10,7 +10,7 @@ from kajitori.api.errors import NotFound
 from kajitori.api.kinds.core import PERSISTENT_VOLUME_CLAIM
 from kajitori.api.meta import Object, annotations_of, name_of, status_of, uid_of
 from kajitori.api.objects.claim_resize import ON_NODE, grown, stage_of, with_resize_error, with_stage
-from kajitori.api.objects.local_path import is_sized
+from kajitori.api.objects.local_path import is_local_path, is_sized
 from kajitori.api.values.quantity import compare, value
 from kajitori.client.events import NORMAL, WARNING, EventRecorder
 from kajitori.client.interface import Client
@@ -36,7 +36,8 @@ class VolumeExpansion:
         self._workers = workers
 
     def concerns(self, volume: Object) -> bool:
-        is_expandable = "local" in volume["spec"] or "csi" in volume["spec"] or is_sized(volume)
+        is_local_disk = "local" in volume["spec"] and not is_local_path(volume)
+        is_expandable = is_local_disk or "csi" in volume["spec"] or is_sized(volume)
         return is_expandable and bool(volume["spec"].get("claimRef"))
 
     async def reconcile(self, volume: Object) -> float | None:

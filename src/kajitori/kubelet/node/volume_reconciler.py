@@ -17,6 +17,7 @@ from kajitori.kit.keyed_tasks import KeyedTasks
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.node.local_path_cleanup import LocalPathCleanup
 from kajitori.kubelet.node.local_path_creation import LocalPathCreation
+from kajitori.kubelet.node.local_path_marks import LocalPathMarks
 from kajitori.kubelet.node.volume_expansion import VolumeExpansion
 from kajitori.kubelet.pods.worker import PodWorker
 
@@ -47,6 +48,7 @@ class VolumeReconciler:
         local-path volume appears or disappears, and may raise OSError."""
         self._creation = LocalPathCreation(client, events, config, workers, directories_changed)
         self._handlers: tuple[VolumeHandler, ...] = (
+            LocalPathMarks(config.root_dir, config.node_name, directories_changed),
             self._creation,
             LocalPathCleanup(
                 client,

@@ -1,16 +1,20 @@
 """The plugin for volumes of the default StorageClass (contract: `kajitori.api.objects.local_path`)."""
 
+import os
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 from kajitori.api.meta import Object, annotations_of
 from kajitori.api.objects import local_path
 from kajitori.api.values.quantity import value
+from kajitori.kit.mounts import MOUNTINFO, mount_points
 from kajitori.kubelet.volumes.disk_image import grow_mounted_image, mount_image
+from kajitori.kubelet.volumes.in_tree import LocalPlugin
 from kajitori.kubelet.volumes.interface import Placement, VolumePlugin, VolumeUse
 from kajitori.kubelet.volumes.local_directory import require_directory
 from kajitori.kubelet.volumes.payload import MissingPart
 from kajitori.kubelet.volumes.problems import VolumePending
+from kajitori.kubelet.volumes.sub_path import bind_sub_path
 
 
 class LocalPathPlugin(VolumePlugin):
@@ -30,7 +34,10 @@ class LocalPathPlugin(VolumePlugin):
             if self._create is not None:
                 await self._create(volume)
         require_directory(volume)
-        if not local_path.is_sized(volume):
+        return await self._place(use, directory, is_sized=local_path.is_sized(volume))
+
+    async def _place(self, use: VolumeUse, directory: Path, *, is_sized: bool) -> Placement:
+        if not is_sized:
             return Placement(directory, must_exist=True)
         target = use.directory("kajitori.io/local-path")
         await mount_image(directory, target, value(use.spec["capacity"]["storage"]))
@@ -38,3 +45,31 @@ class LocalPathPlugin(VolumePlugin):
 
     async def expand(self, use: VolumeUse, path: Path, size_bytes: int) -> None:
         await grow_mounted_image(Path(use.source["path"]), size_bytes)
+
+
+class LocalPathLocalPlugin(LocalPathPlugin):
+    """The plugin for such volumes of type `local`. It mounts them where upstream does, because backup agents read
+    them there: below the pod's directory, by the name of the PersistentVolume."""
+
+    name = LocalPlugin.name
+
+    async def _place(self, use: VolumeUse, directory: Path, *, is_sized: bool) -> Placement:
+        target = use.directory(self.name).with_name(use.name)
+        # As upstream, only the first user changes the files' group and modes: a running database would reject that.
+        is_first = not _is_mounted_for_another_pod(target, use.pod_dir)
+        if is_sized:
+            await mount_image(directory, target, value(use.spec["capacity"]["storage"]))
+            return Placement(target, takes_fs_group=is_first)
+        descriptor = os.open(directory, os.O_PATH | os.O_CLOEXEC)
+        try:
+            bind_sub_path(descriptor, target)
+        finally:
+            os.close(descriptor)
+        # Containers get the directory itself: the mount would still exist after the directory has been deleted.
+        return Placement(directory, must_exist=True, takes_fs_group=is_first)
+
+
+def _is_mounted_for_another_pod(target: Path, pod_dir: Path) -> bool:
+    in_pod = f"/{target.relative_to(pod_dir)}"
+    points = (point for point, _ in mount_points(MOUNTINFO.read_bytes()))
+    return any(point.endswith(in_pod) and not point.endswith(f"/{pod_dir.name}{in_pod}") for point in points)

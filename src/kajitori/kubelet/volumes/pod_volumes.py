@@ -24,7 +24,7 @@ from kajitori.kubelet.volumes.host_mounts import reject_if_rootless
 from kajitori.kubelet.volumes.host_path import WrongHostPath
 from kajitori.kubelet.volumes.image import ImageMountFailed
 from kajitori.kubelet.volumes.interface import Placement, VolumePlugin, VolumeUse
-from kajitori.kubelet.volumes.local_path import LocalPathPlugin
+from kajitori.kubelet.volumes.local_path import LocalPathLocalPlugin, LocalPathPlugin
 from kajitori.kubelet.volumes.ownership import own_by_group
 from kajitori.kubelet.volumes.payload import MissingPart
 from kajitori.kubelet.volumes.persistent import COMMON, check_affinity, persistent_volume, supplemental_group
@@ -178,6 +178,8 @@ class PodVolumes:
             reject_if_rootless("a volume with volumeMode Block")
         if persistent and key == "hostPath" and is_local_path(persistent):
             return LocalPathPlugin(self._node.create), use
+        if persistent and key == "local" and is_local_path(persistent):
+            return LocalPathLocalPlugin(self._node.create), use
         return self._plugins[key], use
 
     async def _set_up_one(self, plugin: VolumePlugin, use: VolumeUse) -> None:
