@@ -152,7 +152,7 @@ class KubeletConfig:
     cdi_dir: Path = CDI_DIR
     """The directory that this node's pods see as `/var/run/cdi`."""
     cni_dir: Path | None = None
-    """The directory that this node's pods see as `/opt/cni`; None for the host's."""
+    """The directory that this node's pods see as `/etc/cni` and `/opt/cni`; None for the host's."""
     files: NodeFilesConfig | None = None
     """None if the node's file system is the host's."""
     claims_dir: Path | None = None

@@ -13,6 +13,7 @@ from kajitori.cluster.nodes.configurations import gateway_config, ingress_config
 from kajitori.cluster.nodes.registries import check_registries
 from kajitori.kit.errors import CommandError
 from kajitori.kubelet.node_files import LOCAL_PATH_DATA
+from kajitori.kubelet.plugins.paths import host_path
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.gateway.addresses import Pool
 from kajitori.network.gateway.controller import GatewayConfig
@@ -33,7 +34,8 @@ def test_only_a_machines_first_node_has_its_usual_directories(tmp_path, record, 
     assert config.labels == ({"a": "1"} if node == "w" else {}) and not config.owns_volumes_in(tmp_path / "other")
     usual = {config.system_logs: "/var/log", config.root_links: "/var/lib/kubelet", config.cdi_dir: "/var/run/cdi"}
     assert {bool(network.sysctl_record), *(str(own) == path for own, path in usual.items())} == {node != "node-2"}
-    assert (network.node_name, network.conf_dir) == (node, config.containerd.cni_conf_dir)
+    assert (network.node_name, network.conf_dir) == (node, host_path(config, "/etc/cni/net.d"))
+    assert config.containerd.cni_bin_dir == host_path(config, "/opt/cni/bin") == network.conf_dir.with_name("bin")
 
 
 @pytest.mark.parametrize(("record", "addresses"), [(FIRST, ("10.89.0.1",)), (WORKER, ())])

@@ -64,7 +64,8 @@ async def test_a_start_protects_the_state_and_imports_the_sandbox_image_once(hos
     assert (config.state / "snapshotter").read_text() in ("native", "overlayfs")
 
 
-async def test_the_next_agent_adopts_it_and_restarts_it_when_it_is_outdated(host):
+@pytest.mark.parametrize("setting", ["sandbox_image = ", "/usr/lib/cni"])
+async def test_the_next_agent_adopts_it_and_restarts_it_when_it_is_outdated(host, setting):
     async with running(host.daemon.run()):
         await host.daemon.ready(host.runtime)
     first, successor = host.daemon.running, Containerd(host.config, SystemClock())
@@ -73,7 +74,7 @@ async def test_the_next_agent_adopts_it_and_restarts_it_when_it_is_outdated(host
         await asyncio.sleep(0)
         await successor.stop_if_outdated()
         assert successor.running == first
-        host.config.config_file.write_text('  sandbox_image = "old"')
+        host.config.config_file.write_text(host.config.config_file.read_text().replace(setting, "old"))
         host.config.socket.unlink()
         await host.daemon.stop_if_outdated()
         await successor.ready(host.runtime)

@@ -25,8 +25,8 @@ def test_file_is_replaced_only_on_change_and_leaves_no_temporary_file(tmp_path: 
     assert write_conflist(tmp_path / "net.d", first)
     assert not write_conflist(tmp_path / "net.d", first)
     assert write_conflist(tmp_path / "net.d", second)
-    (tmp_path / "net.d" / CONFLIST).chmod(0o644)
-    assert write_conflist(tmp_path / "net.d", second), "as earlier versions left it"
+    (tmp_path / "net.d" / CONFLIST).write_text("[1]")
+    assert write_conflist(tmp_path / "net.d", second)
     assert (tmp_path / "net.d" / CONFLIST).stat().st_mode & 0o777 == 0o600
     assert [path.name for path in (tmp_path / "net.d").iterdir()] == [CONFLIST]
     assert json.loads((tmp_path / "net.d" / CONFLIST).read_text()) == second

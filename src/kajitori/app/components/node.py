@@ -36,7 +36,13 @@ from kajitori.cluster.datadir.record import ClusterRecord, require_record, updat
 from kajitori.cluster.datadir.sandbox import this_sandbox
 from kajitori.cluster.host.readiness import notify_ready
 from kajitori.cluster.host.stopped import Stoppable
-from kajitori.cluster.nodes.configurations import gateway_config, ingress_config, kubelet_config, pod_network_config
+from kajitori.cluster.nodes.configurations import (
+    cni_chain_config,
+    gateway_config,
+    ingress_config,
+    kubelet_config,
+    pod_network_config,
+)
 from kajitori.cluster.nodes.host_servers import host_loopback
 from kajitori.cluster.nodes.name_conflict import reject_namesake
 from kajitori.cluster.nodes.proxy_settings import read_settings as read_proxy_settings
@@ -69,6 +75,7 @@ from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.kernel.netns import enter_netns, take_hostname
 from kajitori.network.layout import ClusterNetwork, netns_of
 from kajitori.network.podnet.cni import PodNetwork
+from kajitori.network.podnet.cni_chain import CniChain
 from kajitori.network.podnet.link_repair import LinkReconciler
 from kajitori.network.podnet.machine_address import MachineAddress
 from kajitori.network.podnet.pod_routes import RouteReconciler, RouteReconcilerConfig, Tunnel
@@ -228,9 +235,12 @@ class _Node:
             await asyncio.wait({self._copying}, timeout=IMAGES_LIMIT_S)
 
     def _report_failure(self, component: str, why: str) -> None:
-        node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": self._name, "uid": self._name}}
         self._condition.changed()
-        self._events.event(node, WARNING, "NetworkPartFailed", f"{component} failed and is being restarted: {why}")
+        self._warn("NetworkPartFailed", f"{component} failed and is being restarted: {why}")
+
+    def _warn(self, reason: str, message: str) -> None:
+        node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": self._name, "uid": self._name}}
+        self._events.event(node, WARNING, reason, message)
 
     def _client(self, identity: str) -> HttpClient:
         return client_of(self._options, identity, self._clock)
@@ -259,6 +269,9 @@ class _Node:
             keep("the cluster's network interfaces", links.run),
         ]
         if self._record.has_pod_network:
+            directories = cni_chain_config(self._layout, self._record, self._name)
+            chain = CniChain(directories, clock, partial(self._warn, "InvalidCNIConfig"))
+            services.append(keep("the CNI configuration", chain.run))
             services.append(keep("network policies", track("kajitori-network", self._policies.run)))
         if self._number == 1:
             reach = Reachability(self._name, network, cache, clock, self._components.failing, self._condition.changed)

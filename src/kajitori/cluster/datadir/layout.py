@@ -29,6 +29,11 @@ class NodeLayout:
         return self.containerd / "containerd.log"
 
     @property
+    def cni(self) -> Path:
+        """The node's /etc/cni and /opt/cni with the built-in pod network, which have `net.d` and `bin`."""
+        return self.root / "cni-plugins"
+
+    @property
     def saved_volumes(self) -> Path:
         return self.root / "saved-volumes"
 

@@ -14,7 +14,13 @@ from kajitori.cluster.datadir.address_ranges import Ranges, ranges_of
 from kajitori.cluster.datadir.flags import Flags
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.options import NODE_FIELDS, NODE_NETWORK, ClusterOptions
-from kajitori.cluster.datadir.volume_format import LOCAL_VOLUMES, MANAGED_VOLUMES, OWN_NODES, PLAIN_VOLUMES, volume_format
+from kajitori.cluster.datadir.volume_format import (
+    LOCAL_VOLUMES,
+    MANAGED_VOLUMES,
+    OWN_NODES,
+    PLAIN_VOLUMES,
+    volume_format,
+)
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
 from kajitori.kit.system.locks import locked_directory

@@ -29,7 +29,7 @@ from kajitori.cluster.sandbox.mounts import reach_host
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.config import KubeletConfig, NodeFilesConfig
 from kajitori.kubelet.node_files import LOCAL_PATH_DATA, NodeFiles, normalize
-from kajitori.kubelet.plugins.paths import STANDARD_ROOT, node_files
+from kajitori.kubelet.plugins.paths import STANDARD_ROOT, host_path, node_files
 from kajitori.kubelet.pods.log_links import SYSTEM_LOGS
 from kajitori.kubelet.runtime.containerd_config import CDI_DIR
 from kajitori.network.dns.service import METRICS_PORT as DNS_METRICS_PORT
@@ -41,6 +41,7 @@ from kajitori.network.gateway.controller import GatewayConfig
 from kajitori.network.ingress.controller import IngressConfig
 from kajitori.network.kernel.sysctl_record import RECORD
 from kajitori.network.podnet.cni import PodNetworkConfig
+from kajitori.network.podnet.cni_chain import CniChainConfig
 
 
 def kubelet_config(layout: Layout, record: ClusterRecord, node: str) -> KubeletConfig:
@@ -61,7 +62,7 @@ def kubelet_config(layout: Layout, record: ClusterRecord, node: str) -> KubeletC
         system_logs=SYSTEM_LOGS if is_first else layout.node(node).root / "log",
         root_links=STANDARD_ROOT if is_first else None,
         cdi_dir=CDI_DIR if is_first else layout.node(node).runtime / "cdi",
-        cni_dir=layout.sandbox.cni if this_sandbox() else None,
+        cni_dir=_cni_dir(layout, record, node),
         files=_files_config(layout, record, node) if this_sandbox() or has_own_files else None,
         # A server's controllers label its nodes, also with labels that a node may not set.
         labels={} if record.role.is_server else dict(map(parse_label, of_node(record.node_label, node))),
@@ -74,6 +75,12 @@ def kubelet_config(layout: Layout, record: ClusterRecord, node: str) -> KubeletC
         config = _with_node_settings(config, files, has_pod_network=record.has_pod_network)
     containerd = replace(config.containerd, registries=lambda: read_registries(record, node_files(config)))
     return replace(config, containerd=containerd)
+
+
+def _cni_dir(layout: Layout, record: ClusterRecord, node: str) -> Path | None:
+    if record.has_pod_network:
+        return layout.node(node).cni
+    return layout.sandbox.cni if this_sandbox() else None
 
 
 def _files_config(layout: Layout, record: ClusterRecord, node: str) -> NodeFilesConfig:
@@ -126,12 +133,23 @@ def pod_network_config(layout: Layout, record: ClusterRecord, node: str) -> PodN
     paths = layout.node(node)
     return PodNetworkConfig(
         node,
-        conf_dir=paths.root / "cni",
+        conf_dir=paths.cni / "net.d",
         ipam_dir=paths.root / "ipam",
         plugins=cni_folder() or CNI_FOLDERS[0],
         network=cluster_network(record),
         tracking=read_settings(record.proxy).tracking,
         sysctl_record=RECORD if record.number_of(node) == 1 else None,
+    )
+
+
+def cni_chain_config(layout: Layout, record: ClusterRecord, node: str) -> CniChainConfig:
+    kubelet, network = kubelet_config(layout, record, node), pod_network_config(layout, record, node)
+    return CniChainConfig(
+        conf_dir=network.conf_dir,
+        bin_dir=kubelet.containerd.cni_bin_dir,
+        runtime_conf_dir=kubelet.containerd.cni_conf_dir,
+        installed=network.plugins,
+        locate=partial(host_path, kubelet),
     )
 
 

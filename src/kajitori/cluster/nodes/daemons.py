@@ -4,7 +4,6 @@ from pathlib import Path
 
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.sandbox import has_cgroups, this_sandbox
-from kajitori.cluster.host.doctor import CNI_FOLDERS, cni_folder
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
 from kajitori.network.envoy.process.pid_record import read_record
 
@@ -24,7 +23,7 @@ def containerd_config(layout: Layout, node: str, *, has_pod_network: bool = True
         root=paths.root / "containerd",
         state=paths.runtime,
         cni_conf_dir=paths.root / "cni" if has_pod_network else configuration,
-        cni_bin_dir=(cni_folder() or CNI_FOLDERS[0]) if has_pod_network else programs,
+        cni_bin_dir=paths.cni / "bin" if has_pod_network else programs,
         has_cgroups=has_cgroups(),
     )
 

@@ -2,7 +2,8 @@
 
 Published manifests assume that the kubelet's root directory is `/var/lib/kubelet`. Here it is in the data directory,
 and several nodes may share a machine. So hostPath volumes and plugin endpoints are translated to this node's
-directories, and paths in calls to a plugin are translated back. The same holds for containerd's socket.
+directories, and paths in calls to a plugin are translated back. The same holds for containerd's socket and
+the CNI directories.
 """
 
 from functools import partial
@@ -17,7 +18,7 @@ REGISTRY = "plugins_registry"
 NODE_DIRECTORIES = ("pods", "plugins", REGISTRY, "device-plugins", "pod-resources")
 """The directories that each node has for itself. Other entries, such as `seccomp`, belong to the machine."""
 _CDI = normalize(CDI_DIR)
-_CNI = Path("/opt/cni")
+_CNI = (Path("/etc/cni"), Path("/opt/cni"))
 _CONTAINERD = Path("/run/containerd")
 
 
@@ -38,8 +39,9 @@ def _standard_path(config: KubeletConfig, normal: Path) -> Path | None:
             return config.root_dir / inside
     if normal.is_relative_to(_CDI):
         return config.cdi_dir / normal.relative_to(_CDI)
-    if config.cni_dir and normal.is_relative_to(_CNI):
-        return config.cni_dir / normal.relative_to(_CNI)
+    for standard in _CNI:
+        if config.cni_dir and normal.is_relative_to(standard):
+            return config.cni_dir / normal.relative_to(standard)
     if normal.is_relative_to(_CONTAINERD):
         return _containerd_path(config.containerd, normal.relative_to(_CONTAINERD))
     return None

@@ -23,8 +23,8 @@ from kajitori.kubelet.command import run
 from kajitori.kubelet.runtime.containerd_config import (
     ContainerdConfig,
     config_toml,
+    is_up_to_date,
     read_host_traits,
-    sandbox_setting,
     snapshotter_file,
 )
 from kajitori.kubelet.runtime.ctr import ctr_command, major_version, program_version
@@ -151,10 +151,10 @@ class Containerd:
                 raise RuntimeFailure(f"the sandbox image cannot be imported: {str(error) or 'timed out'}") from error
 
     async def stop_if_outdated(self) -> None:
-        """Stop a containerd that an earlier release started with another sandbox image. Its containers keep running."""
+        """Stop a containerd that an earlier release started with other settings. Its containers keep running."""
         file = self._config.config_file
-        if self.running and file.exists() and sandbox_setting() not in file.read_text().splitlines():
-            logger.info("restarting containerd, because the sandbox image has changed")
+        if self.running and file.exists() and not is_up_to_date(self._config, file.read_text()):
+            logger.info("restarting containerd, because its sandbox image or its CNI directory has changed")
             await self.stop()
 
     async def _responds(self, runtime: Runtime) -> None:

@@ -132,6 +132,11 @@ def sandbox_setting() -> str:
     return f'  sandbox_image = "{sandbox_image()}"'
 
 
+def is_up_to_date(config: ContainerdConfig, text: str) -> bool:
+    """Whether the text of a configuration has the settings that this release depends on."""
+    return sandbox_setting() in text.splitlines() and json.dumps(str(config.cni_bin_dir)) in text
+
+
 def _registry_table(config: ContainerdConfig, of_host: Table, version: tuple[int, int]) -> Table:
     """Mirrors and TLS settings are in the `hosts.toml` files, and containerd rejects them here beside those."""
     hosts = {"config_path": str(config.hosts_directory)}

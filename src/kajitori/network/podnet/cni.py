@@ -43,7 +43,7 @@ _RETRY = Backoff(initial_s=1.0, max_s=1.0)
 class PodNetworkConfig:
     node_name: str
     conf_dir: Path
-    """The directory where the node's containerd looks for conflists."""
+    """The directory for the conflist: the node's /etc/cni/net.d (see `cni_chain`)."""
     ipam_dir: Path
     """The directory where host-local records which pod has which address."""
     plugins: Path = Path("/usr/lib/cni")
@@ -84,13 +84,36 @@ def conflist(pod_cidrs: Iterable[str], ipam_dir: Path, mtu: int, *, shapes: bool
 
 
 def write_conflist(directory: Path, document: dict[str, Any]) -> bool:
-    """Replace the file in one step, since the runtime must never read half of it. Returns whether anything changed."""
+    """Write our plugins, and keep those that installers have chained to them. Returns whether anything changed.
+
+    The file is replaced in one step, since its readers must never see half of it.
+    """
     path = directory / CONFLIST
-    text = json.dumps(document, indent=2) + "\n"
-    if path.exists() and path.read_text() == text and not path.stat().st_mode & 0o077:
+    try:
+        present = json.loads(path.read_bytes())
+    except (FileNotFoundError, ValueError, RecursionError):
+        present = {}
+    own = [each for each in plugins_of(present) if is_own_plugin(each)]
+    chained = [each for each in plugins_of(present) if not is_own_plugin(each)]
+    # Installers watch the file, and would react to a write that changes only its layout.
+    if own and present | {"plugins": own} == document:
         return False
+    text = json.dumps(document | {"plugins": [*document["plugins"], *chained]}, indent=2) + "\n"
     replace_file(path, text.encode())
     return True
+
+
+def plugins_of(document: Any) -> list[dict[str, Any]]:
+    """The plugins of a configuration list; empty if it is malformed."""
+    plugins = document.get("plugins") if isinstance(document, dict) else None
+    if isinstance(plugins, list) and all(isinstance(each, dict) and each.get("type") for each in plugins):
+        return plugins
+    return []
+
+
+def is_own_plugin(plugin: Mapping[str, Any]) -> bool:
+    """Whether `conflist` configures plugins of this type."""
+    return plugin["type"] in ("bridge", "portmap", BANDWIDTH)
 
 
 def gateways_of(pod_cidrs: Iterable[str]) -> dict[str, str]:
