@@ -159,6 +159,8 @@ class KubeletConfig:
     """A directory of the user for the data of new local-path volumes, whose own paths are then links."""
     owns_volumes_in: Callable[[Path], bool] = field(default=lambda _: True, compare=False)
     """Whether this node may delete the local-path volumes in a directory."""
+    shares_machine: Callable[[], bool] = field(default=lambda: False, compare=False)
+    """Whether other nodes may run on this machine now, of this cluster or another."""
     node_auth: Path = Path("/var/lib/kubelet/config.json")
     """Where upstream's kubelet keeps registry credentials for all pods."""
     registry_auth: Path | None = None
@@ -167,6 +169,11 @@ class KubeletConfig:
     @property
     def login_files(self) -> tuple[Path, ...]:
         return tuple(filter(None, (self.registry_auth, self.root_dir / "config.json", self.node_auth)))
+
+    @property
+    def reports_own_usage(self) -> bool:
+        """Whether the node's usage is that of its pods and its agent, and not that of the machine."""
+        return self.containerd.has_cgroups and self.shares_machine()
 
     @property
     def node_ip(self) -> str:

@@ -69,12 +69,18 @@ def kubelet_config(layout: Layout, record: ClusterRecord, node: str) -> KubeletC
         annotations={VOLUMES_DIR: str(layout.volumes), **saved_annotation(layout.node(node))},
         provider_id=_provider_id(layout, node),
         owns_volumes_in=partial(owns_volumes_in, layout),
+        shares_machine=partial(_shares_machine, layout, record),
         registry_auth=Path(record.registry_auth) if record.registry_auth else None,
     )
     if has_own_files and (files := node_files(config)):
         config = _with_node_settings(config, files, has_pod_network=record.has_pod_network)
     containerd = replace(config.containerd, registries=lambda: read_registries(record, node_files(config)))
     return replace(config, containerd=containerd)
+
+
+def _shares_machine(layout: Layout, record: ClusterRecord) -> bool:
+    """The directories also show the nodes that were added after `record` was read."""
+    return this_sandbox() is not None or record.nodes > 1 or len(layout.node_folders()) > 1
 
 
 def _cni_dir(layout: Layout, record: ClusterRecord, node: str) -> Path | None:

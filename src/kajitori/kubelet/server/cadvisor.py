@@ -108,7 +108,8 @@ def cadvisor_families(
         for name, own, value in known:
             found[name].append(({**labels, **own}, Timed(value, now_s)))
 
-    add(_labels("/"), [*files.metrics("/"), *_disk(config.root_dir), *network_metrics(os.getpid())], booted_s)
+    root = config.cgroup if config.reports_own_usage else "/"
+    add(_labels("/"), [*files.metrics(root), *_disk(config.root_dir), *network_metrics(os.getpid())], booted_s)
     for quality in (GUARANTEED, BURSTABLE, BEST_EFFORT):
         group = class_cgroup(config.cgroup, quality)
         add(_labels(as_on_one_node(config.cgroup, group)), files.metrics(group), booted_s)

@@ -20,7 +20,15 @@ from kajitori.kubelet.runtime.cgroup_names import container_cgroup
 from kajitori.kubelet.runtime.interface import RuntimeFailure
 from kajitori.kubelet.server.agent_metrics import agent_families
 from kajitori.kubelet.server.node_view import NodeView
-from kajitori.kubelet.server.stats import CpuRates, PodContainers, node_swap, read_node_usage, resource_families
+from kajitori.kubelet.server.own_usage import OwnUsage
+from kajitori.kubelet.server.stats import (
+    CpuRates,
+    NodeUsage,
+    PodContainers,
+    node_swap,
+    read_node_usage,
+    resource_families,
+)
 
 if TYPE_CHECKING:
     from kajitori.kubelet.cgroups.usage import Metric
@@ -38,8 +46,13 @@ class Measurements:
         self._config = node.config
         self._volumes = VolumeStats(clock)
         self._rates = CpuRates()
-        started = read_node_usage(self._config.root_dir, clock.now())
+        self._own = OwnUsage(self._config)
+        started = self._node_usage()
         self._rates.rate("node", started.timestamp_s, started.cpu_total_ns)
+
+    def _node_usage(self) -> NodeUsage:
+        machine = read_node_usage(self._config.root_dir, self._clock.now())
+        return self._own.within(machine) if self._config.reports_own_usage else machine
 
     async def metrics(self, of: str, accept: str) -> tuple[bytes, str] | None:
         """The text and its content type; None when there are no metrics of that name."""
@@ -53,7 +66,7 @@ class Measurements:
         if of == "probes":
             return exposed(self._node.metrics.probe_families(), accept)
         if of == "resource":
-            node = read_node_usage(self._config.root_dir, now_s)
+            node = self._node_usage()
             return exposed(resource_families(node, self._pods(), await self._node.runtime.usage()), accept)
         if of == "cadvisor":
             disks = {usage.container_id: usage.disk_used_bytes for usage in await self._node.runtime.usage()}
@@ -70,7 +83,7 @@ class Measurements:
     async def summary(self, *, only_cpu_and_memory: bool) -> Object:
         from kajitori.kubelet.server.summary import OtherStats, summary
 
-        node = read_node_usage(self._config.root_dir, self._clock.now())
+        node = self._node_usage()
         usage, pods = await self._node.runtime.usage(), list(self._pods())
         around = OtherStats() if only_cpu_and_memory else await self._other_stats(pods)
         return summary(self._config.node_name, node, pods, usage, self._rates, around)

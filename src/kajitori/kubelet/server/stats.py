@@ -44,6 +44,13 @@ class NodeUsage:
     memory_rss_bytes: int = 0
     page_faults: int = 0
     major_page_faults: int = 0
+    memory_of_others_bytes: int = 0
+    """The memory that the rest of a shared machine uses."""
+
+    @property
+    def memory_available_bytes(self) -> int:
+        """The free memory of the whole machine, on which eviction depends."""
+        return self.memory_total_bytes - self.memory_working_set_bytes - self.memory_of_others_bytes
 
 
 def read_node_usage(disk: Path, now_s: float) -> NodeUsage:

@@ -49,7 +49,7 @@ def summary(
         },
         "memory": {
             "time": now,
-            "availableBytes": node.memory_total_bytes - node.memory_working_set_bytes,
+            "availableBytes": node.memory_available_bytes,
             "usageBytes": node.memory_working_set_bytes,
             "workingSetBytes": node.memory_working_set_bytes,
             "rssBytes": node.memory_rss_bytes,
