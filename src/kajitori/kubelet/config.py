@@ -161,6 +161,8 @@ class KubeletConfig:
     """Whether this node may delete the local-path volumes in a directory."""
     shares_machine: Callable[[], bool] = field(default=lambda: False, compare=False)
     """Whether other nodes may run on this machine now, of this cluster or another."""
+    node_of_init: str = ""
+    """The node to which process 1 belongs, if that is another node of this machine."""
     node_auth: Path = Path("/var/lib/kubelet/config.json")
     """Where upstream's kubelet keeps registry credentials for all pods."""
     registry_auth: Path | None = None

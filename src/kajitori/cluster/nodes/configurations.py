@@ -70,6 +70,7 @@ def kubelet_config(layout: Layout, record: ClusterRecord, node: str) -> KubeletC
         provider_id=_provider_id(layout, node),
         owns_volumes_in=partial(owns_volumes_in, layout),
         shares_machine=partial(_shares_machine, layout, record),
+        node_of_init="" if is_first else record.name_of(1),
         registry_auth=Path(record.registry_auth) if record.registry_auth else None,
     )
     if has_own_files and (files := node_files(config)):

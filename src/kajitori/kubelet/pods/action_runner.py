@@ -133,6 +133,7 @@ class PodActions:
         _, omissions = pod_dns(pod, host_dns, context.config.cluster_dns, context.config.cluster_domain)
         for omission in omissions:
             self._record_event("Warning", "DNSConfigForming", omission)
+        self._warn_of_shared_processes()
         await self._limit_pod(self._pod_resources())
         began_s = context.clock.monotonic()
         try:
@@ -145,6 +146,15 @@ class PodActions:
             context.metrics.sandbox_errors.add(handler)
             self._record_event("Warning", "FailedCreatePodSandBox", f"Failed to create pod sandbox: {error}")
             raise ActionFailed from None
+
+    def _warn_of_shared_processes(self) -> None:
+        config = self._context.config
+        if config.node_of_init and self._state.spec.get("hostPID"):
+            message = (
+                f"hostPID shows the processes of all nodes on this machine, and `nsenter -t 1` enters "
+                f"{config.node_of_init}: for the network of {config.node_name}, use hostNetwork without nsenter"
+            )
+            self._record_event("Warning", "SharedProcessNamespace", message)
 
     async def _allocate_devices(self) -> None:
         message = f"still waiting for a device plugin after {SLOW_ALLOCATION_S:g} s: check the plugin's log"
