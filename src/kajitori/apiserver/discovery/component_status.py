@@ -5,7 +5,7 @@ Deprecated since v1.19, served as upstream serves it: never stored, never watche
 
 from collections.abc import Mapping
 
-from kajitori.api.errors import BadRequest, MethodNotAllowed, NotFound
+from kajitori.api.errors import MethodNotAllowed, NotFound
 from kajitori.api.kinds.core import COMPONENT_STATUS
 from kajitori.api.meta import Object
 from kajitori.api.selectors import parse_field_selector, parse_label_selector
@@ -13,10 +13,9 @@ from kajitori.apiserver.requests.negotiation import Form, accepted, encode_docum
 from kajitori.apiserver.requests.rejections import method_not_allowed
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
+from kajitori.apiserver.rest.reading import REJECTION_BY_NAME
 from kajitori.apiserver.rest.table import table_of
 from kajitori.kit.health import Check, run_check
-
-_FIELDS = ("metadata.name", "metadata.namespace")
 
 
 class ComponentStatuses:
@@ -52,13 +51,10 @@ class ComponentStatuses:
 def _selected(name: str, context: RequestContext) -> bool:
     if not parse_label_selector(context.attributes.label_selector).matches({}):
         return False
-    for asked in parse_field_selector(context.attributes.field_selector).requirements:
-        if asked.field not in _FIELDS:
-            quoted = ", ".join(f'"{field}"' for field in _FIELDS)
-            raise BadRequest(f'"{asked.field}" is not a known field selector: only {quoted}')
-        if ((name if asked.field == _FIELDS[0] else "") == asked.value) is not asked.equal:
-            return False
-    return True
+    fields = {"metadata.name": name, "metadata.namespace": ""}
+    selector = parse_field_selector(context.attributes.field_selector)
+    selector.check(fields, REJECTION_BY_NAME)
+    return selector.matches(fields)
 
 
 def _shown(context: RequestContext, items: list[Object]) -> Response:

@@ -68,7 +68,8 @@ class ResourceMetrics:
         if _is_get(context):
             chosen = [self._node(context.name)]
         else:
-            chosen = _selected(self._objects.cached_list(core.NODE), context)
+            labels = parse_label_selector(context.attributes.label_selector)
+            chosen = _selected(self._objects.cached_list(core.NODE), labels, context)
         measured = await self._measurements.get(name_of(node) for node in chosen)
         items = [
             self._metrics("NodeMetrics", node, found.at_s, {"usage": _usage(found.node)})
@@ -82,8 +83,8 @@ class ResourceMetrics:
         if _is_get(context):
             pods = [await self._objects.get(core.POD, context.name, context.namespace)]
         else:
-            selector = parse_label_selector(context.attributes.label_selector)
-            pods = _selected(self._candidates(context.namespace, selector), context)
+            labels = parse_label_selector(context.attributes.label_selector)
+            pods = _selected(self._candidates(context.namespace, labels), labels, context)
         chosen = [pod for pod in pods if node_name(pod)]
         measured = await self._measurements.get(map(node_name, chosen))
         items = []
@@ -143,11 +144,10 @@ def _is_get(context: RequestContext) -> bool:
     return context.attributes.verb == "get"
 
 
-def _selected(objects: Iterable[Object], context: RequestContext) -> list[Object]:
-    """The objects that the request's selectors match. Raises BadRequest."""
+def _selected(objects: Iterable[Object], labels: LabelSelector, context: RequestContext) -> list[Object]:
+    """The objects that `labels` and the request's field selector match. Raises BadRequest."""
     if context.attributes.verb == "watch":
         raise method_not_allowed()
-    labels = parse_label_selector(context.attributes.label_selector)
     fields = parse_field_selector(context.query.get("fieldSelector"))
     fields.check(("metadata.name", "metadata.namespace"), REJECTION_BY_NAME)
     return [
