@@ -8,13 +8,12 @@ import pytest
 from kajitori.api.kinds.coordination import LEASE
 from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import condition_is, labels_of, name_of
-from kajitori.api.objects.machines import MACHINE_IP, SIMULATED
+from kajitori.api.objects.machines import ADOPT, FAKE, MACHINE_IP, SIMULATED
 from kajitori.api.objects.pods import is_ready
 from kajitori.api.times import parse_timestamp
 from kajitori.apiserver.authn.pki_files import ensure
 from kajitori.client.cache import Cache
 from kajitori.cluster.certificates.ca_followers import WANTED, Followers
-from kajitori.sim.adoption import ADOPT, FAKE
 from kajitori.sim.node import LEASE_NAMESPACE
 from kajitori.sim.nodes import SimConfig, SimulatedNodes
 from kajitori.testing.cluster import ControlPlane

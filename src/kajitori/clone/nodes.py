@@ -4,13 +4,12 @@ from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import Object, condition_is, condition_of, is_deleting
 from kajitori.api.objects.components import STOPPED
 from kajitori.api.objects.csi import MANAGED_ANNOTATION
-from kajitori.api.objects.machines import MACHINE_IP, SIMULATED
+from kajitori.api.objects.machines import ADOPT, FAKE, MACHINE_IP, SIMULATED
 from kajitori.api.objects.node_fit import taints_of
 from kajitori.api.objects.pods import containers_of, is_ready, is_terminal, node_name, phase
 from kajitori.api.well_known import TAINT_NOT_READY, TAINT_UNREACHABLE
 from kajitori.clone.inventory import Inventory
 from kajitori.controllers.nodes.eviction import pod_toleration_s
-from kajitori.sim.adoption import ADOPT, FAKE
 from kajitori.sim.node import FAILURE, NOT_READY, UNREACHABLE, failure_of
 from kajitori.sim.pods import HELD, held_version
 

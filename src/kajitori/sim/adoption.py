@@ -6,20 +6,13 @@ from ipaddress import IPv4Address
 
 from kajitori.api.meta import Object, annotations_of, labels_of, name_of, status_of
 from kajitori.api.objects.csi import MANAGED_ANNOTATION
-from kajitori.api.objects.machines import MACHINE_IP, SIMULATED
+from kajitori.api.objects.machines import SIMULATED
 from kajitori.sim.groups import NodeShape
 from kajitori.sim.node import node_address, node_status
 
-ADOPT, FAKE = "kwok.x-k8s.io/node", "fake"
 NUMBER_MAX = 2**17 - 1
 """The highest number that has an address."""
 _BASE = int(IPv4Address(node_address(0)))
-
-
-def is_adoptable(node: Object) -> bool:
-    """The node of a real machine is not, whatever its annotations ask for."""
-    annotations = annotations_of(node)
-    return annotations.get(ADOPT) == FAKE and MACHINE_IP not in annotations
 
 
 def metadata_patch(node: Object) -> Object:

@@ -14,7 +14,7 @@ from kajitori.api.kinds.coordination import LEASE
 from kajitori.api.kinds.core import CONFIG_MAP, NODE, POD
 from kajitori.api.meta import Object, ObjectKey, annotations_of, condition_is, key_of, labels_of, name_of, uid_of
 from kajitori.api.objects.csi import MANAGED_ANNOTATION
-from kajitori.api.objects.machines import SIMULATED
+from kajitori.api.objects.machines import ADOPT, SIMULATED, is_adoptable
 from kajitori.api.times import micro_timestamp
 from kajitori.client.cache import Cache
 from kajitori.client.events import QUEUE_MAX, WARNING, EventRecorder
@@ -23,7 +23,7 @@ from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
 from kajitori.kit.workqueue import WorkQueue
-from kajitori.sim.adoption import ADOPT, NUMBER_MAX, NodeNumbers, is_adoptable, metadata_patch, missing_status
+from kajitori.sim.adoption import NUMBER_MAX, NodeNumbers, metadata_patch, missing_status
 from kajitori.sim.behaviour import NAME, NAMESPACE, ignored, read_rules
 from kajitori.sim.containers import Event
 from kajitori.sim.devices import SimulatedDevices

@@ -4,7 +4,7 @@ from collections.abc import Collection
 from contextlib import suppress
 
 from kajitori.api.gateway import kinds as gateway
-from kajitori.api.kinds import apps, autoscaling, batch, core, discovery, networking, policy, rbac
+from kajitori.api.kinds import apiregistration, apps, autoscaling, batch, core, discovery, networking, policy, rbac
 from kajitori.api.meta import (
     Object,
     condition_is,
@@ -39,6 +39,14 @@ from kajitori.why.view import Unreadable, View, selected
 _OWNED = (core.POD, *WORKLOADS, core.SERVICE, core.PERSISTENT_VOLUME_CLAIM, networking.INGRESS)
 """The kinds among which the children of a custom resource are searched."""
 _CLIENTS_MAX = 20
+_METRICS_GROUPS = {
+    "Resource": "metrics.k8s.io",
+    "ContainerResource": "metrics.k8s.io",
+    "Pods": "custom.metrics.k8s.io",
+    "Object": "custom.metrics.k8s.io",
+    "External": "external.metrics.k8s.io",
+}
+"""The API group from which an autoscaler reads each type of metric."""
 
 
 async def dependencies(obj: Object, view: View, *, is_settled: bool) -> list[Object]:
@@ -55,7 +63,7 @@ async def dependencies(obj: Object, view: View, *, is_settled: bool) -> list[Obj
     if is_custom(Ref.of(obj).group):
         owned = [each for resource in _OWNED if namespace_of(obj) for each in await view.owned(resource, obj)]
         return owned if view.is_scan else [*owned, *await operators_of(obj, view)]
-    return [] if view.is_scan else await _of_others(obj, view)
+    return [] if view.is_scan else [*await _of_others(obj, view), *await _failing_apis(obj, view)]
 
 
 async def can_do_without(obj: Object, view: View) -> bool:
@@ -131,6 +139,16 @@ async def _of_others(obj: Object, view: View) -> list[Object]:
     elif is_a(obj, core.ENDPOINTS, discovery.ENDPOINT_SLICE):
         found = await view.get(core.SERVICE, labels_of(obj).get(LABEL_SERVICE_NAME, name_of(obj)), namespace)
     return [found] if found else []
+
+
+async def _failing_apis(obj: Object, view: View) -> list[Object]:
+    """The unavailable APIServices that keep a namespace from being deleted, or an autoscaler from reading metrics."""
+    is_held = is_a(obj, core.NAMESPACE) and condition_is(obj, "NamespaceDeletionDiscoveryFailure")
+    metrics = obj["spec"].get("metrics") or () if is_a(obj, autoscaling.HORIZONTAL_POD_AUTOSCALER) else ()
+    groups = {_METRICS_GROUPS.get(each["type"]) for each in metrics}
+    apis = await view.some(apiregistration.API_SERVICE) if is_held or groups else []
+    failing = (each for each in apis if each["spec"].get("service") and not condition_is(each, "Available"))
+    return [each for each in failing if is_held or each["spec"].get("group") in groups]
 
 
 async def fronts(obj: Object, view: View) -> list[Object]:

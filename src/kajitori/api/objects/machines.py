@@ -40,6 +40,9 @@ SIMULATED_PREFIX = "simulated-"
 SIMULATED = "kajitori.dev/simulated"
 """The label of simulated nodes, and the taint that keeps pods off them while there are real nodes, too."""
 
+ADOPT, FAKE = "kwok.x-k8s.io/node", "fake"
+"""The annotation, with its value, by which a Node asks a simulator to run it."""
+
 SIMULATED_FAILURE = "kajitori.dev/simulated-failure"
 """The annotation that makes a simulated node fail."""
 
@@ -55,6 +58,12 @@ def internal_ips(node: Object) -> list[str]:
 def machine_addresses(node: Object) -> list[str]:
     """The addresses in MACHINE_IP. An API server has seen the node there, or an administrator has written them."""
     return [address for address in annotations_of(node).get(MACHINE_IP, "").split(",") if address]
+
+
+def is_adoptable(node: Object) -> bool:
+    """Whether a simulator may run the node. That of a real machine is not, whatever its annotations ask for."""
+    annotations = annotations_of(node)
+    return annotations.get(ADOPT) == FAKE and MACHINE_IP not in annotations
 
 
 def is_of_first_machine(name: str, chosen_names: Collection[str] = ()) -> bool:

@@ -12,6 +12,7 @@ from itertools import count
 from kajitori.api.columns import cells
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.api.objects.machines import ADOPT, FAKE
 from kajitori.kit.tables import aligned
 from kajitori.learn.shell.addons import ADDONS
 from kajitori.learn.shell.browsing import show_in_browser
@@ -21,7 +22,6 @@ from kajitori.learn.shell.kubectl.kubeconfig import drop_alias, use_alias
 from kajitori.learn.shell.processes import become
 from kajitori.learn.shell.streams import Input
 from kajitori.learn.shell.utilities import leading_options, options
-from kajitori.sim.adoption import ADOPT, FAKE
 
 DOCKER_OF_NODES = "MINIKUBE_ACTIVE_DOCKERD"
 _BUILT_IN = ("dashboard", "default-storageclass", "ingress-dns", "registry", "storage-provisioner")

@@ -5,7 +5,7 @@ import re
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, annotations_of, condition_is, condition_of, is_deleting, labels_of, name_of
 from kajitori.api.objects.components import KUBELET, stopped_on
-from kajitori.api.objects.machines import MACHINE_IP
+from kajitori.api.objects.machines import MACHINE_IP, SIMULATED, is_adoptable
 from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
 from kajitori.why.check import Finding, Findings, Rank, Text, check
@@ -35,6 +35,11 @@ _ERRORS = {"runtime": "container runtime is down|PLEG is not healthy", "network"
         "the server {node} is not ready: {error}",
         "start the machine; if it is gone for good, run `kajitori node remove {node}` on another server, which also "
         "removes its etcd member",
+    ),
+    not_adopted=Text(
+        "NodeNotReady",
+        "node {node} has kwok's annotation, but no simulator runs it: {error}",
+        "on a Kajitori server, run `kajitori restart --adopt-nodes`; on another cluster, start kwok",
     ),
     network=Text(
         "NodeNotReady",
@@ -66,4 +71,6 @@ async def find(obj: Object, view: View) -> Findings:
         is_server = LABEL_ROLE_CONTROL_PLANE in labels_of(node) and MACHINE_IP in annotations_of(node)
         if case == "not_ready" and is_server:
             case = "server_down"
+        elif case == "not_ready" and is_adoptable(node) and SIMULATED not in labels_of(node):
+            case = "not_adopted"
         yield Finding(case, {"node": name, "error": error}, root=Ref.of(node))

@@ -59,12 +59,8 @@ async def find(obj: Object, view: View) -> Findings:
         return
     found, time = [each async for each in _holds(obj, view)], obj["metadata"]["deletionTimestamp"]
     if is_a(obj, core.NAMESPACE) and condition_is(obj, "NamespaceDeletionDiscoveryFailure"):
-        found.append(
-            Finding(
-                "discovery",
-                {"error": (condition_of(obj, "NamespaceDeletionDiscoveryFailure") or {}).get("message", "")},
-            )
-        )
+        error = (condition_of(obj, "NamespaceDeletionDiscoveryFailure") or {}).get("message", "")
+        found.append(Finding("discovery", {"error": error}, is_symptom=True))
     for each in [one for one in await _content(obj, view) if is_deleting(one)][:_CONTENT_MAX]:
         found += [finding async for finding in _holds(each, view)]
     finalizers = listed(

@@ -1,0 +1,93 @@
+"""`why` leads from an add-on's symptom to the component that causes it."""
+
+import pytest
+
+from tests.why.catalogue.manifests import app, doc, service
+from tests.why.snapshots import ask, conditions, custom, pod
+
+WATCH = "{apiGroups: [example.com], resources: [databases], verbs: [watch]}"
+WRITE = "{apiGroups: [example.com], resources: ['*/status'], verbs: [patch]}"
+
+
+def explain(objects, name):
+    return ask(objects, name).result
+
+
+def component(name, account, *rules, is_ready=True):
+    """A Deployment with a role, whose pod logs an error."""
+    reference = f"roleRef: {{kind: Role, name: {name}}}, subjects: [{{kind: ServiceAccount, name: {account}}}]"
+    deployment = app(f"command: [/bin/{name}-program]", f"serviceAccountName: {account}", "replicas: 1", name)
+    counts = dict.fromkeys(("readyReplicas", "availableReplicas"), int(is_ready))
+    deployment["status"] = {"replicas": 1, "updatedReplicas": 1, "observedGeneration": 1, **counts}
+    deployment["status"] |= conditions("Available=True", "Progressing=True=NewReplicaSetAvailable")
+    replica_set = app(spec="replicas: 1", name=name, kind="ReplicaSet") | {"status": {"replicas": 1, **counts}}
+    own = pod(name, log="ERROR the queue has no address\n" * 9, exit_code=None if is_ready else 1)
+    for child, owner in ((replica_set, deployment), (own, replica_set)):
+        identity = {"apiVersion": "apps/v1", "kind": owner["kind"], "name": name}
+        uid = f"{owner['kind']} default/{name}"
+        child["metadata"] |= {"labels": {"app": name}, "ownerReferences": [identity | {"uid": uid, "controller": True}]}
+    role = doc("Role", name, f"rules: [{', '.join(rules)}]")
+    return [deployment, replica_set, own, role, doc("RoleBinding", name, reference)]
+
+
+def followed(objects, manager=""):
+    database = custom("Database.example.com", "main", "Ready=False")
+    database["metadata"]["namespace"] = "default"
+    database["metadata"]["managedFields"] = [{"manager": manager, "fieldsV1": {"f:status": {}}}]
+    return [child.name for child in explain([database, *objects], "database/main").children]
+
+
+@pytest.mark.parametrize(
+    ("admission", "operator", "manager", "wanted"),
+    [
+        (("a", WATCH), ("b", WATCH, WRITE), "", ["operator"]),
+        (("a", WATCH), ("a", WATCH, WRITE), "operator-program", ["operator"]),
+        (("a", WATCH), ("b", WATCH), "operator", ["operator"]),
+        (("a", WATCH), ("b", WATCH), "unknown", ["admission", "operator"]),
+    ],
+)
+def test_a_custom_resource_leads_to_the_writer_of_its_status(admission, operator, manager, wanted):
+    assert followed([*component("admission", *admission), *component("operator", *operator)], manager) == wanted
+
+
+def test_another_watcher_comes_after_the_writer_if_it_is_not_ready():
+    objects = [*component("admission", "a", WATCH, is_ready=False), *component("operator", "b", WATCH, WRITE)]
+    assert followed(objects) == ["operator", "admission"]
+
+
+def failing_api(group, name):
+    spec = f"spec: {{group: {group}, version: v1, service: {{namespace: default, name: {name}, port: 80}}}}"
+    api = doc("APIService", f"v1.{group}", spec) | {"status": conditions("Available=False=MissingEndpoints")}
+    return [api, service(name=name), pod(name, log="panic: no certificate\n", exit_code=2)]
+
+
+APIS = [*failing_api("metrics.k8s.io", "metrics"), *failing_api("example.com", "other")]
+
+
+def pods_in(found):
+    return {each.name for each in found.walk() if each.kind == "Pod"}
+
+
+def test_a_namespace_that_cannot_be_deleted_leads_to_the_pods_of_the_failing_apis():
+    namespace = doc("Namespace", "old", "spec: {}", "deletionTimestamp: '2026-01-01T00:00:00Z'")
+    namespace["status"] = conditions("NamespaceDeletionDiscoveryFailure=True=DiscoveryFailed")
+    assert pods_in(explain([namespace, *APIS], "namespace/old")) == {"metrics", "other"}
+
+
+def test_an_autoscaler_leads_only_to_the_api_of_its_metrics():
+    metric = "{type: Resource, resource: {name: cpu, target: {type: Utilization, averageUtilization: 50}}}"
+    spec = f"spec: {{maxReplicas: 2, scaleTargetRef: {{kind: Deployment, name: web}}, metrics: [{metric}]}}"
+    assert pods_in(explain([doc("HorizontalPodAutoscaler", "web", spec), *APIS], "hpa/web")) == {"metrics"}
+
+
+@pytest.mark.parametrize(
+    ("metadata", "case"),
+    [
+        ("annotations: {kwok.x-k8s.io/node: fake}", "not_adopted"),
+        ("annotations: {kwok.x-k8s.io/node: fake}, labels: {kajitori.dev/simulated: 'true'}", "not_ready"),
+        ("", "not_ready"),
+    ],
+)
+def test_a_node_that_nobody_has_adopted_names_the_option(metadata, case):
+    (cause,) = explain([doc("Node", "new", "spec: {}", metadata)], "node/new").causes
+    assert (cause.case, "kajitori restart --adopt-nodes" in cause.fix) == (case, case == "not_adopted")
