@@ -12,20 +12,13 @@ from kajitori.cluster.host.doctor import cni_folder
 from tests.support.cluster.one_node import IMAGE, busybox_archive
 from tests.support.cluster.own_namespace import obj
 from tools.harness.cluster import TIMEOUT, eventually
-from tools.harness.machines import Laboratory, Machine, laboratory
+from tools.harness.machines import OWN_CNI_DIRECTORIES, Laboratory, Machine, laboratory
 
 pytestmark = [pytest.mark.e2e, pytest.mark.machines, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 
 SERVE = "mkdir /www; echo served > /www/index.html; exec httpd -f -p 8080 -h /www"
 IPAM = {"type": "host-local", "subnet": "10.244.0.0/24", "routes": [{"dst": "0.0.0.0/0"}]}
 PLUGINS = {"ptp": {}, "bridge": {"bridge": "cni0", "isGateway": True, "hairpinMode": True}}
-OWN_DIRECTORIES = """
-for top in /etc /opt; do
-    mkdir -p /run/layers$top/upper /run/layers$top/work
-    mount -t overlay overlay -o lowerdir=$top,upperdir=/run/layers$top/upper,workdir=/run/layers$top/work $top
-done
-rm -rf /etc/cni /opt/cni
-"""
 
 
 @pytest.fixture
@@ -87,7 +80,7 @@ def test_the_domain_reaches_a_joined_machine_and_is_remembered(machines: Laborat
 @pytest.mark.parametrize("plugin", PLUGINS)
 def test_a_plugin_in_the_standard_directories_connects_pods(machines: Laboratory, plugin: str) -> None:
     machine = machines["a1"]
-    machine.run("sh", "-ec", OWN_DIRECTORIES)
+    machine.run("sh", "-ec", OWN_CNI_DIRECTORIES)
     assert "stays NotReady" in machine.run("kajitori", "up", "--detach", "--wait", "--disable", "cni").stderr
     assert "NotReady" in machine.kubectl("get", "nodes")
     for command in (("node", "add"), ("token", "create")):

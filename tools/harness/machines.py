@@ -59,6 +59,14 @@ touch {disk}/ready
 trap 'exit 0' TERM
 while :; do sleep 3600 & wait $! || true; done
 """
+OWN_CNI_DIRECTORIES = """
+for top in /etc /opt; do
+    mkdir -p /run/layers$top/upper /run/layers$top/work
+    mount -t overlay overlay -o lowerdir=$top,upperdir=/run/layers$top/upper,workdir=/run/layers$top/work $top
+done
+rm -rf /etc/cni /opt/cni
+"""
+"""A script after which a machine's /etc/cni and /opt/cni are missing, and no longer the host's."""
 
 
 def _ip(*arguments: str) -> None:
