@@ -55,7 +55,7 @@ class LocalPathLocalPlugin(LocalPathPlugin):
 
     async def _place(self, use: VolumeUse, directory: Path, *, is_sized: bool) -> Placement:
         target = use.directory(self.name).with_name(use.name)
-        # As upstream, only the first user changes the files' group and modes: a running database would reject that.
+        # Only the first pod changes the files' group and modes, as upstream: a running database would reject that.
         is_first = not _is_mounted_for_another_pod(target, use.pod_dir)
         if is_sized:
             await mount_image(directory, target, value(use.spec["capacity"]["storage"]))
