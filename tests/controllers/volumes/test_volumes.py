@@ -357,6 +357,7 @@ async def test_volume_of_a_removed_node_is_released(loops: Any) -> None:
 def test_unsupported_claim_options_are_reported() -> None:
     assert "block device" in unsupported(make_claim(volumeMode="Block"))
     assert unsupported(make_claim()) == ""
+    assert "volumeType (local or hostPath)" in unsupported(make_claim(), {"parameters": {"volumeType": "nfs"}})
 
 
 def release(loops: Any, policy: str, path: str = "/tmp/data") -> None:

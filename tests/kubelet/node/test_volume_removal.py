@@ -46,6 +46,7 @@ async def test_each_obstacle_keeps_the_data(monkeypatch, tmp_path, obstacle):
 @pytest.mark.anyio
 async def test_unfinished_work_is_retried_and_the_cleanup_knows_the_sources_of_clones(monkeypatch, result, is_retried):
     handler = Mock(reconcile=AsyncMock(side_effect=[result, None, None]))
+    stub(monkeypatch, volume_reconciler, "LocalPathMarks", Mock(concerns=lambda _: False))
     _, cleanup, _, _ = (
         stub(monkeypatch, volume_reconciler, name, handler)
         for name in ("LocalPathCreation", "LocalPathCleanup", "VolumeExpansion", "KeyedTasks")

@@ -89,8 +89,16 @@ async def test_volume_with_an_enforced_size_is_mounted_and_expanded_as_an_image(
     grow.assert_awaited_once_with(tmp_path / "data", 2 * MIB)
 
 
-@pytest.mark.parametrize(("policy", "mode"), [("Always", 0o660), ("OnRootMismatch", 0o600)])
-async def test_fs_group_follows_its_change_policy(tmp_path, policy, mode):
+@pytest.mark.parametrize(
+    ("policy", "mounted_for", "mode"),
+    [("Always", "pod", 0o660), ("OnRootMismatch", "pod", 0o600), ("Always", "another-pod", 0o600)],
+)
+async def test_fs_group_follows_its_change_policy_unless_the_volume_is_in_use(
+    tmp_path, monkeypatch, policy, mounted_for, mode
+):
+    in_pod = "volumes/kubernetes.io~local-volume/pv"
+    monkeypatch.setattr(local_path, "bind_sub_path", bind := Mock())
+    monkeypatch.setattr(local_path, "mount_points", lambda _: [(f"/pods/{mounted_for}/{in_pod}", "ext4")])
     (data := tmp_path / "data").mkdir()
     os.chown(data, -1, os.getegid())
     data.chmod(0o2770)
@@ -99,6 +107,7 @@ async def test_fs_group_follows_its_change_policy(tmp_path, policy, mode):
     security = {"fsGroup": os.getegid(), "fsGroupChangePolicy": policy}
     await set_up(tmp_path, {"volume": volume, "pod": {"spec": {"securityContext": security}}})
     assert (data / "file").stat().st_mode & 0o777 == mode
+    assert bind.call_args.args[1] == tmp_path / "pod" / in_pod
 
 
 async def test_file_is_read_only_inside_its_volume(tmp_path):
