@@ -1,7 +1,5 @@
 """The comparison with kube-apiserver: its requests, its levels of agreement, and its recordings."""
 
-import asyncio
-
 import pytest
 
 from kajitori.api.registry import BUILTIN
@@ -52,19 +50,16 @@ def test_a_seed_gives_the_same_requests_and_all_but_the_setup_are_dry_runs(tmp_p
     assert read_recording(tmp_path / "recording") == [(request, rejected()) for request in requests]
 
 
-def test_the_unchanged_objects_are_valid():
+async def test_the_unchanged_objects_are_valid():
     resources = {(resource.api_version, resource.kind): resource for resource in BUILTIN}
 
-    async def scenario():
-        async with simulated_cluster(nodes=0) as cluster:
-            for request in generate(1, 0):
-                resource = resources[request.body["apiVersion"], request.body["kind"]]
-                namespace = {"namespace": request.path.split("/")[-2]} if resource.namespaced else {}
-                obj = request.body | {"metadata": request.body["metadata"] | namespace}
-                assert (await cluster.client.create(resource, obj))["metadata"]["uid"]
-                await cluster.advance(1)
-
-    asyncio.run(scenario())
+    async with simulated_cluster(nodes=0) as cluster:
+        for request in generate(1, 0):
+            resource = resources[request.body["apiVersion"], request.body["kind"]]
+            namespace = {"namespace": request.path.split("/")[-2]} if resource.namespaced else {}
+            obj = request.body | {"metadata": request.body["metadata"] | namespace}
+            assert (await cluster.client.create(resource, obj))["metadata"]["uid"]
+            await cluster.advance(1)
 
 
 def test_only_the_block_of_the_page_changes():

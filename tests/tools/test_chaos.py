@@ -1,10 +1,10 @@
 """A few short simulated days with faults; `./run faults` runs longer ones."""
 
-import asyncio
 import os
 import subprocess
 import sys
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
 
@@ -29,15 +29,12 @@ def test_chaos_run_violates_no_invariant(part: str, seed: int) -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-def judge(scenario: Callable[[ControlPlane, Invariants], Awaitable[None]]) -> list[str]:
-    async def main() -> list[str]:
-        async with ControlPlane() as plane:
-            await plane.add({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": PLAY}})
-            invariants = Invariants(plane)
-            await scenario(plane, invariants)
-            return invariants.broken
-
-    return asyncio.run(main())
+@asynccontextmanager
+async def judged() -> AsyncIterator[tuple[ControlPlane, Invariants]]:
+    async with ControlPlane() as plane:
+        await plane.add({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": PLAY}})
+        invariants = Invariants(plane)
+        yield plane, invariants
 
 
 def owned(kind: str, name: str, owner: dict[str, Any], **fields: Any) -> dict[str, Any]:
@@ -53,8 +50,8 @@ def owned(kind: str, name: str, owner: dict[str, Any], **fields: Any) -> dict[st
 TEMPLATE = {"metadata": {"labels": {"app": "web"}}, "spec": {"containers": [{"name": "c", "image": "i"}]}}
 
 
-def test_excess_pod_is_reported() -> None:
-    async def scenario(plane: ControlPlane, invariants: Invariants) -> None:
+async def test_excess_pod_is_reported() -> None:
+    async with judged() as (plane, invariants):
         spec = {"replicas": 1, "selector": {"matchLabels": {"app": "web"}}, "template": TEMPLATE}
         meta = {"name": "web", "namespace": PLAY}
         owner = await plane.add({"apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": meta, "spec": spec})
@@ -66,25 +63,25 @@ def test_excess_pod_is_reported() -> None:
         await plane.settle()
         invariants.check()
 
-    assert [invariant.partition(": ")[2] for invariant in judge(scenario)] == [
+    assert [invariant.partition(": ")[2] for invariant in invariants.broken] == [
         "replica set web has 2 pods, 1 are allowed"
     ]
 
 
-def test_excess_success_is_reported() -> None:
-    async def scenario(plane: ControlPlane, invariants: Invariants) -> None:
+async def test_excess_success_is_reported() -> None:
+    async with judged() as (plane, invariants):
         template = {"spec": {"restartPolicy": "Never", "containers": TEMPLATE["spec"]["containers"]}}
         job = {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "work", "namespace": PLAY}}
         await plane.add({**job, "spec": {"completions": 3, "template": template}, "status": {"succeeded": 1}})
         await plane.settle()
         invariants.check()
 
-    assert "job counts 1 successes, 0 pods have succeeded" in judge(scenario)[0]
+    assert "job counts 1 successes, 0 pods have succeeded" in invariants.broken[0]
 
 
 @pytest.mark.parametrize(("completions", "reported"), [(0, []), (3, ["job is complete with 0 of 3 successes"])])
-def test_complete_job_is_checked_against_its_size_at_completion(completions: int, reported: list[str]) -> None:
-    async def scenario(plane: ControlPlane, invariants: Invariants) -> None:
+async def test_complete_job_is_checked_against_its_size_at_completion(completions: int, reported: list[str]) -> None:
+    async with judged() as (plane, invariants):
         template = {"spec": {"restartPolicy": "Never", "containers": TEMPLATE["spec"]["containers"]}}
         spec = {"completionMode": "Indexed", "completions": completions, "template": template}
         job = {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "work", "namespace": PLAY}, "spec": spec}
@@ -93,12 +90,12 @@ def test_complete_job_is_checked_against_its_size_at_completion(completions: int
         await plane.settle()
         invariants.check()
 
-    assert [invariant.partition(": ")[2] for invariant in judge(scenario)] == reported
+    assert [invariant.partition(": ")[2] for invariant in invariants.broken] == reported
 
 
-def test_hot_loop_is_reported() -> None:
-    async def scenario(plane: ControlPlane, invariants: Invariants) -> None:
+async def test_hot_loop_is_reported() -> None:
+    async with judged() as (plane, invariants):
         for _ in range(REQUESTS_PER_MINUTE_MAX):
             invariants.asked(Asked(plane.virtual.now(), "POST", "/api/v1/pods"))
 
-    assert "1500 requests in a minute, 1500 of them POST /api/v1/pods" in judge(scenario)[0]
+    assert "1500 requests in a minute, 1500 of them POST /api/v1/pods" in invariants.broken[0]

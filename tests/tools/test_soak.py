@@ -50,12 +50,9 @@ async def count_after(cluster, numbers) -> Counter[str]:
 
 
 @pytest.mark.slow
-def test_deleted_objects_leave_nothing():
-    async def measure_growth():
-        async with simulated_cluster(2, 600) as cluster:
-            before = await count_after(cluster, range(2))
-            assert {"WatchCache._kinds", "Writes._informers", "ServerMetrics._series"} <= before.keys()
-            return await count_after(cluster, range(2, 2 + ROUNDS)) - before
-
-    growth = asyncio.run(measure_growth())
+async def test_deleted_objects_leave_nothing():
+    async with simulated_cluster(2, 600) as cluster:
+        before = await count_after(cluster, range(2))
+        assert {"WatchCache._kinds", "Writes._informers", "ServerMetrics._series"} <= before.keys()
+        growth = await count_after(cluster, range(2, 2 + ROUNDS)) - before
     assert {table: count for table, count in growth.items() if count >= ROUNDS and table not in LIMITED} == {}
