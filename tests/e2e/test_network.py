@@ -62,7 +62,7 @@ server.serve_forever()
 """
 
 
-class World:
+class TwoNodes:
     """Two nodes, pods made by the real CNI plugins, and in each a server that responds with its name and the
     client's."""
 
@@ -151,8 +151,8 @@ def services() -> str:
 
 
 @contextmanager
-def world(directory: Path) -> Iterator[World]:
-    made = World(directory)
+def two_nodes(directory: Path) -> Iterator[TwoNodes]:
+    made = TwoNodes(directory)
     try:
         yield made
     finally:
@@ -163,7 +163,7 @@ def world(directory: Path) -> Iterator[World]:
 
 def test_services_work_from_pods_hosts_and_other_nodes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     async def main() -> None:
-        with world(tmp_path) as w:
+        with two_nodes(tmp_path) as w:
             await prepare_host(w.network, 2)
             for number, name in ((1, "node-1"), (2, "node-2")):
                 address = {"type": "InternalIP", "address": w.network.node_ip(number)}
@@ -203,7 +203,7 @@ def test_services_work_from_pods_hosts_and_other_nodes(tmp_path: Path, monkeypat
     in_own_namespaces(main)
 
 
-async def settle_second_node(w: World) -> None:
+async def settle_second_node(w: TwoNodes) -> None:
     """Do from outside what the second node's own process would do."""
     inside = "ip netns exec kajitori-node-2"
     sh(f"{inside} sysctl -qw net.ipv4.ip_forward=1 net.ipv4.conf.all.route_localnet=1")
@@ -211,7 +211,7 @@ async def settle_second_node(w: World) -> None:
     sh(f"{inside} ip link add cni-kajitori type bridge nf_call_iptables 1")
 
 
-async def check_reach(w: World) -> None:
+async def check_reach(w: TwoNodes) -> None:
     w.add_service("web", "10.96.0.20", "a", "b", "c", type="NodePort", port={"nodePort": 30080})
     w.add_service("self", "10.96.0.21", "a")
     w.add_service("none", "10.96.0.22")
@@ -234,7 +234,7 @@ async def check_reach(w: World) -> None:
         assert w.ask("10.96.77.77", netns, timeout_s=1) == "curl 28", "an address of no Service says nothing"
 
 
-async def check_policies(w: World) -> None:
+async def check_policies(w: TwoNodes) -> None:
     w.add_service("sticky", "10.96.0.30", "a", "b", "c", sessionAffinity="ClientIP")
     w.add_service("near", "10.96.0.31", "a", "c", internalTrafficPolicy="Local")
     w.add_service(
@@ -250,7 +250,7 @@ async def check_policies(w: World) -> None:
     assert await w.responds("10.89.0.2:30081", "pod-a", 6) == {"c"}, "from another node's pod, only where it asked"
 
 
-async def check_host_asks_itself(w: World) -> None:
+async def check_host_asks_itself(w: TwoNodes) -> None:
     """The host reaches its own Service from an address that it never loses, as the agent must reach the API server."""
     w.start_server("host")
     w.pods["host"] = "10.89.0.1"
@@ -262,7 +262,7 @@ async def check_host_asks_itself(w: World) -> None:
     sh("ip address delete 192.0.2.1/32 dev lo")
 
 
-async def check_one_that_the_kernel_rejects(w: World, monkeypatch: pytest.MonkeyPatch) -> None:
+async def check_one_that_the_kernel_rejects(w: TwoNodes, monkeypatch: pytest.MonkeyPatch) -> None:
     """A Service that our checks accept but the kernel rejects loses its own rules, but no other Service does."""
 
     def compile_strangely(service: Object, *rest: Any) -> Ruleset:
@@ -276,7 +276,7 @@ async def check_one_that_the_kernel_rejects(w: World, monkeypatch: pytest.Monkey
     assert await w.responds("10.96.0.51", "pod-b", 2) == {"a"}
 
 
-async def check_udp(w: World) -> None:
+async def check_udp(w: TwoNodes) -> None:
     w.add_service("dns", "10.96.0.40", "a", protocol="UDP")
     await eventually(lambda: "10.96.0.40 . 80 . 0" in services(), "the UDP Service")
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
@@ -307,7 +307,7 @@ async def check_silence_of_a_dead_dns_server() -> None:
                 client.recv(100)
 
 
-async def check_host_port(w: World) -> None:
+async def check_host_port(w: TwoNodes) -> None:
     """Call the second plugin of the conflist, as the container runtime does."""
     document = conflist(["10.244.0.0/24"], w.directory / "ipam-1", 1500)
     mappings = [{"hostPort": 18080, "containerPort": 8080, "protocol": "tcp"}]
@@ -347,7 +347,7 @@ table inet others {
 """
 
 
-async def check_what_others_undo(w: World) -> None:
+async def check_what_others_undo(w: TwoNodes) -> None:
     """The network recovers from `systemctl restart nftables`, an enabled firewall, and deleted links and routes."""
     sh("nft flush ruleset")
     sh("iptables -P INPUT DROP && iptables -P FORWARD DROP")
@@ -365,7 +365,7 @@ async def check_what_others_undo(w: World) -> None:
     sh("nft delete table inet others")
 
 
-async def check_restart(w: World, tasks: list[asyncio.Task[None]], clock: SystemClock) -> list[asyncio.Task[None]]:
+async def check_restart(w: TwoNodes, tasks: list[asyncio.Task[None]], clock: SystemClock) -> list[asyncio.Task[None]]:
     """A new process takes over the existing rules: clients keep their servers, and wrong rules are repaired."""
     before = await w.responds("10.96.0.30", "pod-b", 3)
     for task in tasks:
@@ -382,7 +382,7 @@ async def check_restart(w: World, tasks: list[asyncio.Task[None]], clock: System
     return tasks
 
 
-async def check_removal(w: World) -> None:
+async def check_removal(w: TwoNodes) -> None:
     await remove_all(w.network)
     await remove_all(w.network)
     left = sh("ip link show; ip netns; nft list ruleset; ip route")
