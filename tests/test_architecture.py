@@ -61,3 +61,22 @@ def test_well_known_names_are_spelled_in_one_module():
 def test_no_test_ends_with_a_scenario_that_it_never_runs():
     unrun = re.compile(r"^    async def scenario\(.*\n(?:(?:        .*)?\n)++(?! )", re.MULTILINE)
     assert [file for file in (ROOT / "tests").rglob("test_*.py") if unrun.search(file.read_text("utf-8"))] == []
+
+
+NEED_THEIR_OWN_LOOP = {
+    "apiserver/admission/test_quotas.py",
+    "apiserver/metrics/test_server.py",
+    "apiserver/watch_cache/test_convergence.py",
+    "apiserver/watch_cache/test_restart.py",
+    "cluster/etcd/test_etcd.py",
+    "storage/test_properties.py",
+    "testing/test_pool.py",
+}
+"""Each has a test that blocks, uses Hypothesis, or needs another kind of loop. End-to-end tests often fork."""
+
+
+def test_asynchronous_tests_do_not_wrap_an_inner_function():
+    wrapper = re.compile(r"^def test_.*\n(?:(?:[ )].*)?\n)*?    async def (?:scenario|main|steps)\(", re.MULTILINE)
+    tests = ROOT / "tests"
+    files = (file.relative_to(tests) for file in tests.rglob("test_*.py") if wrapper.search(file.read_text("utf-8")))
+    assert {file.as_posix() for file in files if file.parts[0] != "e2e"} == NEED_THEIR_OWN_LOOP
