@@ -117,5 +117,6 @@ class BootstrapSigner(Controller):
         wanted = unsigned | signatures(data[SIGNED], tokens, now_s)
         if wanted != data:
             await self.writes.update(CONFIG_MAP, {**info, "data": wanted})
+        # Requeue when the next token expires, to remove its signature.
         expiries_s = [expiry_s for expiry_s in map(expires_at_s, tokens) if expiry_s is not None and expiry_s > now_s]
         return min(expiries_s) - now_s if expiries_s else None

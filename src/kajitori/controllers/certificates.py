@@ -25,7 +25,9 @@ def forgotten_at_s(request: Object) -> float:
     due_s = math.inf
     for kind, since in conditions.items():
         if since and kind in ("Approved", "Denied", "Failed"):
+            # An approved request without a certificate is kept as long as an undecided one.
             awaits_signer = kind == "Approved" and not status.get("certificate")
+            # A request whose certificate expires sooner is deleted sooner.
             retention_s = min(DECIDED_S, spec.get("expirationSeconds") or math.inf)
             due_s = min(due_s, parse_timestamp(since) + (UNDECIDED_S if awaits_signer else retention_s))
     return due_s

@@ -142,6 +142,7 @@ class Loop(Generic[K]):
         finally:
             for worker in workers:
                 worker.cancel()
+            # Wait until the workers have stopped, so that none still writes after this returns.
             with contextlib.suppress(asyncio.CancelledError):
                 await asyncio.gather(*workers, return_exceptions=True)
             self.queue.close()
@@ -170,6 +171,7 @@ class Loop(Generic[K]):
             self.queue.add_failed(key)
         except (StatusError, Disconnected) as error:
             if is_namespace_terminating(error):
+                # A retry is useless: nothing can be created in a terminating namespace.
                 self.queue.forget(key)
                 return
             log.warning("%s cannot reconcile %s yet: %s", self.name, key, error)
@@ -210,6 +212,7 @@ class Controller(Loop[ObjectKey]):
                 return  # nothing has changed that this controller reads
             # The old version counts too: a pod whose label changes must wake the Service that it leaves. One write can
             # even change the label and complete a deletion.
+            # `dict.fromkeys` removes duplicates and keeps the order.
             for key in keys(obj) if old is None else dict.fromkeys([*keys(obj), *keys(old)]):
                 if kind is WatchEventType.DELETED and key == key_of(obj):
                     self.queue.cancel_delayed(key)  # or a CronJob's timer could stay for a year

@@ -107,6 +107,7 @@ class DeviceTaintEvictionController(Controller):
         due_by_slice_s = [_due_s(device, taint, seen_s) for device in devices for taint in self._taints_of(device)]
         due_by_rule = [(rule, _rule_due_s(rule, devices, seen_s)) for rule in self._evicting_rules()]
         rules = [rule for rule, due_s in due_by_rule if due_s is not None]
+        # The status of these rules counts the pods that await eviction, so it must be written again.
         for rule in rules:
             self.queue.add_after(key_of(rule), STATUS_PERIOD_S)
         due_s = _earliest([*due_by_slice_s, *(due_s for _, due_s in due_by_rule)])
@@ -117,6 +118,7 @@ class DeviceTaintEvictionController(Controller):
         if due_s > now_s:
             self._seen_s.setdefault(key, now_s)
             return due_s - now_s
+        # The condition comes before the deletion, so that a Job's pod failure policy can see the cause.
         message = "Device Taint manager: deleting due to NoExecute taint"
         condition = disruption("DeletionByDeviceTaintManager", message, now_s)
         await self.writes.update_status(POD, pod, with_condition(pod, condition))
@@ -133,11 +135,13 @@ class DeviceTaintEvictionController(Controller):
         if (rule := self.context.get(resource, key)) is None:
             self._evicted.pop(key, None)
             return None
+        # The time is taken out of `stored`, so that the comparison below sees only the content.
         stored, now_s = dict(condition_of(rule, CONDITION) or {}), self.clock.now()
         since = stored.pop("lastTransitionTime", None)
         if since and stored.get("observedGeneration") == rule["metadata"]["generation"]:
             if rule["spec"]["taint"]["effect"] == "None":
                 return None  # the condition of such a dry run is written once for each generation
+            # Write at most once in STATUS_PERIOD_S. The upper bound ignores a stored time that is in the future.
             if 0 < (left_s := parse_timestamp(since) + STATUS_PERIOD_S - now_s) <= STATUS_PERIOD_S:
                 return left_s
         condition = eviction_condition(rule, self._impact(rule))
@@ -150,6 +154,7 @@ class DeviceTaintEvictionController(Controller):
     def _impact(self, rule: Object) -> Impact:
         """The pods and devices that a rule affects, counted as if its effect were NoExecute."""
         evicting = {**rule, "spec": {**rule["spec"], "taint": {**rule["spec"]["taint"], "effect": "NoExecute"}}}
+        # `filter(None, ...)` skips the pods that are not in the cache.
         pods = filter(_is_running, filter(None, map(self.pods.get, self._pods_of_rule(rule))))
         pending = [key_of(pod) for pod in pods if _rule_due_s(evicting, self._devices_of(pod), 0.0) is not None]
         published = sum(

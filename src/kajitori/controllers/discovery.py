@@ -47,6 +47,7 @@ class DiscoveryController(Controller):
         await super().run()
 
     async def reconcile(self, key: ObjectKey) -> float | None:
+        # Refresh only the one group, and fall back to a full refresh if that is not enough.
         if key != ALL:
             known = self._definitions.by_index(BY_GROUP, key.name)
             if not await self.context.kinds.refresh_group(key.name) or self._is_any_missing(known):

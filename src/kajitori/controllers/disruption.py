@@ -141,6 +141,7 @@ def next_status(budget: Object, pods: CoveredPods, verdict: Budget, now_s: float
     old = status_of(budget)
     pending, again_s = _pending(old.get("disruptedPods") or {}, pods, now_s)
     healthy = pods.count_healthy(evicted=pending)
+    # A budget that expects no pods allows no disruption, so that the first pods that it selects are protected.
     allowed = max(0, healthy - verdict.desired_healthy) if verdict.expected > 0 else 0
     status: Object = {
         "currentHealthy": healthy,
@@ -211,6 +212,7 @@ class DisruptionController(Controller):
         self._readers: dict[_Workload, set[ObjectKey]] = {}
         """The budgets that have read each workload."""
         self.events = context.recorder("controllermanager")
+        # Request the informers now, so that this controller starts only when they have synced.
         for resource in (DEPLOYMENT, REPLICA_SET, STATEFUL_SET, REPLICATION_CONTROLLER):
             context.informer(resource)
 
@@ -242,6 +244,7 @@ class DisruptionController(Controller):
                 del self._readers[workload]
 
     async def reconcile(self, key: ObjectKey) -> float | None:
+        # The workloads that this reconciliation reads are recorded again by `_read_workload`.
         self._forget_workloads(key)
         budget = self.budgets.get(key)
         if budget is None:
@@ -278,6 +281,7 @@ class DisruptionController(Controller):
             size = await self._size(key_of(budget), owner)
             if size is None:
                 raise UnknownScale(f'found no controllers for pod "{pods.first_of(owner)}"')
+            # Keyed by uid, so that a Deployment with several ReplicaSets counts once.
             sizes[size.uid] = size.replicas
         if None in owners:
             self.events.event(budget, "Warning", "UnmanagedPods", UNMANAGED)
@@ -309,6 +313,7 @@ class DisruptionController(Controller):
         try:
             scale = await self.client.get(resource, owner.name, namespace, subresource="scale")
         except NotFound as error:
+            # A 404 that names the object means that it is gone. Any other means that the subresource does not exist.
             if error.details and error.details.get("name") == owner.name:
                 return None
             raise UnknownScale(f"{resource.qualified_name} does not implement the scale subresource") from error

@@ -131,6 +131,7 @@ class History:
                     # The owner does not matter: if the revision is deleted with an earlier owner, the next one gets the
                     # same name.
                     return present, collisions
+                # Otherwise the hashes collide, and a higher count gives another name.
                 collisions = (collisions or 0) + 1
 
     async def truncate(self, owner: Object, live: Iterable[str]) -> None:
@@ -153,6 +154,7 @@ def find_current(owner: Object, past: Sequence[Object]) -> Object | None:
     named = status_of(owner).get("updateRevision")
     if equal:
         return next((revision for revision in equal if name_of(revision) == named), equal[-1])
+    # The newest revision may differ only in defaults, as after an upgrade, which must not restart the pods.
     if past and _has_template(past[-1]) and make_equal_pods(template_of(past[-1]), owner["spec"]["template"]):
         return past[-1]
     return None

@@ -95,6 +95,7 @@ class Kinds:
         """
         discovery = await discover(self._client)
         self.failed = discovery.failed
+        # Known groups start with an empty list, so that a group that has disappeared loses its kinds.
         groups: dict[str, list[Resource]] = {group: [] for group in self._by_group}
         for resource in discovery.resources:
             groups.setdefault(resource.group, []).append(resource)
@@ -124,10 +125,12 @@ class Kinds:
         for resource in before:
             self._by_kind.pop((resource.api_version, resource.kind), None)
             self._by_group_kind.pop((group, resource.kind), None)
+        # For a built-in kind, use the project's own Resource, which has more facts than discovery gives.
         resources = [self._builtin.by_path(group, each.version, each.plural) or each for each in discovered]
         to_watch: dict[tuple[str, str], Resource] = {}
         for resource in resources:
             self._by_kind[resource.api_version, resource.kind] = resource
+            # `setdefault` keeps the first version, which is the preferred one.
             self._by_group_kind.setdefault((group, resource.kind), resource)
             if set(resource.verbs) >= _NEEDED and (group, resource.plural) not in _IGNORED:
                 to_watch.setdefault((group, resource.plural), resource)
@@ -142,6 +145,7 @@ class Kinds:
         if resources:
             self._by_group[group] = resources
         for identity, resource in to_watch.items():
+            # If the watched version is no longer served, watch the kind again in another one.
             if identity in self._watched and self._is_version_gone(self._watched[identity][0]):
                 self._unfollow(identity)
             if identity not in self._watched:
@@ -155,6 +159,7 @@ class Kinds:
         cached = {informer: informer.list() for informer in self._unreplayed}
         for informer in sorted(cached, key=lambda each: len(cached[each])):
             for number, listed in enumerate(cached[informer], 1):
+                # Other tasks run during the replay, so the object may have changed or be gone.
                 if (obj := informer.get(key_of(listed))) is not None:
                     call_handlers((self._unreplayed[informer],), WatchEventType.ADDED, obj, None)
                 if number % REPLAYED_AT_ONCE == 0:

@@ -48,6 +48,7 @@ def selected_pods(pods: Informer, namespace: str, selector: LabelSelector) -> li
     To avoid testing every pod, it looks up the required label that the fewest pods have, and tests only those pods.
     """
     pods.add_index(_BY_LABEL, _labels)  # only now, so that a cluster without such objects does not pay for it
+    # Each choice lists the allowed values of one required label. A matching pod has one value of every choice.
     choices = [
         [f"{namespace} {each.key}={value}" for value in each.values]
         for each in selector.requirements

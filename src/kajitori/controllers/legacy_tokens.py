@@ -72,10 +72,13 @@ class LegacyTokenCleaner(Controller):
         if since_s is None:
             return None
         now_s, unused_s = self.clock.now(), self.context.settings.unused_token_s
+        # Until usage has been tracked for the whole period, an unused token cannot be told from an untracked one. Dates
+        # have no time of day, so they count from the end of their day.
         if now_s >= since_s + _DAY_S + unused_s:
             for secret in self._unused(now_s - unused_s):
                 invalid_s = day_s(labels_of(secret).get(LABEL_TOKEN_INVALID_SINCE))
                 if invalid_s is None:
+                    # The first ten characters of a timestamp are its date.
                     label = {LABEL_TOKEN_INVALID_SINCE: timestamp(now_s)[:10]}
                     await self.writes.patch(SECRET, secret, {"metadata": {"labels": label}})
                 elif invalid_s + _DAY_S <= now_s - unused_s:
@@ -91,6 +94,7 @@ class LegacyTokenCleaner(Controller):
             last_used = labels_of(secret).get(LABEL_TOKEN_LAST_USED)
             if secret.get("type") != SECRET_SERVICE_ACCOUNT_TOKEN or is_deleting(secret) or created_s >= before_s:
                 continue
+            # A malformed date counts as recent use, so that the token is kept.
             if last_used and ((used_s := day_s(last_used)) is None or used_s + _DAY_S > before_s):
                 continue
             namespace = namespace_of(secret)

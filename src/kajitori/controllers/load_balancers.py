@@ -182,7 +182,7 @@ class LoadBalancerController(Controller):
         return [key_of(service) for service in self.services.by_index(_BY_PORT, value)]
 
     def _rivals(self, service: Object) -> Iterable[ObjectKey]:
-        """Services that want the same ports, and those that wait for one."""
+        """Return the other Services that want one of this Service's ports, and all that have no address yet."""
         if service["spec"].get("type") != "LoadBalancer":
             return ()
         wanted = (f"{protocol} {number}" for protocol, number in ports_of(service))
@@ -196,20 +196,23 @@ class LoadBalancerController(Controller):
 
     async def reconcile(self, key: ObjectKey) -> float | None:
         service = self.services.get(key)
+        # The last FieldsIgnored message. It is put back below if it still applies, so that its event is not repeated.
         reported = self._reported.pop(key, "")
         if service is None:
             return None
         if not is_ours(service):
-            if condition_of(service, SERVED):
+            if condition_of(service, SERVED):  # it was ours, so remove the addresses and the condition
                 await self._write(service, {}, None)
             return None
         if load_balancer_addresses(service) and not was_served(service):
-            # Somebody else gave it an address.
+            # Another controller has assigned an address: keep it, and remove this controller's condition.
             await self._write(service, service["status"]["loadBalancer"], None)
             return None
         if (reason := _choose_reason(service)) == _TAKEN_OVER["reason"]:
+            # Another controller has removed the addresses twice. Give up, or the two would alternate forever.
             await self._write(service, {}, _TAKEN_OVER)
             return None
+        # Leave a new Service to a load balancer such as MetalLB. Its pools trigger no reconciliation, so poll them.
         if not load_balancer_addresses(service) and (group := self._find_other_balancer()):
             waiting = {**_TAKEN_OVER, "reason": "OtherLoadBalancer", "message": f"left to the address pools of {group}"}
             await self._write(service, {}, waiting)
@@ -270,13 +273,17 @@ class LoadBalancerController(Controller):
         if rejected := [f"{name}: {entry.note}" for name, entry in annotations_in(service, Support.REJECTED)]:
             return [], [("UnsupportedAnnotation", rejected[0])]
         candidates, requested_ip = self._machines(service), _requested(service)
+        # `loadBalancerIP` selects the machine that has this address. If none has it, all machines stay candidates, and
+        # `_ignored` warns about it.
         if chosen := [each for each in candidates if ip_address(each.address) == requested_ip]:
             candidates = chosen
+        # A Service that is internal, or requests a private address, must not be exposed on a public one.
         if candidates and (is_internal(service) or (requested_ip is not None and not requested_ip.is_global)):
             candidates = [each for each in candidates if not _is_public(each.address)]
             if not candidates:
                 return [], [("NoPrivateAddress", "the Service requests a private address, and no machine has one")]
         if _is_local(service):
+            # With externalTrafficPolicy Local, a machine without a pod of the Service would drop its traffic.
             candidates = _near_pods(candidates, set(self._nodes_with_pods(service)), load_balancer_addresses(service))
         for machine in candidates:
             if taken := next(self._taken(service, machine), ""):
@@ -299,6 +306,7 @@ class LoadBalancerController(Controller):
             if owner := reserved.get((protocol, number)) or MACHINES_OWN.get((protocol, number)):
                 other_way = _WITHOUT_INGRESS if owner.startswith(_INGRESS) else ""
                 yield f"{what} belongs to {owner}; choose another port{other_way}"
+            # A Service that already has the address keeps its port, even if the ConfigMap names it later.
             if machine.serves_ingress and not has_address and self._is_opened(protocol, number):
                 yield f"{what} belongs to {_INGRESS} by ConfigMap {STREAM_PORTS[protocol]}; choose another port"
             for other in self.services.by_index(_BY_PORT, f"{protocol} {number}"):

@@ -53,9 +53,11 @@ class LostResponses:
         labels = set(labels_of(obj).items())
         owner = (controller_of(obj) or {}).get("uid") or frozenset(labels)
         search = self._searches.setdefault((resource.qualified_name, namespace, owner), _Search(labels))
+        # One list must find the objects of all these failures, so it selects only by the labels that they share.
         search.labels &= labels
         number = search.failed = search.failed + 1
         async with search.lock:
+            # No list is needed if another one began after this failure, while this call waited for the lock.
             if search.covered < number:
                 search.covered = await self._list(resource, namespace, search)
 
@@ -67,6 +69,7 @@ class LostResponses:
         """
         earliest = search.failed
         for attempt in range(1, LISTS_MAX + 1):
+            # Read before the request: a creation that fails during it may be missing from the response.
             failed, selector = search.failed, str(from_label_set(dict(search.labels)))
             try:
                 found = await self._client.list(resource, namespace, label_selector=selector)

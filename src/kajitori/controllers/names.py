@@ -139,6 +139,7 @@ class Choice:
                 raise UnknownController(f'"{name}" is not in the list of known controllers')
             if canonical not in on | off:  # the first entry for a controller counts
                 (off if word.startswith("-") else on).add(canonical)
+        # The dataclass is frozen, so plain assignments would raise.
         object.__setattr__(self, "_on", frozenset(on))
         object.__setattr__(self, "_off", frozenset(off))
         object.__setattr__(self, "_all", "*" in self.words)

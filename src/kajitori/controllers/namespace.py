@@ -139,8 +139,11 @@ class NamespaceController(Controller):
         if FINALIZER not in (namespace["spec"].get("finalizers") or ()):
             return None
         await self.kinds.ready()
+        # Keep the content for UNTOUCHED_S: `kubectl delete -f` deletes the namespace first, and would then fail with
+        # NotFound for the other objects in its file.
         wait_s = parse_timestamp(namespace["metadata"]["deletionTimestamp"]) + UNTOUCHED_S - self.clock.now()
         if wait_s > 0 and await self._has_content(key.name):
+            # No deletion has been tried, so there are no leftovers to report. This only sets the phase Terminating.
             await self._report(namespace, Leftovers())
             return min(wait_s, UNTOUCHED_S)
         left = await self._empty(key.name)
@@ -164,6 +167,7 @@ class NamespaceController(Controller):
     async def _holds(self, resource: Resource, namespace: str) -> bool:
         """Whether the namespace has an object of this kind, apart from those that every namespace gets."""
         try:
+            # Two are enough, because at most one object of a kind is in GIVEN.
             found = (await self.client.list(resource, namespace, limit=2)).items
         except (StatusError, Disconnected):
             return False
@@ -175,6 +179,7 @@ class NamespaceController(Controller):
         await self._empty_of(POD, namespace, left)
         if left.kinds:
             return left
+        # Events are added below, because `kinds` does not list them.
         others = [r for r in self.kinds if r.namespaced and r is not POD]
         await asyncio.gather(*(self._empty_of(resource, namespace, left) for resource in (*others, EVENT)))
         return left
@@ -188,11 +193,12 @@ class NamespaceController(Controller):
             remaining = await self._list_remaining(resource, namespace)
             if not remaining:
                 return
+            # Objects that only wait for their finalizers or grace periods need no second delete request.
             if not all(map(is_deleting, remaining)):
                 await self._delete_all(resource, namespace, remaining)
                 remaining = await self._list_remaining(resource, namespace)
             left.add(resource, remaining)
-        except NotFound:
+        except NotFound:  # the kind is no longer served
             return
         except (StatusError, Disconnected) as error:
             left.failures.append(f"{resource.qualified_name}: {error}")

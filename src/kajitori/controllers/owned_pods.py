@@ -171,6 +171,7 @@ class OwnedPods(Generic[S]):
             for name in [name for name, due_s in controlled.available_at_s.items() if due_s <= now_s]:
                 self._summaries.note(key, name)
         controlled = self._summaries.of(owner)
+        # A small summary is not worth its memory, unless it holds the time at which a pod becomes available.
         is_small = self._pods.count_by_index(BY_CONTROLLER, uid_of(owner)) < self._kept_from
         if is_small and not controlled.available_at_s:
             self.forget(key)

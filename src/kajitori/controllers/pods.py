@@ -38,6 +38,7 @@ def pod_from_template(template: Object, owner: Object, *, name: str = "") -> Obj
         "apiVersion": "v1",
         "kind": "Pod",
         "metadata": metadata,
+        # A round trip through JSON is a fast deep copy.
         "spec": orjson.loads(orjson.dumps(template["spec"])),
     }
 

@@ -22,4 +22,5 @@ def resolve(value: int | str | None, total: int, *, up: bool) -> int:
     if not value.endswith("%"):
         raise ValueError(f"{value!r} is neither a number nor a percentage")
     share = int(value[:-1]) * total
+    # `-(-a // b)` divides and rounds up.
     return -(-share // 100) if up else share // 100

@@ -185,8 +185,10 @@ class ReplicaSetController(Controller):
     async def reconcile(self, key: ObjectKey) -> float | None:
         owner = self.owners.get(key)
         if owner is None:
+            # Expecting no pods makes the pacing forget the set.
             self._pacing.expect(key, unready=0)
             return None
+        # The count of unready pods is stale until the status is written, so no pod event may be delayed meanwhile.
         self._pacing.suspend(key)
         return await self._sync_replica_set(owner)
 
@@ -213,6 +215,7 @@ class ReplicaSetController(Controller):
         self._pacing.expect(key, unready=status["replicas"] - status.get("readyReplicas", 0))
         began_s = self.clock.monotonic()
         updated = await self.writes.update_status(self.resource, owner, status)
+        # `update_status` returns the same object if nothing had to be written.
         if updated is not owner:
             self._pacing.observe_write(key, self.clock.monotonic() - began_s)
         return available_in_s

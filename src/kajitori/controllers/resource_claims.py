@@ -106,6 +106,7 @@ class PodClaimController(Controller):
         given = names_given(pod)
         wanted = dict(given)
         for name, template in claims_from_templates(pod):
+            # An empty name in the status means that the entry needs no claim.
             if given.get(name) != "":
                 wanted[name] = await self._ensure(pod, name, template, given.get(name))
         if wanted != given:
@@ -124,6 +125,7 @@ class PodClaimController(Controller):
             c for c in self.claims.by_index(BY_CONTROLLER, uid_of(pod)) if annotations_of(c).get(OF_POD) == name
         ]
         if existing:
+            # False sorts first, so this is the claim named `given`, if there is one.
             return name_of(min(existing, key=lambda claim: name_of(claim) != given))
         try:
             claim_template = self.templates.get(ObjectKey(namespace_of(pod), template))
@@ -161,6 +163,7 @@ class ClaimReleaseController(Controller):
         status = status_of(claim)
         reserved = status.get("reservedFor") or []
         consumers = [consumer for consumer in reserved if not await self._is_gone(key.namespace, consumer)]
+        # Only an allocated claim can be reserved, and for at most CONSUMERS_MAX pods.
         if status.get("allocation") is not None:
             consumers += self._unreserved(claim, consumers)[: max(0, CONSUMERS_MAX - len(consumers))]
         if not consumers and (reserved or is_deleting(claim)):
@@ -184,6 +187,7 @@ class ClaimReleaseController(Controller):
             and not is_deleting(pod)
             and not is_terminal(pod)
             and uid_of(pod) not in known
+            # A claim that was generated from a template may be used only by the pod that owns it.
             and (owner.get("uid") == uid_of(pod) or name_of(claim) not in names_given(pod).values())
         ]
 
@@ -203,6 +207,7 @@ class ClaimReleaseController(Controller):
     async def _free(self, claim: Object) -> Object:
         """Free an unused claim: first remove the scheduler's allocation, then the finalizer that protects it."""
         finalizers = list(claim["metadata"].get("finalizers") or ())
+        # Without the finalizer, the scheduler did not make the allocation, so it stays.
         dropped = {"reservedFor", "allocation", "devices"} if FINALIZER in finalizers else {"reservedFor"}
         status = {field: value for field, value in status_of(claim).items() if field not in dropped}
         claim = await self.writes.update_status(RESOURCE_CLAIM, claim, status)

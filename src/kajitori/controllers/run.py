@@ -63,6 +63,7 @@ class ControllerManager:
         self.troubles: dict[str, str] = {}
         """Controllers that do not run, with the reason."""
         for make in controllers:
+            # `asked` then collects the informers of this one controller, which must sync before it starts.
             self.context.asked.clear()
             controller = make(self.context)
             controller.attach()
@@ -103,6 +104,7 @@ class ControllerManager:
             await self._lead(self._run_loops)
 
     async def _run_loops(self) -> None:
+        """Run all controllers until cancelled. This is called again each time the leadership is regained."""
         again, self._acted = self._acted, True
         tasks = [asyncio.ensure_future(self._keep(controller, again=again)) for controller in self.controllers]
         try:
@@ -119,6 +121,7 @@ class ControllerManager:
         may have acted meanwhile.
         """
         name, failures = controller.name, 0
+        # The requests of this task, and of the tasks that it starts, use the controller's service account.
         ACTING.set(ACCOUNTS.get(name, ""))
         unsynced = sorted(i.resource.qualified_name for i in self._needed[name] if not i.has_synced)
         if unsynced:
@@ -141,4 +144,5 @@ class ControllerManager:
             self.troubles[name] = f"{why}; restarting in {pause_s:g} s"
             log.warning("%s: %s", name, self.troubles[name])
             await self._clock.sleep(pause_s)
+            # The controller's queue was closed when it ended, so all its keys must be queued again.
             controller.look_again()

@@ -37,13 +37,16 @@ class StatusPacing:
         """
         if _membership(pod) != _membership(old):
             return True
+        # The membership is unchanged, so only the pod's readiness can affect the set's status.
         was_ready = is_ready(old)
         if not is_ready(pod):
             return was_ready
         if was_ready:
+            # A new transition time changes when the pod becomes available.
             return condition_of(pod, "Ready") != condition_of(old, "Ready")
         key = ObjectKey(pod["metadata"]["namespace"], (controller_of(pod) or {}).get("name", ""))
         starting = self._starting.get(key)
+        # The last pod to become ready is reported at once, so that the end of a rollout is not delayed.
         if starting is None or starting.unready <= 1 or not starting.pause_s:
             return True
         starting.unready -= 1

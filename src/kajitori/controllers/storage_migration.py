@@ -73,10 +73,12 @@ class StorageVersionMigrator(Controller):
     async def reconcile(self, key: ObjectKey) -> float | None:
         """Advance the first unfinished migration of a resource by one step. The step's write triggers the next one."""
         own = [each for each in self.migrations.list() if _target(each) == key]
+        # A migration that has ended is still Running until `_finish` has recorded its end.
         migration = min(
             (m for m in own if condition_is(m, "Running") or not _has_ended(m)), key=_run_order, default=None
         )
         if migration is None:
+            # If a migration was deleted while it ran, its CRD still has the condition StorageMigrating.
             if not own:
                 await self._mark_deleted(key)
         elif _has_ended(migration):
@@ -110,6 +112,7 @@ class StorageVersionMigrator(Controller):
             shown = f"{resource.group}/{resource.version}, Resource={resource.plural}"
             raise _Failure(f'resource "{shown}" does not support discovery operations: [{" ".join(_VERBS)}]')
         if not (checkpoint := migration["status"].get("resourceVersion")):
+            # Only the list's resourceVersion is needed, not its objects.
             checkpoint = (await self.client.list(resource, limit=1)).resource_version
             if not checkpoint.isdecimal() or not int(checkpoint):
                 raise _Failure(f"latest resourceVersion for {resource.qualified_name} is not valid: {checkpoint}")
@@ -119,6 +122,7 @@ class StorageVersionMigrator(Controller):
             return None
         pending = await self._written_until(resource, int(checkpoint))
         for done, identity in enumerate(pending, 1):
+            # Stop if the migration was deleted meanwhile.
             if self._current(migration) is None:
                 return None
             await self._rewrite(resource, identity)

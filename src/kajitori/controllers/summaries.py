@@ -70,6 +70,7 @@ class Summaries(Generic[S]):
     def of(self, obj: Object) -> S:
         """The summary of the object's pods as they are in the cache now."""
         key, now_s = key_of(obj), self._clock.now()
+        # The uid is part of the basis, so that a new object with the same name gets a new summary.
         basis = (uid_of(obj), obj["spec"].get("selector"), self._basis(obj))
         # It is put back only at the end, so that an error leaves no half-updated summary behind.
         kept = self._kept.pop(key, None)

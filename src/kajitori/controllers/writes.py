@@ -88,6 +88,7 @@ class Writes:
         """
         if created:
             newest = max(created, key=revision_of)
+            # Only this wait prevents a duplicate of an object with a generated name, so it is repeated.
             for _ in range(UNSEEN_WAITS_MAX if newest["metadata"].get("generateName") else 1):
                 if await self._shown(resource, newest):
                     return
@@ -159,6 +160,7 @@ class Writes:
             )
         except NotFound:
             return False
+        # An object with finalizers or a grace period stays in the cache, so a begun deletion is enough.
         await self._until(
             resource, obj, lambda cached: cached is None or uid_of(cached) != uid_of(obj) or is_deleting(cached)
         )

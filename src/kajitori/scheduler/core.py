@@ -60,6 +60,7 @@ class SchedulingCore(SchedulerState):
             return self._schedule_gang(pod, key, partial(self.try_pod, lap=lap, log=log))
         attempt = self.try_pod(pod, opinions, lap, log)
         if key:
+            # An empty `failure` reports to the PodGroup that its pod was scheduled.
             failure = "" if attempt.node else (attempt.error or UNSCHEDULABLE)
             attempt.group_result = key, failure
         # A rejection also applies to the waiting pods that are like this one, unless preemption or an extender
@@ -77,6 +78,7 @@ class SchedulingCore(SchedulerState):
         if not any(isinstance(each, GangScheduling) for each in plugins):
             return False
         group = self.cluster.objects(POD_GROUP).get(key)
+        # A pod whose PodGroup is missing counts as a gang, so that it is not scheduled alone.
         return group is None or min_count(group) > 0
 
     def _schedule_gang(self, first: PodView, key: ObjectKey, try_pod: Callable[[PodView], Attempt]) -> list[Attempt]:
@@ -90,6 +92,7 @@ class SchedulingCore(SchedulerState):
         if group is None:
             return [self.fail(first, f'the PodGroup "{key.name}" no longer exists')]
         pending = [uid for uid in members if not self.cluster.nodes.pod(uid)]
+        # `first` has left the queue already. `take` returns None for a gated pod, which is then left out.
         taken = (first if uid == first.uid else self.queue.take(uid) for uid in pending)
         pods = sorted(filter(None, taken), key=lambda pod: -pod.priority)
         if len(schedulers := sorted({pod.scheduler for pod in pods})) > 1:
@@ -98,6 +101,7 @@ class SchedulingCore(SchedulerState):
         already_placed = len(members) - len(pending)
         needed = min_count(group) - already_placed
         attempts, failure = try_gang(pods, needed, try_pod, self.placements, self.cluster)
+        # The result is reported once for the whole group, so only one attempt carries it.
         attempts[0].group_result = key, failure
         for attempt in attempts:
             self._commit(attempt)
@@ -164,6 +168,7 @@ class SchedulingCore(SchedulerState):
                 lap("Reserve")
             else:
                 attempt.remedy = profile.remedy(pod, decision, cluster, rng)
+                # Record whether preemption had any pods to consider; see `holds_for_all` in `schedule`.
                 attempt.searched = less_important_on(decision.preemptible, pod, cluster)
                 lap("PostFilter")
         except Exception as error:  # a bug in a plugin must not block the other pods
@@ -190,10 +195,12 @@ class SchedulingCore(SchedulerState):
         else:
             self.queue.failed(pod, decision.wakes_on, decision.rejected_by, for_all=for_all)
             if nominated:
+                # The node is reserved for this pod now, so less important pods may lose their nominations there.
                 attempt.displaced = self.placements.displace(pod, nominated)
                 self.placements.nominate(pod, nominated, attempt.remedy.victims)
             elif nominated is not None:
                 self.placements.vacate(pod.uid)
+        # A pod that was deleted meanwhile is no longer in the queue, and gets no record.
         if self._recording and pod.uid in self.queue:
             self.records.add(self.record_of(attempt))
 

@@ -89,6 +89,7 @@ def limit(
         # Take the highest recent proposal, but grow to at most twice the current size, or to 4.
         size = max(proposed, *_recent(memory, now_s - stabilization_s), 0)
         _remember(memory, proposed, now_s, stabilization_s)
+        # `_nearer` returns the last two arguments of `_bounded`: the upper bound and its reason.
         decision = _bounded(
             size, min_replicas, TOO_FEW, *_nearer(max_replicas, TOO_MANY, max(2 * current, 4), TOO_FAST_UP)
         )
@@ -98,6 +99,7 @@ def limit(
         up["stabilizationWindowSeconds"],
         down.get("stabilizationWindowSeconds", stabilization_s),
     )
+    # The lowest and the highest proposal in the stabilization windows keep the size from flapping.
     lowest = min([proposed, *_recent(memory, now_s - up_window_s)])
     highest = max([proposed, *_recent(memory, now_s - down_window_s)])
     _remember(memory, proposed, now_s, max(up_window_s, down_window_s))
@@ -152,6 +154,7 @@ def _ceiling(rules: Object, current: int, changes: Sequence[tuple[float, int]], 
         return current
     sizes: list[int] = []
     for policy in rules["policies"]:
+        # A policy limits the change within its period, so it counts from the size at the start of that period.
         start = current - _changed(changes, policy["periodSeconds"], now_s)
         by_percent = math.ceil(start * (1 + policy["value"] / 100))
         sizes.append(start + policy["value"] if policy["type"] == "Pods" else by_percent)
@@ -164,9 +167,11 @@ def _floor(rules: Object, current: int, changes: Sequence[tuple[float, int]], no
         return current
     sizes: list[int] = []
     for policy in rules["policies"]:
+        # A policy limits the change within its period, so it counts from the size at the start of that period.
         start = current - _changed(changes, policy["periodSeconds"], now_s)
         by_percent = int(start * (1 - policy["value"] / 100))
         sizes.append(start - policy["value"] if policy["type"] == "Pods" else by_percent)
+    # "Min" selects the policy with the smallest change, which in a scale-down is the largest size.
     return min(current, max(sizes) if rules["selectPolicy"] == "Min" else min(sizes))
 
 

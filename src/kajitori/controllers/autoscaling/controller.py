@@ -113,10 +113,12 @@ class HorizontalPodAutoscalerController(Controller):
     async def _decide(self, key: ObjectKey, round_: "_Round", scale: Object, memory: ScalingHistory) -> tuple[int, str]:
         """The wanted size, and the reason for the change."""
         current = round_.status["currentReplicas"]
+        # A target that a user has scaled to zero stays stopped.
         if current == 0 and not (enabled("HPAScaleToZero") and condition_is(round_.autoscaler, SCALED_TO_ZERO)):
             message = "scaling is disabled since the replica count of the target is zero"
             round_.condition("ScalingActive", False, "ScalingDisabled", message)
             return 0, ""
+        # A size outside minReplicas and maxReplicas is corrected without reading any metric.
         if bounded := into_bounds(round_.autoscaler, current):
             return bounded
         best = await self._measure(key, round_, scale)
@@ -170,6 +172,7 @@ class HorizontalPodAutoscalerController(Controller):
             ) from None
         pods = selected_pods(self.pods, key.namespace, selector)
         self._overlap.put(key, selector)
+        # The result includes this autoscaler, so a second entry is a rival.
         if len(others := self._overlap.of(key.namespace, pods)) > 1:
             names = " ".join(f"{{{other.name} {other.namespace}}}" for other in others)
             raise round_.rejection(

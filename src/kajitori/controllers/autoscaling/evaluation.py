@@ -93,6 +93,7 @@ class MetricEvaluator:
                 measured = await self.measure(query, metric)
             except MetricUnavailable as error:
                 failures.append(error)
+                # An empty entry keeps each status at the index of its metric in the spec.
                 statuses.append({"type": ""})
                 continue
             statuses.append(measured.status)
@@ -111,9 +112,11 @@ class MetricEvaluator:
             raise MetricUnavailable(reason, str(error), f"failed to get {_summary(metric)}: {error}") from None
 
     async def _resource(self, query: MetricQuery, metric: Object) -> Measured:
+        """Measure a Resource or ContainerResource metric, such as CPU, against its target value or utilization."""
         source = metric.get("resource") or metric["containerResource"]
         resource, container, target = source["name"], source.get("container", ""), source["target"]
         average = target.get("averageValue")
+        # Each of the two handlers adds a prefix, so that the message equals upstream's.
         try:
             try:
                 samples = await self.sources.of_pods(query.namespace, query.selector, resource, container)
@@ -147,6 +150,7 @@ class MetricEvaluator:
         return Measured(proposal, _status(metric, detail), f"pods metric {name}")
 
     async def _object(self, query: MetricQuery, metric: Object) -> Measured:
+        """Measure a custom metric that describes one object, such as the requests per second of an Ingress."""
         identifier, described = metric["object"]["metric"], metric["object"]["describedObject"]
         group = described.get("apiVersion", "").rpartition("/")[0]
         name, kind = identifier["name"], described["kind"]

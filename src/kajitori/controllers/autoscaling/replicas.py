@@ -118,6 +118,7 @@ def by_utilization(
         return sum(values.values()) * 100 // total
 
     current_utilization = utilization(used)
+    # In a scale-down, a pod without metrics is assumed to use all it requests, or the target if that is higher.
     unknown = {name: requests[name] * max(100, percent) // 100 for name in missing}
     replicas = _size(inputs, used, unready, unknown, lambda values: utilization(values) / percent)
     return Proposal(replicas, sum(used.values()) // len(used), current_utilization)
@@ -141,6 +142,7 @@ def by_value(inputs: ReplicaInputs, value: int, target: int) -> Proposal:
         return Proposal(inputs.current, value)
     if inputs.current and not inputs.pods:
         raise NoMetrics("unable to calculate ready pods: no pods returned by selector while calculating replica count")
+    # A workload that is scaled to zero counts as one pod, or it could never grow again.
     ready = sum(pod.is_ready for pod in inputs.pods) if inputs.current else 1
     return Proposal(_ceil(ratio * ready), value)
 
@@ -153,6 +155,7 @@ def by_value_per_pod(inputs: ReplicaInputs, value: int, target: int, running: in
     replicas = running
     if not running or not inputs.tolerances.hold(value / (target * running)):
         replicas = _ceil(value / target)
+    # `-(-a // b)` divides and rounds up.
     return Proposal(replicas, -(-value // running) if running else value)
 
 
@@ -177,10 +180,12 @@ def _size(
     if ratio != 1:
         filled |= unknown if ratio < 1 else dict.fromkeys(unknown, 0)
     new_ratio = ratio_of(filled)
+    # If the assumed values reverse the direction, the metrics are too incomplete to justify a change.
     is_reversed = ratio < 1 < new_ratio or new_ratio < 1 < ratio
     if is_within_tolerance(new_ratio) or is_reversed:
         return inputs.current
     replicas = _ceil(new_ratio * len(filled))
+    # The number of pods can differ from `current`, so the product can contradict the ratio.
     is_wrong_direction = replicas > inputs.current if new_ratio < 1 else replicas < inputs.current
     return inputs.current if is_wrong_direction else replicas
 

@@ -64,6 +64,7 @@ class MetricSources:
         samples = {}
         for item in items:
             found = [c["usage"].get(resource) for c in item.get("containers") or () if container in ("", c["name"])]
+            # A sum without one of the containers would be too low.
             if found and None not in found:
                 at_s, window_s = parse_timestamp(item["timestamp"]), duration_ns(item.get("window") or "0s") / 1e9
                 samples[item["metadata"]["name"]] = Sample(sum(map(quantity.milli, found)), at_s, window_s)
@@ -131,6 +132,7 @@ class MetricSources:
         return version
 
     async def _read(self, api: str, path: str, **query: str) -> Object:
+        """Request a path of a metrics API and return the JSON. `api` names the API in the message of NoMetrics."""
         text = urlencode({key: value for key, value in query.items() if value})
         try:
             status, _, body = await self._client.raw(
@@ -145,6 +147,7 @@ class MetricSources:
 
 
 def _why(status: int, body: bytes, subject: str) -> str:
+    """Return the message of a failed response: that of its Status object, or else one for the HTTP status code."""
     try:
         document: Any = orjson.loads(body)
         if isinstance(document, dict) and document.get("message"):

@@ -97,6 +97,7 @@ class CronJobController(Controller):
         for reference in status.get("active") or ():
             job = by_uid.get(reference["uid"])
             if job is None:
+                # The cache may not have a Job that was just created, so ask the server.
                 if await self._still_exists(reference):
                     active.append(reference)
                 else:
@@ -110,6 +111,7 @@ class CronJobController(Controller):
                 active.append(reference)
         status["active"] = active
         ends = [status_of(j).get("completionTime") or "" for j in jobs if condition_is(j, "Complete")]
+        # These timestamps sort as text.
         latest = max([status.get("lastSuccessfulTime") or "", *ends])
         if latest:
             status["lastSuccessfulTime"] = latest
@@ -120,6 +122,7 @@ class CronJobController(Controller):
         unknown = {uid_of(job): name_of(job) for job in jobs if not is_finished(job)}
         if not unknown.keys() - _active_uids(cronjob):
             return
+        # The cached CronJob may be stale, so check the server's before warning.
         newest = await self.client.get(CRON_JOB, name_of(cronjob), namespace_of(cronjob))
         for uid in unknown.keys() - _active_uids(cronjob) - _active_uids(newest):
             message = f"Saw a job that the controller did not create or forgot: {unknown[uid]}"
@@ -160,7 +163,9 @@ class CronJobController(Controller):
         else:
             self.events.event(cronjob, "Normal", "SuccessfulCreate", f"Created job {name_of(job)}")
         status = dict(status_of(cronjob))
+        # The Job's own uid is filtered out too, so that a retry does not list it twice.
         active = [r for r in status.get("active") or () if r["uid"] not in stopped | {uid_of(job)}]
+        # A Job that already had the name may have finished, or belong to another owner.
         if not is_finished(job) and (controller_of(job) or {}).get("uid") == uid_of(cronjob):
             active.append(object_reference(job))
         status |= {"active": active, "lastScheduleTime": timestamp(scheduled_s)}

@@ -56,6 +56,7 @@ def plan(cronjob: Object, active: Sequence[Object], schedule: Schedule, zone: Zo
         result.events.append(("Warning", "MissSchedule", f"Missed scheduled time to start a job: {when}"))
         return result
     if job_name(cronjob, scheduled_s) in {name_of(job) for job in active}:
+        # The Job for this time is running already.
         return result
     policy = cronjob["spec"].get("concurrencyPolicy") or "Allow"
     if active and policy == "Forbid":
@@ -96,6 +97,7 @@ def due(cronjob: Object, schedule: Schedule, zone: ZoneInfo, now_s: float) -> tu
         return first_s, 1
     span_s = second_s - first_s
     missed = int((now_s - first_s) // span_s) + 1
+    # Jump to the last two intervals instead of stepping through every missed time, which could be years' worth.
     latest_s, moment_s = None, next_after(schedule, first_s + (missed - 2) * span_s, zone)
     while moment_s is not None and moment_s <= now_s:
         latest_s, moment_s = moment_s, next_after(schedule, moment_s, zone)

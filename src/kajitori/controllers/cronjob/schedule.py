@@ -22,6 +22,7 @@ def next_after(schedule: Schedule, moment_s: float, zone: ZoneInfo) -> float | N
     """The first scheduled moment after `moment_s` (epoch seconds); None if the schedule never comes."""
     if isinstance(schedule, Interval):
         return int(moment_s) + schedule.length.total_seconds()
+    # The search by local time below cannot tell the two occurrences of a repeated hour apart.
     if schedule.is_rhythm and _clocks_go_back(moment_s, zone):
         soon_s = _next_minute(schedule, moment_s, zone)
         if soon_s is not None:
@@ -29,6 +30,7 @@ def next_after(schedule: Schedule, moment_s: float, zone: ZoneInfo) -> float | N
     local: datetime | None = datetime.fromtimestamp(moment_s, zone).replace(tzinfo=None)
     while local is not None and (local := schedule.next_after(local)) is not None:
         found = local.replace(tzinfo=zone)
+        # A local time that is skipped when the clocks go forward changes in a round trip through UTC.
         exists = found.astimezone(UTC).astimezone(zone).replace(tzinfo=None) == local
         if exists and found.timestamp() > moment_s:
             return found.timestamp()

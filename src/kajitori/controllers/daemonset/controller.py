@@ -89,15 +89,18 @@ class DaemonSetController(Controller):
             return None
         revision, collisions = await self.history.current(daemonset, selector)
         if await self._merge_revisions(daemonset, revision, pods):
+            # The merge has relabeled pods, so start again with the new state.
             return 0.0
         revision_hash, backoff_s_by_node = pod_hash(revision), self._nodes_in_backoff(key, daemonset)
         pods = self._evaluate(daemonset, revision_hash)
         todo = plan(daemonset, pods, self.clock.now(), backoff_s_by_node)
         self._note_ended(key, daemonset, todo.ended)
         error = await self._carry_out(daemonset, todo.create, todo.delete, revision_hash)
+        # Evaluate again, so that the status counts the pods that were just created and deleted.
         pods = self._evaluate(daemonset, revision_hash)
         waits = [*backoff_s_by_node.values(), self.pods.next_available_s(key)]
         await self.writes.update_status(DAEMON_SET, daemonset, next_status(daemonset, pods, collisions))
+        # A failed write is raised only now, so that the status reports those that succeeded.
         if error is not None:
             raise error
         live = {name_of(each) for each in self.history.of(daemonset) if pod_hash(each) in pods.revisions.states()}

@@ -82,6 +82,7 @@ class DaemonPods:
 
     def evaluate(self, digest: str, now_s: float) -> None:
         """Bring the states of the nodes up to date. `digest` is the hash of the current revision."""
+        # A new revision changes which pods are current, on every node.
         if digest != self._digest:
             self._digest = digest
             self.changed_nodes.update(self._by_node)

@@ -25,6 +25,7 @@ def plan(daemonset: Object, pods: DaemonPods, now_s: float, resting: Collection[
     if not result.create and not result.delete and is_rolling(daemonset):
         limits = limits_of(daemonset, pods.nodes.count(lambda node: node.is_wanted))
         result = _roll_with_surge(pods, limits.surge) if limits.surge else _roll_in_place(pods, limits.unavailable)
+    # The pods beyond the burst limit wait for the next round, and so do the events about them.
     delete = result.delete[:WRITES_PER_ROUND_MAX]
     deleted_names = set(map(name_of, delete))
     ended = [pod for pod in result.ended if name_of(pod) in deleted_names]
@@ -67,6 +68,7 @@ def _roll_with_surge(pods: DaemonPods, surge_max: int) -> Plan:
     if room > 0:
         create += outdated(wanted=True, serving=True)[:room]
     delete_on = outdated(wanted=False, serving=False)
+    # On unwanted nodes, only the available pods beyond the desired number may be deleted.
     serving = nodes.count(lambda node: node.exists and _is_available(node.old or node.new))
     spare = serving - nodes.count(lambda node: node.is_wanted)
     if spare > 0:
@@ -105,6 +107,7 @@ def next_status(daemonset: Object, pods: DaemonPods, collisions: int | None) -> 
         "numberUnavailable": desired - available,
         "collisionCount": collisions,
     }
+    # The server omits these when they are 0, so that a status with them would always look changed.
     status |= {key: value for key, value in optional.items() if value}
     if status_of(daemonset).get("conditions"):
         status["conditions"] = daemonset["status"]["conditions"]

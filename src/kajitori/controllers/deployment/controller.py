@@ -90,6 +90,7 @@ class DeploymentController(Controller):
         sets = await claim(self.context, DEPLOYMENT, deployment, selector_of(deployment), REPLICA_SET)
         if is_deleting(deployment):
             return await self._sync_status(deployment, sets, judge_progress=False)
+        # Record a pause or a resumption first, so that the pause does not count against the progress deadline.
         deployment = await self.writes.update_status(
             DEPLOYMENT, deployment, statuses.pause_status(deployment, self.clock.now())
         )
@@ -173,6 +174,7 @@ class DeploymentController(Controller):
             patch = {"metadata": {"annotations": annotations}, "spec": {"minReadySeconds": min_ready_s or None}}
             new = await self.writes.patch(REPLICA_SET, new, patch)
         status = status_of(deployment)
+        # Without a Progressing condition, the progress deadline would never start.
         if statuses.deadline_s(deployment) is not None and condition_of(deployment, "Progressing") is None:
             message = f'Found new replica set "{name_of(new)}"'
             status = statuses.with_progressing(deployment, "True", statuses.FOUND, message, self.clock.now())
@@ -202,6 +204,7 @@ class DeploymentController(Controller):
                 await self._report_failed_create(deployment, wanted, error)
             raise
         else:
+            # Admission or a disabled feature gate can change the template during the creation.
             if not revisions.same_template(deployment, new):
                 new = await self._accept_changed_template(deployment, new)
             if replicas:
@@ -265,8 +268,10 @@ class DeploymentController(Controller):
                 touched.setdefault(name_of(rs), Resize(rs, replicas_of(rs)))
         for resize in touched.values():
             rs, before = resize.replica_set, replicas_of(resize.replica_set)
+            # `<=` tests whether the set already has all the wanted annotations.
             if before == resize.replicas and wanted.items() <= annotations_of(rs).items():
                 continue
+            # The size was computed from this version of the set, so the patch must fail on any other.
             meta = {"annotations": wanted, "resourceVersion": rs["metadata"]["resourceVersion"]}
             await self.writes.patch(REPLICA_SET, rs, {"metadata": meta, "spec": {"replicas": resize.replicas}})
             if before != resize.replicas:
@@ -287,6 +292,7 @@ class DeploymentController(Controller):
         new, old = revisions.split(deployment, sets)
         now_s = self.clock.now()
         status = statuses.next_status(deployment, Rollout(new, old, now_s), judge_progress=judge_progress)
+        # `deployment` may have a revision and conditions that are not stored yet, so compare with the cached one.
         stored = self.deployments.get(key_of(deployment))
         if stored is None:
             return None

@@ -46,6 +46,7 @@ def by_age(replica_sets: Iterable[Object]) -> list[Object]:
 
 def same_template(deployment: Object, replica_set: Object) -> bool:
     """Whether both templates make equal pods, apart from the hash label that the controller adds."""
+    # A set whose template the API server has changed is recognised by this annotation; see `source_patch`.
     source = annotations_of(replica_set).get(ANNOTATION_SOURCE_TEMPLATE)
     if source is not None and source == template_hash(deployment["spec"]["template"]):
         return True
@@ -101,6 +102,7 @@ def annotations_for(deployment: Object, replica_set: Object | None, revision: in
     if (unsigned(old or "") or 0) < revision:
         annotations[ANNOTATION_REVISION] = str(revision)
         if replica_set is not None and old:
+            # The set had an earlier revision, so this is a rollback to its template.
             annotations[REVISION_HISTORY] = _remember(annotations.get(REVISION_HISTORY, ""), old)
     return annotations
 
@@ -119,6 +121,7 @@ def make_replica_set(deployment: Object, replicas: int, revision: int) -> Object
     """The ReplicaSet to create for the current template."""
     template = copy.deepcopy(deployment["spec"]["template"])
     pod_hash = template_hash(template, status_of(deployment).get("collisionCount"))
+    # The hash label keeps the selectors of the Deployment's ReplicaSets from overlapping.
     meta = template.setdefault("metadata", {})
     meta["labels"] = {**(meta.get("labels") or {}), LABEL_POD_TEMPLATE_HASH: pod_hash}
     selector = copy.deepcopy(deployment["spec"]["selector"])
@@ -146,6 +149,7 @@ def expired(deployment: Object, old: Iterable[Object]) -> list[Object]:
     if limit is None or limit == _UNLIMITED:
         return []
     kept = sorted((rs for rs in old if not is_deleting(rs)), key=revision_of)
+    # A set that is still in use is skipped, and no newer one is deleted in its place.
     return [rs for rs in kept[: max(0, len(kept) - limit)] if _is_idle(rs)]
 
 

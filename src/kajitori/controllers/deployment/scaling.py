@@ -85,15 +85,18 @@ def shrink_old(deployment: Object, new: Object, old: Sequence[Object]) -> list[R
     if not total_replicas(old):
         return []
     least_available = replicas_of(deployment) - max_unavailable(deployment)
+    # New pods that are not available yet cannot replace old ones, so they reduce the number that may be removed.
     new_unavailable = replicas_of(new) - available_of(new)
     budget = total_replicas(every) - least_available - new_unavailable
     if budget <= 0:
         return []
     sizes = {name_of(rs): replicas_of(rs) for rs in old}
+    # First remove the unavailable pods, which costs no availability.
     for rs in old:
         broken = min(budget, max(0, sizes[name_of(rs)] - available_of(rs)))
         sizes[name_of(rs)] -= broken
         budget -= broken
+    # Then remove available pods, as long as the minimum stays available.
     spare = sum(available_of(rs) for rs in every) - least_available
     for rs in old:
         fewer = min(max(0, spare), sizes[name_of(rs)])
@@ -132,6 +135,7 @@ def share_out(deployment: Object, new: Object | None, old: Sequence[Object]) -> 
             return []
         return [Resize(candidates[-1], wanted)]
     if is_saturated(deployment, new):
+        # The rollout is complete, so the old sets get no share.
         return [Resize(rs, 0) for rs in old if replicas_of(rs)]
     if not is_rolling(deployment):
         return []
@@ -154,6 +158,7 @@ def _in_proportion(deployment: Object, active: list[Object], allowed: int) -> li
         share = 0
         if to_add != added:
             fraction = _fraction(deployment, rs)
+            # A share never exceeds what is left to distribute, and never has the opposite sign.
             share = min(fraction, to_add - added) if to_add > 0 else max(fraction, to_add - added)
             share = max(share, 0) if to_add > 0 else min(share, 0)
         added += share
@@ -167,6 +172,7 @@ def _fraction(deployment: Object, replica_set: Object) -> int:
     replicas = replicas_of(replica_set)
     if not replicas_of(deployment):
         return -replicas
+    # The annotation has the total, including maxSurge, for which this set was last sized.
     previous_total = unsigned(annotations_of(replica_set).get(MAX_REPLICAS, ""), 2**31 - 1)
     previous_total = previous_total or int(status_of(deployment).get("replicas") or 0)
     if not previous_total:

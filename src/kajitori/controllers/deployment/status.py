@@ -113,6 +113,7 @@ def pause_status(deployment: Object, now_s: float) -> Object:
     """
     old = status_of(deployment)
     progressing = condition_of(deployment, "Progressing")
+    # A pause must not hide that the deadline was exceeded.
     if deadline_s(deployment) is None or (progressing and progressing.get("reason") == TIMED_OUT):
         return old
     shows_paused = bool(progressing and progressing.get("reason") == PAUSED)
@@ -133,6 +134,7 @@ def check_again_s(deployment: Object, status: Object, now_s: float) -> float | N
     if progressing.get("reason") in (TIMED_OUT, PAUSED, AVAILABLE):
         return None
     due_s = parse_timestamp(progressing["lastUpdateTime"]) + deadline - now_s
+    # One second more, so that the deadline has certainly passed at the next check.
     return max(due_s, 0.0) + 1.0
 
 
@@ -140,6 +142,7 @@ def _update_conditions(deployment: Object, status: Object, conditions: list[Obje
     """Set or remove the conditions Progressing and ReplicaFailure in `conditions`."""
     deadline = deadline_s(deployment)
     present = _find(conditions, "Progressing")
+    # After a completed rollout, pods that become unavailable must not start the progress deadline again.
     was_completed = (
         status.get("replicas", 0) == status.get("updatedReplicas", 0)
         and present is not None

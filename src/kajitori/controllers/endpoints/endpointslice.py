@@ -111,6 +111,7 @@ class EndpointSliceController(Controller):
         `existing` are the Service's slices.
         """
         key = key_of(service)
+        # The previous summary is needed for the trigger time, even if it is discarded below.
         kept = self._endpoints.peek(key)
         # Somebody else has changed a slice, or a write has failed: no endpoint in the slices can be trusted. The same
         # holds for a Service that is being deleted, whose planned slices are not created.

@@ -98,6 +98,7 @@ class Addresses:
         if ip is None or not may_serve(pod) or (is_deleting(pod) and not unready_too):
             return None
         served = ports(service, pod)
+        # Only a headless Service lists a pod without ports, which DNS can still resolve.
         if not served and not is_headless(service):
             return None
         return _Address(
@@ -161,11 +162,14 @@ class EndpointsController(Controller):
             return None
         if present is None and is_deleting(service):
             return None
+        # Take the previous summary first: `of` may replace it, and the trigger time compares the two.
         kept = self._addresses.peek(key)
         addresses = self._addresses.of(service)
         if present is not None and version_of(present) == addresses.written_version:
+            # Neither the addresses nor the Endpoints have changed since the last write.
             return None
         size, now_s = min(len(addresses.by_pod), ADDRESSES_MAX), self.clock.monotonic()
+        # Each write sends the whole object, so changes of large Endpoints are collected during a pause.
         is_large = size > UNDELAYED_ADDRESSES_MAX
         if is_large and now_s < addresses.paused_until_s:
             return addresses.paused_until_s - now_s
@@ -192,6 +196,7 @@ def make_endpoints(service: Object, addresses: Addresses, present: Object | None
     listed = list(addresses.by_pod.values())
     if len(listed) > ADDRESSES_MAX:
         annotations[OVER_CAPACITY] = "truncated"
+        # Ready addresses sort first, so unready ones are cut first.
         listed = sorted(listed)[:ADDRESSES_MAX]
     metadata: Object = {"name": name_of(service), "namespace": namespace_of(service)}
     if present is not None:

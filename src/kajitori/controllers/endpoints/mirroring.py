@@ -46,6 +46,7 @@ class EndpointSliceMirroringController(Controller):
         endpoints, service = self.endpoints.get(key), self.services.get(key)
         existing = [s for s in self.slices.by_index(BY_SERVICE, f"{MANAGER} {key}") if not is_deleting(s)]
         if endpoints is None or service is None or _selector(service) or not is_mirrored(endpoints):
+            # Nothing is to be mirrored, so all existing slices are deleted.
             todo = slices.Plan([], [], existing)
         else:
             most = self.context.settings.mirrored_addresses
@@ -96,6 +97,7 @@ def groups_of(endpoints: Object) -> list[slices.Group]:
             for field in ("hostname", "nodeName", "targetRef"):
                 if address.get(field):
                     entry[field] = address[field]
+            # The entry's text is the key, because a dict is not hashable.
             _add_entry(groups_by_address.setdefault(str(entry), []), ports, entry)
     singles = [group for of_address in groups_by_address.values() for group in of_address]
     return slices.merge(sorted(singles, key=lambda group: not group.endpoints[0]["conditions"]["ready"]))
@@ -111,6 +113,7 @@ def _add_entry(of_address: list[slices.Group], ports: list[Object], endpoint: Ob
     names = {port["name"] for port in (*known, *ports)}
     has_distinct_names = len(names) == len(known) + len(ports)
     if known and has_distinct_names and len(names) <= _PORTS_MAX:
+        # This extends the last group's own list of ports.
         known += ports
     else:
         of_address.append(slices.Group(address_type(endpoint["addresses"][0]), list(ports), [endpoint]))

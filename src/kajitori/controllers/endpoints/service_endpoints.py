@@ -100,6 +100,7 @@ class ServiceEndpoints:
         """
         wanted = [group for name in sorted(self._changed) for group in self._changed[name]]
         for each in affected:
+            # Only slices that this summary has written can be trusted. With any other, all pods count as changed.
             if name_of(each) in self._written:
                 unchanged = [entry for entry in each.get("endpoints") or () if pod_of(entry) not in self._changed]
                 wanted.append(slices.Group(each["addressType"], each.get("ports") or [], unchanged))
@@ -112,6 +113,7 @@ class ServiceEndpoints:
 
     def remember(self, existing: Iterable[Object], todo: slices.Plan, written: Iterable[Object]) -> None:
         """Record that a plan for the `existing` slices has succeeded. `written` are the created and updated ones."""
+        # Slices that were right without a write are recorded too.
         for each in [*(each for each in existing if name_of(each) not in self._written), *written]:
             pods = frozenset(map(pod_of, each.get("endpoints") or ()))
             self._written[name_of(each)] = _Written(each["metadata"]["resourceVersion"], pods)

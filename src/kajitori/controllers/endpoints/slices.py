@@ -115,6 +115,7 @@ def _fill(
         identities = map(_identity, present.get("endpoints") or ())
         kept = [unplaced.pop(identity) for identity in identities if identity in unplaced]
         changed = _with_content(present, wanted, kept, template)
+        # An emptied slice is deleted, unless the whole group is empty: it then stays as the placeholder.
         is_emptied = present.get("endpoints") and not kept
         if is_emptied and wanted.endpoints:
             result.delete.append(present)
@@ -131,6 +132,7 @@ def _fill(
     while rest:
         roomy = [each for each in [*unchanged, *settled] if _size(each) + len(rest) <= most and _fits(each, wanted)]
         if roomy:
+            # Sorted by name, so that a tie is always decided the same way.
             fullest = max(sorted(roomy, key=name_of), key=_size)
             result.update.append({**fullest, "endpoints": [*(fullest.get("endpoints") or ()), *rest]})
             return
@@ -158,6 +160,7 @@ def _with_content(present: Object, wanted: Group, endpoints: list[Object], templ
 
     If that would change nothing, `present` itself is returned.
     """
+    # The trigger time differs with every write, so it must not count as a change.
     own_annotations = {key: value for key, value in annotations_of(present).items() if key != TRIGGER_TIME}
     annotations = own_annotations if template.annotations is None else dict(template.annotations)
     has_content = (present.get("endpoints") or []) == endpoints and _fits(present, wanted)

@@ -103,6 +103,7 @@ class ZoneHints:
                 obstacles[kind] = str(why)
             after = self._lent.get(kind)
             if before is not None and after is not None:
+                # `^` finds the pods that are in only one of the two mappings, or have another zone in each.
                 self.changed.update(pod for pod, _ in before.items() ^ after.items())
             elif before != after:  # the hints are turned on or off
                 self.changed.update(places.select(lambda place: place.is_ready))
@@ -140,6 +141,7 @@ def _shares(count: int, capacities: Mapping[str, int]) -> dict[str, float]:
         raise NoHints(f"Insufficient number of endpoints {sizes}")
     total = sum(capacities.values())
     exact = {zone: count * cpu / total for zone, cpu in capacities.items()}
+    # With fewer endpoints than this, those of a zone would be overloaded by more than OVERLOAD_MAX.
     least = {zone: math.ceil(share / (1 + OVERLOAD_MAX)) for zone, share in exact.items()}
     if sum(least.values()) > count:
         why = "Unable to allocate minimum required endpoints to each zone without exceeding overload threshold"
@@ -159,6 +161,7 @@ def _transfers(shares: Mapping[str, float], present: Mapping[str, int]) -> tuple
     while True:
         richest, neediest = max(surplus, key=surplus.__getitem__), min(surplus, key=surplus.__getitem__)
         spare, need = surplus[richest], -surplus[neediest]
+        # Stop when the imbalance is too small to be worth moving a whole endpoint.
         if min(spare, need) < 0.5 or max(spare, need) < 1.0:
             return giving, receiving
         giving[richest] = giving.get(richest, 0) + 1

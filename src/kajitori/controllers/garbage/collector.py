@@ -63,6 +63,7 @@ class GarbageCollector(Loop[Uid]):
         else:
             node = node_of(resource, obj)
             to_check = self.graph.put(node)
+            # An object whose owners all exist needs no check, which saves one for every new pod.
             if not node.deleting and self._is_held(node):
                 to_check.discard(node.uid)
         for uid in to_check:
@@ -176,6 +177,7 @@ class GarbageCollector(Loop[Uid]):
                 f"no kind {owner.kind} in {owner.api_version} is served: cannot determine whether the owner exists"
             )
         if resource.namespaced and not node.key.namespace:
+            # Such a reference can never be resolved, so the object is reported and kept.
             self._report_impossible_owner(node, owner)
             return False
         try:

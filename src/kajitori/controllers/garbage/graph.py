@@ -103,12 +103,14 @@ class Graph:
         to_check: set[Uid] = set()
         if old is None or old.owners != node.owners:
             self._relink(node, old)
+            # A new owner may be absent, and an owner in foreground deletion may no longer be blocked by this object.
             if node.owners:
                 to_check.add(node.uid)
             to_check |= self._waiting_owners([*node.owners, *(old.owners if old else ())])
         if node.waits_for_dependents or node.orphans_dependents:
             to_check.add(node.uid)
         if node.waits_for_dependents and not (old and old.waits_for_dependents):
+            # A foreground deletion has just begun, so the dependents must be deleted now.
             to_check |= self._dependents.get(node.uid, set())
         return to_check
 
@@ -185,6 +187,7 @@ def decide(obj: Object, absent: frozenset[Uid], graph: Graph) -> Verdict:
     if waiting_owners and dependents:
         # A dependent that is itself in foreground deletion may be part of a cycle, in which all would wait for ever.
         return Delete("Foreground", unblock=any(d.waits_for_dependents for d in dependents))
+    # An object's own finalizer decides what happens to its dependents.
     finalizers = obj["metadata"].get("finalizers") or ()
     if ORPHAN in finalizers:
         return Delete("Orphan")

@@ -50,12 +50,14 @@ class JobController(Controller):
             self.pods.forget(key)
             return None
         pods = await self.pods.claim(job, finalizer=FINALIZER)
+        # A new Job with the same name must not inherit the backoff of its predecessor.
         remembered_uid, past_failures = self._failures.get(key, ("", None))
         try:
             todo = plan(job, pods, self.clock.now(), past_failures if remembered_uid == uid_of(job) else None)
         except indexes.TooManyIndexes as rejection:
             self.events.event(job, "Warning", "TooManyIndexes", str(rejection))
             return None
+        # A round that only creates pods skips the status write, because the next round follows at once and writes it.
         only_creates = bool(todo.create) and not (todo.release or todo.drop or todo.events)
         if not only_creates:
             # The status is written first: a pod may lose its finalizer only after its uid has been recorded.
@@ -73,6 +75,7 @@ class JobController(Controller):
         error = error or create_error
         if error is not None:
             if only_creates:
+                # The next round now waits for a backoff, so write the status that was skipped.
                 await self._write(key, job, todo.status, todo.failures)
             raise error
         if todo.create or todo.drop:

@@ -79,6 +79,7 @@ def plan(job: Object, pods: JobPods, now_s: float, past: Failures | None = None)
     end = _end(job, status, count, pods, now_s)
     if end is None:
         _run(job, pods, count, now_s, result)
+        # Completion is judged by the pods that will run after this round's creations and deletions.
         if _is_complete(job, count, len(pods.active) + len(result.create) - len(result.drop)):
             end = End(fails=False, reason="CompletionsReached", message=COMPLETED)
         else:
@@ -99,6 +100,7 @@ def _stop(job: Object, pods: JobPods, count: Count, end: End, result: Plan) -> b
     running = [pod for name, pod in pods.active.items() if name not in dropped]
     tracked = track(job, [*pods.unreleased.values(), *running], result.status, count, ending=True, failing=end.fails)
     released = set(map(name_of, tracked.release))
+    # A running pod that loses its finalizer now is dropped. The others are deleted, and counted in a later round.
     result.drop += [pod for pod in running if name_of(pod) in released]
     result.delete = [pod for pod in running if name_of(pod) not in released]
     result.release = [pod for pod in tracked.release if name_of(pod) not in pods.active]
@@ -133,6 +135,7 @@ def _failure(job: Object, status: Object, count: Count, pods: JobPods, now_s: fl
     if count.fatal:
         return "PodFailurePolicy", count.fatal
     limit = spec.get("backoffLimit", 6)
+    # With OnFailure, containers restart inside their pod, so the restarts count against the limit too.
     restarted = pods.restarts if spec["template"]["spec"].get("restartPolicy") == "OnFailure" else 0
     if count.failed > limit or (restarted > 0 and restarted >= limit):
         return "BackoffLimitExceeded", "Job has reached the specified backoff limit"
@@ -142,6 +145,7 @@ def _failure(job: Object, status: Object, count: Count, pods: JobPods, now_s: fl
     most = spec.get("maxFailedIndexes")
     if most is not None and len(count.failed_indexes) > most:
         return "MaxFailedIndexesExceeded", "Job has exceeded the specified maximal number of failed indexes"
+    # Failed indexes fail the Job only when every index has finished.
     if count.failed_indexes and len(count.failed_indexes | count.done) >= (completions_of(job) or 0):
         return "FailedIndexes", "Job has failed indexes"
     return None
@@ -168,10 +172,12 @@ def _run(job: Object, pods: JobPods, count: Count, now_s: float, result: Plan) -
     result.drop = _surplus(job, pods, count, active - wanted)[:WRITES_PER_ROUND_MAX]
     if result.drop:
         return
+    # With podReplacementPolicy Failed, a terminating pod keeps its place until it has ended.
     not_yet_replaced = pods.terminating.values() if replaces_failed_only(job) else ()
     missing = min(wanted - active - len(not_yet_replaced), WRITES_PER_ROUND_MAX)
     if missing <= 0:
         return
+    # With backoffLimitPerIndex, each index has its own backoff, which `_create_indexes` applies.
     per_index = job["spec"].get("backoffLimitPerIndex") is not None
     wait = 0.0 if per_index else count.failures.wait_s(now_s)
     if wait > 0:
@@ -195,6 +201,7 @@ def _surplus(job: Object, pods: JobPods, count: Count, least: int) -> list[Objec
     if is_indexed(job):
         finished_indexes, total = count.done | count.failed_indexes, completions_of(job) or 0
         kept: dict[int, Object] = {}
+        # The pods with the most progress come first here, so that of two with one index the better one is kept.
         for pod in reversed(candidates):
             index = index_of(pod)
             if index is None or index >= total or index in finished_indexes or index in kept:
@@ -307,6 +314,7 @@ def _set(status: Object, kind: str, value: str, reason: str, message: str, now_s
         "lastTransitionTime": now,
     }
     conditions = list(status.get("conditions") or ())
+    # The condition replaces the one of its type at the same position, or else is appended.
     place = next((i for i, condition in enumerate(conditions) if condition["type"] == kind), len(conditions))
     present = conditions[place] if place < len(conditions) else {}
     if (present.get("status"), present.get("reason"), present.get("message")) != (value, reason, message):

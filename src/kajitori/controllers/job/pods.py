@@ -42,6 +42,7 @@ def make_pod(job: Object, index: int | None, predecessor: Object | None = None) 
     meta["annotations"][INDEX_ANNOTATION] = meta["labels"][INDEX_ANNOTATION] = str(index)
     if job["spec"].get("backoffLimitPerIndex") is not None:
         meta["annotations"] |= _failure_counts(job, predecessor)
+    # The Job's name is shortened here, or the server would cut the index off a long name.
     suffix = f"-{index}-"
     meta["generateName"] = f"{name_of(job)[: _PREFIX_LENGTH_MAX - len(suffix)]}{suffix}"
     spec["hostname"] = f"{name_of(job)}-{index}"[-_HOSTNAME_LENGTH_MAX:]
@@ -119,6 +120,7 @@ def finished_at_s(pod: Object) -> float:
         return parse_timestamp(ready["lastTransitionTime"])
     meta = pod["metadata"]
     if is_deleting(pod):
+        # `deletionTimestamp` is the end of the grace period, not the time of the request.
         return parse_timestamp(meta["deletionTimestamp"]) - (meta.get("deletionGracePeriodSeconds") or 0)
     return parse_timestamp(meta["creationTimestamp"])
 

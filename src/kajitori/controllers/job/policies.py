@@ -46,6 +46,7 @@ def _match_exit_codes(requirement: Object, pod: Object) -> str:
         terminated = (container.get("state") or {}).get("terminated")
         if not terminated or terminated["exitCode"] == 0:
             continue
+        # With the operator In, the exit code must be among the values; with NotIn, it must not.
         if (terminated["exitCode"] in values) == (requirement["operator"] == "In"):
             code = terminated["exitCode"]
             return f"Container {container['name']} for pod {key_of(pod)} failed with exit code {code}"

@@ -75,6 +75,7 @@ def observe(job: Object, pods: JobPods, past: Failures | None) -> Count:
     succeeded = [pod for pod in unrecorded if phase(pod) == "Succeeded"]
     failed = [pod for pod in unrecorded if phase(pod) != "Succeeded" and has_failed(job, pod)]
     if past is None:
+        # Newly ended pods are left out here, because `past.after` adds them below.
         known = {uid_of(pod) for pod in unrecorded}
         before = [pod for pod in pods.all.values() if uid_of(pod) not in known]
         past = Failures().after(
@@ -85,6 +86,7 @@ def observe(job: Object, pods: JobPods, past: Failures | None) -> Count:
     succeeded_in_status = (status.get("succeeded") or 0) + len(uncounted.get("succeeded") or ())
     failed_in_status = (status.get("failed") or 0) + len(uncounted.get("failed") or ())
     return Count(
+        # An Indexed Job counts indexes, so that two successful pods with one index count once.
         succeeded=len(done) if is_indexed(job) else succeeded_in_status + len(succeeded),
         failed=failed_in_status + sum(verdict.action != IGNORE for verdict in verdicts),
         done=done,
@@ -114,6 +116,7 @@ def _indexes(job: Object, countable: Sequence[Object]) -> tuple[frozenset[int], 
     if job["spec"].get("backoffLimitPerIndex") is not None:
         failed = indexes.parse(status.get("failedIndexes") or "", total)
         failed |= {i for pod in countable if _fails_index(job, pod) and (i := index_of(pod)) is not None}
+    # An index that has succeeded does not count as failed, whatever its other pods did.
     return frozenset(done), frozenset(failed - done)
 
 
@@ -173,6 +176,7 @@ def track(job: Object, pods: Sequence[Object], status: Object, count: Count, *, 
         still_uncounted[outcome] = [uid for uid in before if uid in with_finalizer]
         status[outcome] = (status.get(outcome) or 0) + len(before) - len(still_uncounted[outcome])
     recorded = {*still_uncounted["succeeded"], *still_uncounted["failed"]}
+    # These failed pods keep their finalizer until their replacements exist; see `Count.held`.
     kept = {uid_of(pod) for pod in count.held.values()}
     release: list[Object] = []
     complete = True
@@ -183,6 +187,7 @@ def track(job: Object, pods: Sequence[Object], status: Object, count: Count, *, 
         is_due = ending or phase(pod) == "Succeeded" or (failed and uid not in kept)
         if not is_due:
             continue
+        # A uid that is already recorded must not be added again, or the pod would count twice.
         outcome = _outcome(job, pod, failed=failed or failing) if uid not in recorded else ""
         if len(release) >= UNCOUNTED_MAX:
             complete = False

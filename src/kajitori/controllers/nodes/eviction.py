@@ -166,6 +166,7 @@ class TaintEvictionController(Controller):
     async def reconcile(self, key: ObjectKey) -> float | None:
         pod = self.pods.get(key)
         recorded = self._tainted_since.get(key)
+        # A record with another uid is that of an earlier pod with this name.
         if pod is None or (recorded is not None and recorded.uid != uid_of(pod)):
             self._cancel(key)
         node = self.nodes.get(ObjectKey("", node_name(pod))) if pod is not None else None
@@ -182,6 +183,7 @@ class TaintEvictionController(Controller):
         elif tainted.pod_toleration_s is not None:  # an eviction that is scheduled keeps its time
             toleration_s = tainted.pod_toleration_s
         due_s = tainted.since_s + max(toleration_s, self._replacements.pause_s(pod, tainted))
+        # None means that no eviction is scheduled, so that `_cancel` records no event for an immediate one.
         self._tainted_since[key] = tainted._replace(pod_toleration_s=toleration_s or None)
         if due_s > now_s:
             return due_s - now_s

@@ -75,6 +75,7 @@ def taints_for(node: Object, *, evicting: bool, now_s: float) -> list[Object]:
     if evicting:
         wanted += [(key, "NoExecute") for key in _keys(node) if key in _NO_EXECUTE]
     present = node["spec"].get("taints") or []
+    # Taints that are still wanted are kept as they are, so that their `timeAdded` stays.
     kept = [t for t in present if not _is_ours(t) or (t["key"], t["effect"]) in wanted]
     known = {(t["key"], t["effect"]) for t in kept}
     added = timestamp(now_s)

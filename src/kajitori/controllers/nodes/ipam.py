@@ -51,6 +51,7 @@ class Ranges:
         network = ip_network(cidr, strict=False)
         if network.version != self._whole.version or not network.overlaps(self._whole):
             return range(0)
+        # `start` and `end` are offsets in the cluster's network, to which a larger network is clipped.
         start = max(0, int(network.network_address) - int(self._whole.network_address))
         end = int(network.broadcast_address) - int(self._whole.network_address)
         return range(start // self._size, min(end, self._whole.num_addresses - 1) // self._size + 1)
@@ -104,6 +105,7 @@ class NodeIpamController(Controller):
             return None
         free = [ranges.free() for ranges in self._ranges]
         cidrs = [cidr for cidr in free if cidr is not None]
+        # A node needs a network of every address family, and `podCIDRs` cannot be changed later.
         if len(cidrs) < len(free):
             message = f"Node {name_of(node)} status is now: CIDRNotAvailable"
             self.events.event(node, "Normal", "CIDRNotAvailable", message)

@@ -105,6 +105,7 @@ class NodeLifecycleController(Controller):
         if node is None:
             return None
         now_s, grace_s = self.clock.monotonic(), self._grace_s(node)
+        # A node that is seen for the first time gets a full grace period.
         silence_s = now_s - self._seen_s.setdefault(key.name, now_s)
         probe_after_s = max(0.0, grace_s - SUSPICION_S)
         if silence_s >= probe_after_s:

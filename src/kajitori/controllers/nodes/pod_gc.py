@@ -103,6 +103,7 @@ class PodGarbageCollector(Controller):
         elif self._node(node) is None:
             return await self._remove_orphan(pod, node)
         else:
+            # The node exists, so a later absence starts a new quarantine.
             self._missing_since_s.pop(node, None)
             if is_deleting(pod) and self._is_out_of_service(node):
                 await self._remove(pod, "out-of-service")
@@ -114,6 +115,7 @@ class PodGarbageCollector(Controller):
         left_s = self._missing_since_s.setdefault(node, now_s) + QUARANTINE_S - now_s
         if left_s > 0:
             return left_s
+        # The cache may be stale, so only the server's NotFound permits the deletion.
         try:
             await self.client.get(NODE, node)
         except NotFound:
@@ -136,6 +138,7 @@ class PodGarbageCollector(Controller):
             status = with_condition(pod, condition) if condition else status_of(pod)
             seen = pod["metadata"].get("generation", 0)
             pod = await self.writes.update_status(POD, pod, status | {"phase": "Failed", "observedGeneration": seen})
+        # No kubelet will confirm the deletion, so there is no grace period.
         await self.writes.delete(POD, pod, grace_period_s=0)
         self._deleted.add(namespace_of(pod), why)
 

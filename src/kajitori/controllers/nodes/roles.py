@@ -32,6 +32,7 @@ def options_patch(node: Object, labels: Mapping[str, str], taints: Sequence[Mapp
     metadata = {
         "resourceVersion": node["metadata"]["resourceVersion"],
         "annotations": {APPLIED: " ".join(wanted) or None},
+        # In a merge patch, None removes a label that only the earlier options had.
         "labels": {key: labels.get(key) for key, effect in owned if not effect},
     }
     return {"metadata": metadata, "spec": {"taints": [*kept, *taints] or None}}

@@ -115,6 +115,7 @@ class EvictionQueue:
         if rate <= 0:
             return math.inf
         position = next(position for position, other in enumerate(self._waiting) if other == name)
+        # One node may be tainted every `1 / rate` seconds, and each node ahead in the queue needs such an interval.
         wait_s = max(0.0, self._last_s + 1 / rate - now_s) + position / rate
         if wait_s <= 0:
             del self._waiting[name]

@@ -51,6 +51,7 @@ class SnapshotLoop(Controller):
             self.queue.add(key_of(obj))
 
     async def reconcile(self, key: ObjectKey) -> float | None:
+        # Until all snapshot kinds are listed, an object that exists may seem missing. Retry only if the kind is served.
         if not self.catalog.is_complete:
             return _LISTED_S if self.context.kinds.cached(self.kind) is not None else None
         obj = self.catalog.get(self.kind, key.name, key.namespace)
@@ -84,6 +85,7 @@ class SnapshotLoop(Controller):
         An error that another controller wrote is not replaced, because the two would overwrite each other forever.
         """
         status, message = status_of(obj), f"{ERROR_PREFIX}{problem}"
+        # Without an error, `present` is the bare prefix, so that it counts as this controller's own below.
         present = (status.get("error") or {}).get("message") or ERROR_PREFIX
         if present == message:
             return

@@ -85,12 +85,14 @@ class SnapshotBinder(SnapshotLoop):
         """Whether the snapshot is of a local-path volume. Any other belongs to its CSI driver's controller."""
         if content is not None:
             return bool(content["spec"]["driver"] == local_path.PROVISIONER)
+        # The finalizer marks the snapshot as ours even after its claim and content are gone.
         if FINALIZER in finalizers_of(snapshot):
             return True
         claim = self._claim_of(snapshot)
         if (volume := self.catalog.volume_of(claim)) is not None:
             return local_path.is_local_path(volume)
         if claim is not None:
+            # The claim has no volume yet, so its class decides.
             storage_class = self.storage_classes.get(ObjectKey("", class_of(claim))) or {}
             return storage_class.get("provisioner") == local_path.PROVISIONER
         return False
@@ -113,13 +115,17 @@ class SnapshotBinder(SnapshotLoop):
 
         The built-in class is created when it is first needed. Raises Problem.
         """
+        # The caller found no content. One may be created only for a new snapshot of a claim: an imported snapshot has
+        # nothing to copy, and a second copy for a bound one would silently hold newer data.
         if not _by_claim(snapshot) or _bound_name(snapshot):
             raise Problem(f"VolumeSnapshotContent {snapshots.content_name(snapshot)} is missing")
         named = snapshot["spec"].get("volumeSnapshotClassName")
         ours = [each for each in self.catalog.all(SNAPSHOT_CLASS) if each["driver"] == local_path.PROVISIONER]
         defaults = [name_of(c) for c in ours if annotations_of(c).get(snapshots.DEFAULT_CLASS_ANNOTATION) == "true"]
+        # The built-in class is needed if the snapshot names it, or names no class while there is no default.
         needs_builtin_class = named == local_path.CLASS or not (named or defaults)
         if needs_builtin_class and self.catalog.get(SNAPSHOT_CLASS, local_path.CLASS) is None:
+            # It is marked as the default only if no other class is, because two defaults are an error.
             metadata = {"name": local_path.CLASS} if defaults else _DEFAULT_CLASS["metadata"]
             await self.writes.create(SNAPSHOT_CLASS, _typed(SNAPSHOT_CLASS.kind, _DEFAULT_CLASS, metadata=metadata))
             defaults = defaults or [local_path.CLASS]
@@ -159,6 +165,7 @@ class SnapshotBinder(SnapshotLoop):
         """Bind a content that an administrator created to its snapshot, and return it. Raises Problem."""
         if snapshots.is_bound(snapshot, content):
             return content
+        # A content is free if it imports an existing copy, and no snapshot's uid has been written into it.
         is_free = not content["spec"]["volumeSnapshotRef"].get("uid") and "snapshotHandle" in content["spec"]["source"]
         if not is_free or snapshots.snapshot_key(content) != key_of(snapshot):
             fix = "an administrator can create another content with its snapshotHandle"
@@ -180,6 +187,7 @@ class SnapshotBinder(SnapshotLoop):
         if content_status.get("error"):
             status["error"] = content_status["error"]
         if is_ready and (data := self.catalog.volume(data_name(content))) is not None:
+            # A content has its creation time in nanoseconds.
             status.setdefault("creationTime", timestamp(content_status.get("creationTime", 0) // 10**9))
             status.setdefault("restoreSize", data["spec"]["capacity"]["storage"])
         if status == snapshot.get("status"):
@@ -200,6 +208,7 @@ class SnapshotBinder(SnapshotLoop):
         elif content is None or content["spec"]["deletionPolicy"] != "Delete":
             await self.release(SNAPSHOT, snapshot)
         elif not is_deleting(content):
+            # The snapshot keeps its finalizer until the content is gone, which requeues it.
             await self.writes.delete(SNAPSHOT_CONTENT, content)
 
 

@@ -58,6 +58,7 @@ class SnapshotContents(SnapshotLoop):
         if obj["spec"]["driver"] != local_path.PROVISIONER:
             return None
         data = self.catalog.volume(data_name(obj))
+        # A volume that merely has the name is not this content's data, and must not be exposed or deleted.
         if data is not None and not local_path.is_snapshot(data):
             data = None
         if is_deleting(obj):
@@ -79,10 +80,12 @@ class SnapshotContents(SnapshotLoop):
         second time.
         """
         handle = content["spec"]["source"].get("volumeHandle")
+        # A content with a `snapshotHandle` refers to an existing copy, and that is missing.
         if not handle or status_of(content).get("snapshotHandle"):
             raise Problem(f'the snapshot "{data_name(content)}" does not exist: see `kubectl get pv`')
         source, snapshot = self.catalog.volume(handle), snapshots.snapshot_key(content)
         namespace = ((source or {}).get("spec", {}).get("claimRef") or {}).get("namespace")
+        # The namespace is checked so that a snapshot cannot copy the data of another namespace.
         if source is None or not local_path.is_local_path(source) or namespace != snapshot.namespace:
             raise Problem(f'"{handle}" is not a volume of this provisioner in namespace {snapshot.namespace}')
         if is_deleting(source):
@@ -123,6 +126,7 @@ class SnapshotContents(SnapshotLoop):
             await self.protect(PERSISTENT_VOLUME, data)
         annotations = annotations_of(data)
         status: Object = {"readyToUse": False}
+        # The volume has this annotation until the copy is complete.
         if local_path.NEW_ANNOTATION not in annotations:
             status = {
                 "readyToUse": True,
@@ -153,9 +157,11 @@ class SnapshotContents(SnapshotLoop):
         sharing = self.catalog.find(SNAPSHOT_CONTENT, _by_volume, data_name(content))
         if data is not None and not any(map(self._holds_data, sharing)):
             if self.catalog.is_being_copied(data):
+                # A volume is still being restored from the data. Its change requeues this content.
                 return
             await self.release(PERSISTENT_VOLUME, data)
             is_retained = any(each["spec"]["deletionPolicy"] == "Retain" for each in sharing)
+            # An incomplete copy is useless, so it is deleted even with the policy Retain.
             if not is_retained or local_path.NEW_ANNOTATION in annotations_of(data):
                 await self.writes.delete(PERSISTENT_VOLUME, data)
         await self.release(SNAPSHOT_CONTENT, content)

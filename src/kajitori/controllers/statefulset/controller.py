@@ -66,16 +66,19 @@ class StatefulSetController(Controller):
         update, collisions = await self.history.current(statefulset, selector_of(statefulset))
         past = {name_of(r): r for r in self.history.of(statefulset)} | {name_of(update): update}
         current = status_of(statefulset).get("currentRevision") or ""
+        # If the status names no existing revision, as in a new set, the pods have no older template to keep.
         revisions = Revisions(current if current in past else name_of(update), name_of(update))
         actions = plan(statefulset, members, revisions)
         # Update the claims before deleting pods: with `whenScaled: Delete`, a surplus pod must first become the owner
         # of its claims, or they would not be deleted with it.
         await self._check_changed_pods(statefulset, members)
         error = await self._carry_out(statefulset, actions, past)
+        # Read the pods again, so that the status counts those that were just created and deleted.
         members = self.pods.of(statefulset)
         available_in_s = self.pods.next_available_s(key)
         status = next_status(statefulset, members, revisions, collisions)
         await self.writes.update_status(STATEFUL_SET, statefulset, status)
+        # A failed write is raised only now, so that the status reports those that succeeded.
         if error is not None:
             raise error
         used = {pod.revision or "" for pod in members.states.states()}
@@ -107,6 +110,7 @@ class StatefulSetController(Controller):
             await self._ensure_claims(statefulset, action.ordinal)
             await self.writes.create(POD, identity.make_pod(statefulset, template, action.revision, action.ordinal))
         except AlreadyExists:
+            # The cache was behind. The retry will see the pod, so this needs no warning.
             raise
         except Exception as error:
             if not is_namespace_terminating(error):
@@ -132,6 +136,7 @@ class StatefulSetController(Controller):
         try:
             await self.writes.create(PERSISTENT_VOLUME_CLAIM, wanted)
         except AlreadyExists:
+            # The cache was behind. The retry will see the claim, so this needs no warning.
             raise
         except Exception as error:
             if not is_namespace_terminating(error):

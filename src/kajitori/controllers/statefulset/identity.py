@@ -93,6 +93,7 @@ def make_claims(statefulset: Object, ordinal: int) -> list[Object]:
                 "metadata": {
                     "name": claim_name(statefulset, template, ordinal),
                     "namespace": namespace_of(statefulset),
+                    # The selector's labels let `_claiming` in the controller find the set from its claim.
                     "labels": {**(meta.get("labels") or {}), **selector},
                     "annotations": dict(meta.get("annotations") or {}),
                 },
@@ -110,6 +111,7 @@ def claim_owners(statefulset: Object, claim: Object, pod: Object | None, *, cond
     """
     policy = statefulset["spec"].get("persistentVolumeClaimRetentionPolicy") or {}
     present = list(claim["metadata"].get("ownerReferences") or ())
+    # `ours` maps the group, kind and name of the set and the pod to their present uids.
     ours = {("apps", "StatefulSet", name_of(statefulset)): uid_of(statefulset)}
     if pod is not None:
         ours["", "Pod", name_of(pod)] = uid_of(pod)

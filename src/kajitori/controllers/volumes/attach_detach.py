@@ -104,6 +104,8 @@ class AttachDetachController(Controller):
         unwanted_s = self._unwanted_s(volume, attachments.keys() - pods.keys())
         seen = Observed(volume, any(map(is_exclusive, persistent)), pods, attachments, nodes, unwanted_s)
         todo = plan(seen)
+        # Update `volumesAttached` where it differs from the plan. This comes first, so that a kubelet does not begin to
+        # mount a volume that is being detached.
         for name in sorted(listed_on ^ todo.attached):
             await self._list(name, volume, is_attached=name in todo.attached)
         for name, is_forced in todo.detach.items():
@@ -141,6 +143,7 @@ class AttachDetachController(Controller):
         for pod in self.pods.by_index(BY_CLAIM, f"{namespace_of(claim)}/{name_of(claim)}"):
             node = self.nodes.get(ObjectKey("", pod["spec"]["nodeName"]))
             entries = (entry for entry, name in claims_of(pod) if name == name_of(claim))
+            # The claim of an ephemeral volume may be used only by the pod that owns it.
             may_use = any("ephemeral" not in entry or owner == uid_of(pod) for entry in entries)
             if may_use and node is not None and csi.MANAGED_ANNOTATION in annotations_of(node):
                 yield pod
@@ -170,6 +173,7 @@ class AttachDetachController(Controller):
 
     async def _list(self, node_name: str, volume: VolumeId, *, is_attached: bool) -> None:
         """Add the volume to the Node's `volumesAttached`, or remove it."""
+        # The patch replaces the whole list, so the workers for different volumes would conflict on one node.
         async with self._node_locks.setdefault(node_name, asyncio.Lock()):
             if (node := self.nodes.get(ObjectKey("", node_name))) is None:
                 return
@@ -195,6 +199,7 @@ def _claims_of_scheduled(pod: Object) -> list[str]:
     """The claims that the containers of a scheduled, unfinished pod use."""
     if not pod["spec"].get("nodeName") or not (claims := list(claims_of(pod))) or _is_terminated(pod):
         return []
+    # The names of the volumes that containers mount or use as devices.
     used = set().union(*used_volumes(pod))
     return sorted({f"{namespace_of(pod)}/{name}" for entry, name in claims if entry["name"] in used})
 

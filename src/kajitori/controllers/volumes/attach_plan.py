@@ -46,6 +46,7 @@ def plan(seen: Observed) -> Plan:
         node = seen.nodes.get(name)
         if name not in seen.pods:
             left_s = UNMOUNT_TIMEOUT_S - seen.unwanted_s[name]
+            # Do not wait for the unmount on a node that is gone, out of service, or unready beyond the timeout.
             is_forced = node is None or _is_out_of_service(node) or (left_s <= 0 and not condition_is(node, "Ready"))
             if is_forced or seen.volume.unique_name not in names_in_use(node or {}):
                 result.detach[name] = is_forced
@@ -55,6 +56,7 @@ def plan(seen: Observed) -> Plan:
         if status_of(attachment).get("attached"):
             result.attached.add(name)
     for name in sorted(seen.pods.keys() - seen.attachments.keys()):
+        # Even an attachment that is being deleted, or is only planned, blocks an exclusive volume.
         is_taken = seen.is_exclusive and bool(seen.attachments or result.attach)
         (result.blocked if is_taken else result.attach).append(name)
     return result

@@ -107,6 +107,7 @@ class ClaimBinder(Controller):
 
     async def reconcile(self, key: ObjectKey) -> float | None:
         if key.namespace == CLASSES:
+            # This key stands for all unbound claims of a class, in which a volume has become available.
             for looking in self.claims.by_index(BY_CLASS, key.name):
                 if self._free_volume(looking) is not None:
                     await self.reconcile_once(key_of(looking))
@@ -121,6 +122,7 @@ class ClaimBinder(Controller):
             await self._bind_named(claim)
         elif not is_deleting(claim):
             await self._find_volume(claim)
+        # Requeue to repeat the event of a claim that is still pending, before the API server expires it.
         return REMINDED_S
 
     async def _keep_bound(self, claim: Object) -> None:
@@ -131,6 +133,7 @@ class ClaimBinder(Controller):
             what = "its PersistentVolume" if name else "reference to PersistentVolume"
             await self._lose(claim, "ClaimLost", f"Bound claim has lost {what}. Data on the volume is lost!")
         elif (volume["spec"].get("claimRef") or {"uid": uid_of(claim)}).get("uid") == uid_of(claim):
+            # The volume refers to this claim, or has lost its `claimRef`, which `_bind` restores.
             await self._bind(claim, volume)
         else:
             message = "Two claims are bound to the same volume, this one is bound incorrectly"
@@ -235,6 +238,7 @@ class ClaimBinder(Controller):
             "phase": "Bound",
             "accessModes": list(volume["spec"].get("accessModes") or ()),
         }
+        # The capacity is copied only at binding: during an expansion, the resizer decides when the claim shows it.
         if "capacity" not in status or status.get("phase") != status_of(claim).get("phase"):
             status["capacity"] = dict(volume["spec"].get("capacity") or {})
         attributes = volume["spec"].get("volumeAttributesClassName")
@@ -255,6 +259,7 @@ class ClaimBinder(Controller):
                 "uid": uid_of(claim),
                 "resourceVersion": claim["metadata"]["resourceVersion"],
             }
+            # A `claimRef` that a user has set does not get this annotation, so that it survives an unbinding.
             annotations = {} if ref else {ANNOTATION_BOUND_BY_CONTROLLER: "yes"}
             meta = {"annotations": annotations, "resourceVersion": volume["metadata"]["resourceVersion"]}
             volume = await self.writes.patch(PERSISTENT_VOLUME, volume, {"metadata": meta, "spec": {"claimRef": full}})

@@ -76,6 +76,7 @@ class EphemeralVolumeController(Controller):
             elif (controller_of(present) or {}).get("uid") != uid_of(pod):
                 message = f"PVC {key_of(present)} was not created for pod {key} (pod is not owner)"
                 self.events.event(pod, "Warning", "FailedBinding", message)
+                # Raising retries with backoff, until the other claim is gone.
                 raise AlreadyExists(message)
         return None
 

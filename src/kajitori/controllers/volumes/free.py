@@ -45,6 +45,7 @@ class FreeVolumes:
         wanted, by_modes = modes_of(claim), self._free.get(class_of(claim), {})
         for modes in sorted(filter(wanted.issubset, by_modes), key=lambda modes: (len(modes), sorted(modes))):
             entries = by_modes[modes]
+            # The entries are sorted by size and name, and "" sorts before every name.
             first_large_enough = bisect_left(entries, (quantity.parse(requested(claim)).nanos, ""))
             for index in range(first_large_enough, len(entries)):
                 _, name = entries[index]

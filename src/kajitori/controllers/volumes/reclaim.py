@@ -20,12 +20,15 @@ _WIPE_S_MIN, _WIPE_S_PER_GIB = 60, 30
 
 
 async def remove_directory(path: str) -> None:
-    """Remove a directory, but only below /tmp, as upstream does. Raises OSError.
+    """Delete the directory of a released hostPath volume, with everything in it. Raises OSError.
 
-    People who make a volume by hand rarely want its data to be deleted.
+    As upstream, it rejects a path outside /tmp with PermissionError, so that a volume that was created by hand cannot
+    cause the deletion of a machine's own data.
     """
     folder = Path(path)
+    # Resolve symlinks in the parent, which could lead out of /tmp. If the path itself is one, only the link is removed.
     parent = await asyncio.to_thread(folder.parent.resolve)
+    # The last condition rejects /tmp itself.
     if folder.name in ("", "..") or not (parent / folder.name).is_relative_to(_DELETED_BELOW) or parent == Path("/"):
         raise PermissionError(f"host_path deleter only supports /tmp/.+ but received provided {path}")
     await asyncio.to_thread(_remove, parent / folder.name)

@@ -46,6 +46,7 @@ class VolumeController(Controller):
             self._again_s.pop(key.name, None)
             return None
         ref = volume["spec"].get("claimRef")
+        # A `claimRef` without a uid only reserves the volume for a claim of that name.
         if not ref or not ref.get("uid"):
             await self._set_phase(volume, "Available")
             return None
@@ -55,6 +56,7 @@ class VolumeController(Controller):
         if claim["spec"].get("volumeName") == name_of(volume):
             await self._set_phase(volume, "Bound")
         elif claim["spec"].get("volumeName"):
+            # The claim was bound to another volume.
             return await self._give_back(volume)
         elif mode_of(claim) != mode_of(volume):
             self._report_mismatch(volume, claim)
@@ -128,6 +130,7 @@ class VolumeController(Controller):
         try:
             await remove_directory(volume["spec"]["hostPath"]["path"])
         except OSError as error:
+            # The first argument is a message if `remove_directory` rejected the path, and otherwise an errno.
             why = error.args[0] if isinstance(error.args[0], str) else f"{error.filename}: {error.strerror}"
             await self._fail(volume, "VolumeFailedDelete", why)
             return AGAIN_S
@@ -137,6 +140,7 @@ class VolumeController(Controller):
     async def _recycle(self, volume: Object) -> float | None:
         """Wipe the volume with a pod; each event of that pod wakes this controller."""
         pod = self.pods.get(recycler_key(volume))
+        # After a failed attempt, the next recycler pod is created only after a pause.
         wait_s = self._again_s.get(name_of(volume), 0) - self.clock.monotonic()
         if pod is None and wait_s > 0:
             return wait_s

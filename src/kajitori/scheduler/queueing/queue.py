@@ -198,6 +198,7 @@ class SchedulingQueue:
             self._known[pod.uid] = _QueuedPod(pod, self._next_order(pod), self._clock.monotonic())
             self._make_ready(pod.uid, "UnscheduledPodAdd")
             return
+        # Any update of a gated pod may open its gate, so it counts as a change.
         spec_changed = waiting.gated or waiting.pod.spec != pod.spec
         if waiting.wakes_on & Change.POD_CAME:
             # The pod's own labels matter only to plugins that look at the labels of pods.
@@ -286,6 +287,7 @@ class SchedulingQueue:
             return None
         self._dequeue(uid)
         self._release_successor(uid)
+        # Collect the changes during this attempt, so that `failed` can retry the pod if it has missed one.
         self._deciding, self._missed = uid, _NOTHING
         return self._known[uid].pod
 
@@ -309,6 +311,7 @@ class SchedulingQueue:
 
     def retry_after(self, pod: PodView, delay_s: float) -> None:
         """Retry a waiting pod after the delay, whatever it waits for. A later call replaces an earlier one."""
+        # This rejects NaN as well as infinity.
         if not delay_s < inf:
             raise ValueError(f"retry_after() got {delay_s!r}: pass a number of seconds")
         if pod.uid in self._known:
@@ -350,7 +353,7 @@ class SchedulingQueue:
             uid = heapq.heappop(self._backing_off).uid
             if uid in self._is_backing_off:
                 self._make_ready(uid, "PopFromBackoffQ")
-                if uid in self._is_ready:
+                if uid in self._is_ready:  # unless its gate has held it back
                     return uid
         return ""
 
@@ -455,6 +458,7 @@ class SchedulingQueue:
         self._group(uid, key)
         waiting = self._known[uid]
         has_timeout = self._unschedulable_max_s < inf
+        # A pod that no change can help needs no timeout, because it cannot have missed a wakeup.
         if waiting.wakes_on and has_timeout and self.times_out(waiting.rejected_by):
             retry = partial(self._retry, uid, "UnschedulableTimeout")
             self._timers[uid] = self._clock.call_later(self._unschedulable_max_s, retry)
@@ -464,12 +468,14 @@ class SchedulingQueue:
         self._dequeue(uid)
         waiting = self._known[uid]
         delay_s = waiting.not_before_s - self._clock.monotonic()
+        # With `keeps_order`, capacity that was freed since the last attempt ends the backoff, except after an error.
         is_capacity_freed = waiting.releases < self._releases and not waiting.errors
         if delay_s <= 0 or is_capacity_freed:
             self._make_ready(uid, event)
             return
         self.incoming["backoff", event] += 1
         self._timers[uid] = self._clock.call_later(delay_s, lambda: self._make_ready(uid, "BackoffComplete"))
+        # Only a pod without errors may be popped early, when no other pod is active.
         if not waiting.errors:
             self._is_backing_off.add(uid)
             self._push_backoff(uid, waiting)
@@ -486,12 +492,15 @@ class SchedulingQueue:
         """Make the pod active, unless its gate holds it back. `event` is the cause, for the metrics."""
         self._dequeue(uid)
         waiting = self._known[uid]
+        # The gate returns None if the pod may be tried, and otherwise the changes that may open it.
         gate_wakes_on = self._gate(waiting.pod)
         waiting.gated = gate_wakes_on is not None
         if gate_wakes_on is not None:
             waiting.wakes_on = gate_wakes_on
+            # This pod will not be tried. If its group has released it, the next pod must be released in its place.
             self._release_successor(uid)
-            self._mark_unschedulable(uid, uid)
+            # A gated pod waits in a group of its own, whose key is its uid.
+            self._mark_unschedulable(uid, key=uid)
             self.incoming["gated", event] += 1
             return
         self._is_ready.add(uid)

@@ -59,6 +59,7 @@ class QueueHints:
             # Either the reserved capacity is free now, or the nomination must stop keeping other pods away.
             return not (event.change & Change.POD_LEFT and self._is_evicting(nomination))
         concerned = [plugin for plugin in rejected_by if plugin.wakes_on & event.change]
+        # If none of the rejecting plugins can judge the event, assume that it helps: a lost wakeup is worse.
         return not concerned or any(self._is_helped(pod, plugin, event) for plugin in concerned)
 
     def _is_evicting(self, nomination: Nomination) -> bool:

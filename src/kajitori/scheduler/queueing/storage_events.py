@@ -20,6 +20,7 @@ class StorageEvents(Tracker):
 
     def object_changed(self, resource: Resource, old: Object | None, new: Object | None) -> Event | None:
         if resource is storage.VOLUME_ATTACHMENT:
+            # Only a deleted attachment helps: it frees one of the node's attachment slots.
             helps = new is None
         elif new is None:
             # A pod whose claim was deleted keeps the reason that it got when the deletion began.
