@@ -53,9 +53,12 @@ class BatchingWire:
     def request(
         self, method: str, target: str, body: bytes, headers: Mapping[str, str]
     ) -> Coroutine[Any, Any, WireResponse]:
+        """Send a request: in a batch if it is a small write that a batch can carry, and otherwise on its own."""
         is_wanted = method in METHODS and (self._all_writes or target.endswith("/binding"))
+        # A batch has one write per line, so a body must not contain a newline.
         fits = is_wanted and len(body) <= WRITE_BYTES_MAX and b"\n" not in body
         if fits and (path_match := write_path(target)) and self._clock.monotonic() >= self._no_batches_until_s:
+            # Writes are grouped by collection, but all bindings form one group.
             collection = "" if path_match["binding"] else path_match["collection"]
             return self._write_with_timeout(collection, method, target, body, headers)
         return self._wire.request(method, target, body, headers)
@@ -116,6 +119,7 @@ class BatchingWire:
                 task.add_done_callback(self._sending.pop)
 
     async def _send(self, batch: Sequence[_Write], headers: Mapping[str, str]) -> None:
+        """Send one batch, and give each write its response or the error. Cancelled writes are skipped."""
         body = b"\n".join([each.line for each in batch])
         try:
             responses = self._split(await self._wire.request("POST", PATH, body, headers), len(batch))

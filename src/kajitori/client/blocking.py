@@ -75,12 +75,14 @@ class BlockingClient:
 
     def kind(self, name: str, api_version: str = "") -> Kind:
         """Find a kind by its name, plural or short name, as kubectl does. Raises LookupError."""
+        # The kind of a new CRD appears in discovery only after a moment, so discovery is read until the deadline.
         deadline = time.monotonic() + _KIND_SERVED_WITHIN_S
         while True:
             if resource := named(name, (each for each in self._kinds if api_version in ("", each.api_version))):
                 return to_kind(resource)
             if time.monotonic() > deadline:
                 raise LookupError(f"the server has no kind {name}{f' in {api_version}' if api_version else ''}")
+            # The first read of discovery needs no pause.
             if self._kinds:
                 time.sleep(_POLL_INTERVAL_S)
             self.kinds()

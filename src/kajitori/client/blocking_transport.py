@@ -50,12 +50,14 @@ class _Session:
         return self._send(method, target, body, headers)
 
     def _send(self, method: str, target: str, body: bytes, headers: Headers) -> WireResponse:
+        """Send a request once, and read the whole response. After an error, the connection is closed."""
         connection = self.connection
         if connection.sock is not None and is_readable(connection.sock):
             connection.close()  # the server has closed it; the request opens it again
         try:
             connection.putrequest(method, target, skip_accept_encoding=True)
             for name, values in {**headers, "Content-Length": str(len(body))}.items():
+                # A header with several values, such as Impersonate-Group, is repeated for each.
                 for value in (values,) if isinstance(values, str) else values:
                     connection.putheader(name, value)
             connection.endheaders(body or None)
@@ -115,6 +117,7 @@ class BlockingTransport:
         if provider and provider.credential.expires_s <= time.time():
             provider.renew(provider.credential, time.time())
         credential = provider.credential if provider else None
+        # A renewed credential may have another client certificate, which needs a new connection.
         if key in self._sessions and self._sessions[key].credential is not credential:
             self._sessions.pop(key).connection.close()
         if key not in self._sessions:

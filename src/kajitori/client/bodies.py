@@ -16,6 +16,7 @@ async def read_body(connection: Connection, headers: Mapping[str, str], bytes_ma
             raise too_long
     if headers.get("content-encoding") != "gzip":
         return bytes(body)
+    # The 16 selects the gzip format. The output is limited too, because a small body can expand enormously.
     unpacker = zlib.decompressobj(zlib.MAX_WBITS | 16)
     try:
         whole = unpacker.decompress(body, bytes_max)

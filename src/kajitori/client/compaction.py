@@ -53,6 +53,8 @@ class Compactor:
         phase = status_of(obj).get("phase", "")
         same_owner = (kind, phase, owners[0]["uid"] if owners else "")
         any_owner = (kind, phase, "")
+        # The model is the last object in this phase with the same owner, such as a pod of the same ReplicaSet, or else
+        # with any owner.
         model = models.pop(same_owner, None) or models.get(any_owner) or {}
         if earlier is not None:
             model = {**earlier, "status": model.get("status")} if _is_new_phase(phase, earlier) else earlier
@@ -76,6 +78,7 @@ def _shared(new: Object, model: Object) -> Object:
 
     It is built again, because a decoded one is a third larger and has key strings of its own.
     """
+    # Start with the model's values, and replace those that differ.
     result = model.copy() if len(new) == len(model) else _fields(new, model)
     for key, other in result.items():
         try:

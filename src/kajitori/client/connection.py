@@ -104,6 +104,7 @@ class Connection(asyncio.Protocol):
                     await connection._greet()
                 return connection
         if address.proxy is not None:
+            # The tunnel is opened with asyncio's streams. This connection then takes over their transport.
             connection = cls(address)
             _, connection._tunnel = await open_streams(address)
             connection._tunnel.transport.set_protocol(connection)
@@ -130,6 +131,7 @@ class Connection(asyncio.Protocol):
         except BaseException:
             self.close()
             raise
+        # The greeting does not count, or the first real request would take this for a reused connection.
         self.requests = 0
 
     async def request(self, head: bytes, body: bytes) -> tuple[int, dict[str, str]]:
@@ -155,6 +157,7 @@ class Connection(asyncio.Protocol):
             await self._wait()
         chunk = self._chunks.popleft()
         self._buffered_bytes -= len(chunk)
+        # Reading was paused because the buffer was full. Resuming at half avoids a pause after every chunk.
         if self._paused and self._buffered_bytes < BUFFER_BYTES_MAX // 2 and self._transport is not None:
             self._paused = False
             self._transport.resume_reading()
@@ -167,6 +170,7 @@ class Connection(asyncio.Protocol):
 
     async def body(self) -> bytes:
         """The whole body. Raises Disconnected."""
+        # The usual case, a body that arrived in one chunk, needs no copy.
         if self._complete and len(self._chunks) == 1 and not self._paused:
             self._buffered_bytes = 0
             return self._chunks.pop()
@@ -194,6 +198,7 @@ class Connection(asyncio.Protocol):
             sockets.keep_alive(sock, *KEEPALIVE)
 
     def data_received(self, data: bytes) -> None:
+        """Parse bytes from the server, and wake the reader. The parser calls the `on_*` methods."""
         self.responded = True
         try:
             self._parser.feed_data(data)
@@ -230,6 +235,7 @@ class Connection(asyncio.Protocol):
             return
         self._headers_complete = True
         self._keep_alive = self._parser.should_keep_alive()
+        # Without one of these headers, the body ends when the server closes the connection.
         self._framed = "content-length" in self._headers or "transfer-encoding" in self._headers
 
     def on_body(self, body: bytes) -> None:

@@ -31,6 +31,7 @@ class Authorization:
         now_s = self._clock.monotonic()
         if self._file is not None and (not self._token or now_s - self._read_at_s >= TOKEN_FILE_AGE_S_MAX):
             try:
+                # If the file is empty or unreadable for a moment, the last token stays in use.
                 self._token = self._file.read_text().strip() or self._token
             except OSError as error:
                 if not self._token:

@@ -37,6 +37,7 @@ class Discovery:
 async def discover(client: Client) -> Discovery:
     """Read the kinds of all groups. Raises StatusError or Disconnected if not even the groups can be read."""
     core, groups = await asyncio.gather(_read(client, "/api"), _read(client, "/apis"))
+    # A server without aggregated discovery lists only the groups, and not their kinds.
     if groups.get("kind") != AGGREGATED:
         return await _discover_each(client, groups.get("groups") or (), {"v1": "/api/v1"})
     discovery = Discovery()
@@ -81,6 +82,7 @@ async def _discover_each(client: Client, groups: Iterable[Object], core_paths: d
 
 
 async def _read(client: Client, path: str) -> Object:
+    """Get a discovery document, in the aggregated form if the server has it. Raises StatusError, Disconnected."""
     status, headers, body = await client.raw("GET", path, headers={"Accept": f"{DISCOVERY},application/json"})
     if status != HTTPStatus.OK:
         raise error_of(WireResponse(status, headers, body))

@@ -75,6 +75,7 @@ class Correlator:
 
     def take(self, event: Occurrence) -> Series | None:
         """Count an occurrence, and return its series to be written; None if the rate limit drops the event."""
+        # The rate limit applies to each object and event type, whatever the reason.
         subject = (*(event.involved.get(k, "") for k in ("kind", "namespace", "name", "uid", "apiVersion")), event.type)
         key, message = self._combine((*subject, event.reason), event)
         series = self._series.use_or_make(

@@ -100,6 +100,7 @@ class EventRecorder:
             involved["fieldPath"] = field_path
         other = object_reference(related) if related else None
         event = Occurrence(involved, type_, reason, message, self._clock.now(), action, other, host)
+        # Events with an action are counted by the rules of events.k8s.io, and the others by those of core/v1.
         series = self._actions.take(event) if action else self._correlator.take(event)
         if series is not None:
             self._put(event, series)
@@ -136,6 +137,7 @@ class EventRecorder:
             await asyncio.wait([self._sender])
 
     async def _send_all(self) -> None:
+        """Write the queued events until none is left. A busy component pauses between batches."""
         while self._queue:
             batch = [self._queue.popitem(last=False) for _ in range(min(SENT_AT_ONCE, len(self._queue)))]
             if len(batch) == 1:

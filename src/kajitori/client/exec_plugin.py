@@ -28,6 +28,7 @@ def run_plugin(plugin: Section, cluster: Object) -> Credential:
     """
     plugin.only("apiVersion", "args", "command", "env", "installHint", "interactiveMode", "provideClusterInfo")
     command = plugin.text("command", required=True)
+    # A relative path starts at the kubeconfig's directory. A bare name is searched in PATH.
     if os.sep in command:
         command = str(plugin.file.parent.absolute() / command)
     mode = plugin.text("interactiveMode", one_of=("Never", "IfAvailable", "Always"))
@@ -63,6 +64,7 @@ def _parse_credential(document: Object, api_version: str) -> Credential:
     status = document["status"]
     token, certificate, key = (status.get(name) or "" for name in ("token", "clientCertificateData", "clientKeyData"))
     is_complete = (token or certificate) and bool(certificate) == bool(key)
+    # The token is sent in a header, so it must not contain a line break.
     if not is_complete or not token.isprintable() or document.get("apiVersion", api_version) != api_version:
         raise ValueError("not a usable credential")
     expires_s = parse_timestamp(expiry) if (expiry := status.get("expirationTimestamp")) else math.inf

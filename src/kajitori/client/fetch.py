@@ -59,6 +59,7 @@ def fetch_url_blocking(request: Fetch) -> bytes:
 
 
 async def _follow_redirects(request: Fetch) -> bytes:
+    """Send the request, follow its redirects, and return the body of the first response with status 200."""
     for _ in range(REDIRECTS_MAX):
         address, head = _prepare(request)
         connection = await Connection.open(address)
@@ -83,6 +84,7 @@ def _redirected(request: Fetch, status: int, url: str) -> Fetch:
         return replace(request, url=url, body=body)
     if body:
         raise ValueError(f"it redirects to {_shown(url)}, but the request's credentials are not for that server")
+    # Another server does not get the headers, because they may contain credentials.
     return replace(request, url=url, headers={}, body=b"")
 
 

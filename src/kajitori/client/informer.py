@@ -184,6 +184,7 @@ class Informer:
             except (StatusError, Disconnected) as error:
                 self._failures += 1
                 self._has_failed = True
+                # The server does not serve this API version of the kind, so the next attempt uses the other one.
                 if isinstance(error, NotFound) and self.other_version:
                     self.resource, self.other_version = self.other_version, self.resource
                 if _unknown_revision(error):
@@ -242,6 +243,7 @@ class Informer:
         return page.resource_version
 
     async def _page(self, token: str) -> ObjectList:
+        """Read one page of the list. Without a `trim` function, that page has all objects."""
         return await self._client.list(
             self.resource,
             self._namespace,
@@ -287,16 +289,19 @@ class Informer:
         finally:
             if had_event or self._clock.monotonic() - began_s >= SHORT_WATCH_S:
                 self._failures = 0
+            # After an error, a generator would keep its connection open until it is garbage collected.
             if hasattr(stream, "aclose"):
                 await cast(AsyncGenerator[WatchEvent, None], stream).aclose()
 
     def _apply_event(self, event: WatchEvent) -> None:
+        """Apply a watch event to the cache, and remember its resourceVersion, at which the next watch begins."""
         obj = event.object
         if event.type is WatchEventType.DELETED:
             self._remove(key_of(obj), obj)
         elif event.type is not WatchEventType.BOOKMARK:
             key, trim = key_of(obj), self._trim
             if isinstance(trim, Compactor):
+                # A Compactor also takes the cached version, so that the new one can share its unchanged parts.
                 self._put(key, trim(obj, self._store.get(key)))
             else:
                 self._put(key, trim(obj) if trim else obj)

@@ -48,6 +48,7 @@ def named(word: str, resources: Iterable[Resource]) -> Resource | None:
     """
     candidates = [each for each in resources if _matches(word, _names_of(each), each.api_version)]
     group = word.lower().partition(".")[2]
+    # False sorts before True, so this is the first candidate with exactly that group, or else the first of all.
     return min(candidates, key=lambda each: each.group != group, default=None)
 
 
@@ -89,6 +90,7 @@ def parse_resource_list(api_version: str, document: Mapping[str, Any]) -> Iterat
     """The kinds of an APIResourceList."""
     group, _, version = api_version.rpartition("/")
     rows = document.get("resources") or ()
+    # A subresource has a row of its own, with a name such as `pods/status`.
     subresources: dict[str, list[Subresource]] = {}
     for row in rows:
         plural, _, subresource = row["name"].partition("/")

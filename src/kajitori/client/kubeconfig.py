@@ -188,6 +188,7 @@ def _read(paths: Sequence[Path], context: str, overrides: Overrides, *, is_stati
 
 
 def _read_cluster(cluster: Section) -> ClusterAccess:
+    """Return the access to a kubeconfig's cluster, without credentials."""
     if not cluster.text("server"):
         raise cluster.error("server", "the cluster has no server; add its URL")
     access = ClusterAccess(
@@ -199,6 +200,7 @@ def _read_cluster(cluster: Section) -> ClusterAccess:
         disable_compression=cluster.flag("disable-compression"),
     )
     try:
+        # Called only to reject an invalid proxy URL now, with the name of its field.
         proxy_of(access)
     except ValueError as error:
         raise cluster.error("proxy-url", str(error)) from None
@@ -211,6 +213,7 @@ def _add_user(access: ClusterAccess, cluster: Section, user: Section, name: str)
     As in client-go, credentials are sent only over TLS, and those in the file take precedence over a plugin.
     """
     server = access.server if "://" in access.server else f"http://{access.server}"
+    # In `https://user@host/path`, the third part is `user@host`.
     if "@" in server.split("/")[2]:
         raise cluster.error("server", "has a user name: move it to the user's `username` and `password`")
     if not server.lower().startswith("https://"):
@@ -233,6 +236,7 @@ def _add_user(access: ClusterAccess, cluster: Section, user: Section, name: str)
 
 
 def _reject_conflicts(access: ClusterAccess, cluster: Section, user: Section) -> None:
+    """Raise BadConfiguration for credentials or TLS settings that cannot be used together or at all."""
     if access.insecure_skip_tls_verify and access.certificate_authority:
         raise cluster.error("insecure-skip-tls-verify", "conflicts with the certificate authority: remove one")
     if (access.token or access.token_file) and (access.username or access.password):
@@ -312,6 +316,7 @@ def _identity(user: Section, name: str) -> dict[str, Any]:
 
 
 def _impersonated(user: Section, name: str) -> Impersonation | None:
+    """Return the identity in a user's `as` fields, or None if there is none. Raises KubeconfigError."""
     extra = user.section("as-user-extra")
     values = tuple((key, extra.texts(key)) for key in extra.fields)
     impersonation = Impersonation(user.text("as"), user.text("as-uid"), user.texts("as-groups"), values)

@@ -121,6 +121,7 @@ class LeaderElection:
                 f"lease {self._namespace}/{self._name} was not renewed within {self._timing.renew_s:g} s: "
                 "another process may lead now"
             )
+        # Raises the error of `lead`, if it ended with one.
         work.result()
 
     async def _acquire(self, *, waits: bool) -> None:
@@ -132,6 +133,7 @@ class LeaderElection:
         while not await self._try_acquire_or_renew():
             if not waits and self._observed is not None and self._held_by_another():
                 spec = self._observed["spec"]
+                # A spec that has changed between two attempts shows that the holder is alive.
                 if previous_spec is not None and spec != previous_spec:
                     raise LeaseHeld(spec["holderIdentity"])
                 previous_spec = spec
@@ -189,6 +191,7 @@ class LeaderElection:
         spec = self._observed["spec"]
         if spec.get("holderIdentity") in (None, "", self._identity):
             return False
+        # The duration counts from our observation and not from `renewTime`, because the holder's clock may differ.
         valid_s = spec.get("leaseDurationSeconds") or 0
         return self._clock.monotonic() < self._observed_at_s + float(valid_s)
 

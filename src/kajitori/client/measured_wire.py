@@ -51,6 +51,7 @@ class MeasuredWire:
                 self._count("GET", str(status), began_s)
                 yield status, pieces
         finally:
+            # A stream is counted once, when its response begins. A later error does not count again.
             if not responded:
                 self._count("GET", "<error>", began_s)
 

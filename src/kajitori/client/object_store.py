@@ -42,13 +42,16 @@ class ObjectStore:
         return len(self._by_namespace.get(namespace, ()))
 
     def add_index(self, name: str, function: IndexFunction, only: Condition | None = None) -> None:
-        """Add an index, and fill it. `function` must return nothing for an object that fails `only`.
+        """Add an index, and fill it. `function` returns the values under which `by_index` finds an object.
+
+        `only` is a cheap test that saves work: `put` calls it once for all indexes that share it, and skips them if it
+        is false. It must not change the result, so `function` must return nothing for an object that fails it.
 
         Adding the same index again does nothing; another function under the same name is a ValueError.
         """
-        taken = self._functions.get(name)
-        if taken is not None:
-            if taken != function:
+        existing = self._functions.get(name)
+        if existing is not None:
+            if existing != function:
                 raise ValueError(f"index {name!r} exists with another function: choose another name")
             return
         self._functions[name] = function

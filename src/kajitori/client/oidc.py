@@ -31,6 +31,7 @@ def get_id_token(config: Section, user: str) -> Credential:
     if credential := _valid_token(config):
         return credential
     try:
+        # Read the file again under its lock, so that two programs do not both use the refresh token.
         with editing(config.file, adds_credentials=False) as document:
             entries = {each.get("name"): each for each in document["users"]}
             stored = entries[user]["user"]["auth-provider"]["config"]
@@ -48,11 +49,13 @@ def _valid_token(config: Section) -> Credential | None:
 
 
 def _parse_token(config: Section) -> Credential:
+    """Return the `id-token` with the expiry from its claims. Its signature is for the server to verify."""
     token = config.text("id-token").strip()
     try:
         if not token.isprintable():  # it is sent in a header
             raise ValueError("not a JWT")
         _, claims, _ = token.split(".")
+        # A JWT omits the base64 padding. Python needs it, and ignores any excess.
         return Credential(token, expires_s=orjson.loads(base64.urlsafe_b64decode(claims + "=="))["exp"] - EARLY_S)
     except _ERRORS:
         raise config.error("id-token", "is not a JWT with an expiry: log in again") from None

@@ -32,6 +32,7 @@ class Overrides:
     request_timeout_s: float = 0.0
 
     def apply_to_cluster(self, fields: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the fields of a kubeconfig's cluster, with the command line's flags applied."""
         given = {
             "server": self.server,
             "certificate-authority": _absolute(self.certificate_authority),
@@ -40,12 +41,14 @@ class Overrides:
             "proxy-url": self.proxy_url,
             "disable-compression": self.disable_compression,
         }
+        # A flag also drops the fields that would contradict it, such as the TLS name of the replaced server.
         dropped = ["tls-server-name"] if self.server else []
         if self.certificate_authority or self.insecure_skip_tls_verify:
             dropped += ["certificate-authority", "certificate-authority-data", "insecure-skip-tls-verify"]
         return _merge(fields, dropped, given)
 
     def apply_to_user(self, fields: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the fields of a kubeconfig's user, with the command line's flags applied."""
         extra: dict[str, list[str]] = {}
         for name, _, value in (each.partition("=") for each in self.as_user_extra):
             extra.setdefault(name, []).append(value)
@@ -61,6 +64,7 @@ class Overrides:
             "as-groups": list(self.as_groups),
             "as-user-extra": stored_extra | extra if isinstance(stored_extra, dict) else extra,
         }
+        # A file given by a flag also replaces the kubeconfig's inline `-data` field.
         return _merge(fields, [f"{name}-data" for name in ("client-certificate", "client-key") if given[name]], given)
 
 

@@ -70,8 +70,10 @@ class Proxy:
                 on_failure.callback(writer.transport.abort)
                 writer.write(self._connect_request(host, port))
                 response = _ConnectResponse()
+                # One byte at a time, because everything after the response's head belongs to the tunnel.
                 while not response.is_complete:
                     response.feed(await reader.read(1))
+            # The tunnel is open, so cancel the cleanup.
             on_failure.pop_all()
             return reader, writer
 
@@ -95,9 +97,11 @@ class Proxy:
                     on_failure.callback(stream.close)
                     stream.write(self._connect_request(host, port))
                     response = _ConnectResponse()
+                    # One byte at a time, because everything after the response's head belongs to the tunnel.
                     while not response.is_complete:
                         response.feed(stream.read(1))
             stream = stream.start_tls(name, tls) if tls else stream
+            # The tunnel is open, so cancel the cleanup.
             on_failure.pop_all()
         return cast(socket.socket, stream.socket)
 
@@ -154,6 +158,7 @@ def proxy_from_environment(server: str, environment: Mapping[str, str]) -> str:
 
     url = urlsplit(server)
     proxy, port = variable(f"{url.scheme}_proxy"), url.port or PORTS.get(url.scheme, 0)
+    # Loopback addresses never go through a proxy, as in Go.
     exceptions = ("127.0.0.0/8", "::1", *variable("no_proxy").lower().split(","))
     if not proxy or url.hostname == "localhost":
         return ""
@@ -167,6 +172,7 @@ def _matches(entry: str, host: str, port: int) -> bool:
 
     An entry is `*`, a CIDR, or an IP or a domain with an optional port. A leading dot means only subdomains.
     """
+    # Remove the port if it is the wanted one. An entry with another port keeps it, and so matches nothing below.
     if entry.count(":") == 1 or entry.startswith("["):
         entry = entry.removesuffix(f":{port}").strip("[]")
     if entry in ("", "*"):

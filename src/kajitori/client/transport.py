@@ -85,6 +85,7 @@ class Transport:
         connection, status, _ = await self._open_stream(target, headers or {})
         self._streams.add(connection)
         try:
+            # The transport may have been closed while this stream was being opened.
             self._check_open()
             yield status, connection.pieces()
         finally:
@@ -122,6 +123,7 @@ class Transport:
         return Disconnected(f"{self.address}: {method} {target}: no response within {self._settings.timeout_s:g} s")
 
     async def _request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> WireResponse:
+        """Send a request when a slot is free, read the whole response, and keep the connection for reuse."""
         async with self._slots:
             self._check_open()
             head = self._head(method, target, body, headers)

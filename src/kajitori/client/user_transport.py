@@ -42,6 +42,7 @@ class UserTransport(Transport):
             raise ValueError(f"a certificate or key for {access.server} is invalid ({error}): replace it") from error
 
     async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> WireResponse:
+        # A caller that sets Accept-Encoding itself gets the body as the server sent it.
         asks_for_gzip = not self.access.disable_compression and "accept-encoding" not in map(str.lower, headers)
         if asks_for_gzip:
             headers = {**headers, "Accept-Encoding": "gzip"}
@@ -54,6 +55,7 @@ class UserTransport(Transport):
         return self._decompress(response) if is_compressed else response
 
     async def _open_stream(self, target: str, headers: Mapping[str, str]) -> tuple[Connection, int, dict[str, str]]:
+        """Open a stream, with the same retries as `request`. The connection of each rejected attempt is closed."""
         for retries in range(RETRIES_MAX + 1):
             used = await self._update_credential()
             connection, status, response_headers = await super()._open_stream(target, headers)

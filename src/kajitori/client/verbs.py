@@ -71,6 +71,7 @@ class WireClient(Client):
         document = await self._call("GET", _path(resource, namespace), query)
         items = document.get("items") or []
         api_version, kind = resource.api_version, resource.kind
+        # The server omits the kind and apiVersion from the items of a built-in kind's list.
         for item in items:
             item.setdefault("apiVersion", api_version)
             item.setdefault("kind", kind)
@@ -236,6 +237,7 @@ def error_of(response: WireResponse) -> StatusError:
 
 
 def _event(document: Object, resource: Resource) -> WatchEvent:
+    """Convert a decoded line of a watch to an event. An ERROR event is raised as its StatusError."""
     obj = document["object"]
     if document["type"] == "ERROR":
         raise StatusError.from_status(obj)

@@ -31,6 +31,7 @@ async def copy_to_etcd(source: Storage, target: EtcdStorage, skipped: Revision =
     holds an incomplete copy that must not be used.
     """
     calls, prefix = target.calls, target.calls.prefix
+    # "0" is the character after "/", so this range has every key below the prefix. Only its count is used.
     everything = pb.RangeRequest(key=f"{prefix}/".encode(), range_end=f"{prefix}0".encode(), limit=1)
     if (await calls.range(everything)).count or (await calls.range(pb.RangeRequest(key=offset_key(prefix)))).count:
         raise CannotOpen(f"etcd {calls.members.chosen} already has objects below {prefix}: use another prefix or etcd")
@@ -68,6 +69,7 @@ async def copy_to_sqlite(source: Storage, path: Path) -> int:
         try:
             with connection:
                 async for page in _pages(source, revision):
+                    # Each row of the history needs a revision of its own. They continue after the source's newest.
                     rows = [(revision + count + n, record) for n, record in enumerate(page, 1)]
                     connection.executemany(
                         _HISTORY,
@@ -93,6 +95,7 @@ def verify_records(path: Path) -> str:
                 return damage
             has_checksums = any(row[1] == "checksum" for row in connection.execute("PRAGMA table_info(history)"))
             for row in connection.execute(_CURRENT.format("checksum" if has_checksums else "NULL")):
+                # Decoding a row verifies its checksum.
                 record_of(*row)
         except (apsw.CorruptError, apsw.NotADBError) as error:
             return str(error)
@@ -119,6 +122,7 @@ async def _pages(source: Storage, revision: Revision) -> AsyncIterator[tuple[Rec
         yield page.records
         if not page.more:
             return
+        # Appending a NUL gives the smallest key after the last one.
         start = page.records[-1].key + "\0"
 
 

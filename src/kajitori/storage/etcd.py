@@ -121,6 +121,7 @@ class EtcdStorage:
     async def watch(self, prefix: Key, after: Revision) -> AsyncIterator[Event]:
         """Yield every event after a revision. A stream that breaks is resumed after the last complete transaction."""
         position, failures = max(after, FIRST), 0
+        # Loads the revision offset, which `_watched` needs.
         await self.offset()
         while True:
             member = self.calls.members.chosen
@@ -135,6 +136,7 @@ class EtcdStorage:
             except _FellBehind:
                 continue
             except MemberChanged:
+                # The stream was moved to another connection, which does not count as a failure.
                 await self._clock.sleep(BACKOFF.initial_s)
                 continue
             except grpc.aio.AioRpcError as error:
@@ -153,6 +155,7 @@ class EtcdStorage:
             await self._clock.sleep(BACKOFF.delay_s(failures))
 
     async def history(self, prefix: Key, after: Revision, until: Revision, limit: int) -> Sequence[Event]:
+        # The events are read from a watch, which would wait for a revision that does not exist yet.
         until = min(until, await self.revision())
         position = max(after, FIRST)
         if position >= until:
@@ -180,6 +183,7 @@ class EtcdStorage:
         `physical` waits until etcd has removed the revisions from its file, which it does in the background.
         """
         etcd_revision = before - await self.offset()
+        # Such a revision is from before the store was moved to etcd, so etcd has nothing to compact.
         if etcd_revision < FIRST:
             return
         try:
@@ -319,6 +323,7 @@ class EtcdStorage:
                 arrived = transactions.pop() if response.fragment and transactions else []
                 for changes in transactions:
                     events = [self._event(each) for each in changes if each.kv.key.startswith(wanted_prefix)]
+                    # A transaction of `commit` changes one object, and then writes the note to the revision key.
                     if events and (last_write := changes[-1].kv).key == self._revision_key:
                         events[0].note = note_in(last_write.value)
                     yield _revision_of(changes[0]) + self._known_offset, events

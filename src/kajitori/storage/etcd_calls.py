@@ -158,6 +158,7 @@ class Calls:
             if error.code() in UNREACHABLE:
                 self.leave(member)
             raise await self._storage_error(error, member, at) from error
+        # `close` cancels the running calls. Their callers must get an error, and not a cancellation.
         except asyncio.CancelledError:
             if self.closed is not None:
                 raise self.closed from None
@@ -321,6 +322,7 @@ class Calls:
                 async for response in responses:
                     if response.compact_revision:
                         return int(response.compact_revision)
+                    # The first response only confirms the watch. Any other shows that `at` can be watched.
                     if not response.created:
                         break
         return at

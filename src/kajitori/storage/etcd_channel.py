@@ -131,6 +131,7 @@ class Members:
         return earlier
 
     def channel(self, member: str = "") -> grpc.aio.Channel:
+        """Return the gRPC channel to a member, by default the chosen one. It is opened at its first use."""
         member = member or self.chosen
         if member not in self._channels:
             if self._credentials is None:

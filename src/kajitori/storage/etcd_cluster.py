@@ -94,6 +94,7 @@ class EtcdCluster:
         await self._change("Update", pb.MemberUpdateRequest(ID=member.id, peerURLs=[peer_url]))
 
     async def status(self, member: Member) -> MemberStatus:
+        """Ask one member directly for its health and database size. A failure is reported in the result."""
         if not member.client_addresses:
             return MemberStatus("has not started yet")
         try:

@@ -31,6 +31,7 @@ async def find_member(members: Members, clock: Clock, lost: str) -> str:
         responses: dict[str, pb.StatusResponse] = {}
         requests = [asyncio.ensure_future(_ask(members, member, timeout_s)) for member in members.all]
         try:
+            # Decide after each response, so that a member that hangs does not delay the failover.
             for response in asyncio.as_completed(requests):
                 member, status = await response
                 if status is not None:

@@ -34,6 +34,7 @@ class RaftState:
             ):
                 self._members = response.members
                 break
+        # If no address has responded, this is still the last known list.
         members = self._members
         asked = (
             self._call(_address(each), "Maintenance/Status", pb.StatusRequest(), pb.StatusResponse) for each in members
@@ -64,6 +65,7 @@ def document(members: Sequence[pb.Member], statuses: Sequence[pb.StatusResponse 
     items: list[dict[str, Any]] = []
     for member, status in zip(members, statuses, strict=True):
         item = {"name": names[member.ID], "votes": not member.isLearner, "responds": status is not None}
+        # A member that does not respond is shown with zeros and without a leader.
         status = status or pb.StatusResponse()
         indexes = {"commitIndex": status.raftIndex, "appliedIndex": status.raftAppliedIndex}
         items.append({**item, "leader": names.get(status.leader, ""), "term": status.raftTerm, **indexes})

@@ -146,6 +146,7 @@ class Writes:
         while not last.kvs and revision > since + 1:  # a deletion has removed the mark
             revision -= 1
             last = await self.calls.range(pb.RangeRequest(key=self._mark_key, revision=revision))
+        # `kvs` has at most one item: the newest mark. If that is another write's, search the earlier ones.
         for newest in last.kvs:
             if newest.value == attempt.mark:
                 attempt.committed_at = newest.mod_revision
@@ -212,6 +213,7 @@ class Writes:
         response = await self.calls.ask("KV/Put", pb.PutRequest(key=self._fence_key), read, SOON_S)
         fence = response.header.revision
         self._fence = max(self._fence, fence)
+        # The search ends at the last mark before the fence: no attempt can have been committed after that.
         last = await self.calls.range(pb.RangeRequest(key=self._mark_key, revision=fence), SOON_S)
         until = last.kvs[0].mod_revision if last.kvs else fence
         since = min(attempt.since for attempt in attempts.values())

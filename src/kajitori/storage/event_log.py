@@ -81,6 +81,7 @@ class EventLog:
         while True:
             if self._closed is not None:
                 raise self._closed
+            # The ring buffer has only the newest events. Older ones are read from the backend's history.
             is_behind_ring = position + 1 < self._oldest and position < self.newest
             if is_behind_ring:
                 events, position = await self._older(prefix, position)
@@ -91,6 +92,7 @@ class EventLog:
                 continue
             next_event = self._next(prefix, position)
             if next_event is None:
+                # No event up to the newest concerns this prefix, so those need not be searched again.
                 position = await self._wait(prefix, max(position, self.newest))
             else:
                 position = self._delivered_revision = next_event.revision
@@ -103,6 +105,7 @@ class EventLog:
         while position < until and len(collected) < limit:
             if self._closed is not None:
                 raise self._closed
+            # The ring buffer has only the newest events. Older ones are read from the backend's history.
             is_behind_ring = position + 1 < self._oldest and position < self.newest
             if is_behind_ring:
                 events, position = await self._older(prefix, position)
@@ -157,6 +160,7 @@ class EventLog:
                 waiter.woken.set_result(event.revision - 1)
 
     def _drop_oldest(self) -> None:
+        """Remove the oldest event from the ring buffer."""
         slot = self._oldest % len(self._ring)
         event = self._ring[slot]
         if event is not None:

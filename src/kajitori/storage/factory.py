@@ -23,6 +23,7 @@ async def open_storage(where: str | Path, clock: Clock | None = None) -> Storage
         return await _sqlite(Path(rest))
     if text.startswith("etcd://"):
         return _etcd(text, clock or SystemClock())
+    # Other text counts as a path only if it has a slash, so that a mistyped store type creates no file.
     if isinstance(where, Path) or "/" in kind:
         return await _sqlite(Path(where))
     raise CannotOpen(f"store {text!r}: unknown type; use `memory`, `sqlite:<path>` or `etcd://host:port`")

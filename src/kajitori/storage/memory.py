@@ -60,6 +60,7 @@ class MemoryStorage:
         begin = bisect.bisect_left(self._keys, max(prefix, start))
         end_key = prefix_end(prefix)
         end = len(self._keys) if end_key is None else bisect.bisect_left(self._keys, end_key)
+        # `_keys` also has keys that did not exist at this revision: deleted ones, and ones created later.
         records = [r for key in self._keys[begin:end] if (r := self._record_at(key, revision)) is not None]
         page_records = records[:limit] if limit else records
         remaining = len(records) - len(page_records)

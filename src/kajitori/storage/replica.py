@@ -65,6 +65,7 @@ class ReplicaStorage:
     async def commit(self, change: Change, expect: Revision | None = None) -> Revision:
         if self._closed is not None:
             raise self._closed
+        # All commits of this event loop iteration go to the host in one call. The first one schedules it.
         if not self._rows:
             self._loop.call_soon(self._send_commits)
         self._rows.append((change.key, change.value if isinstance(change, Put) else None, change.note, expect))
@@ -163,6 +164,7 @@ class ReplicaStorage:
         if not results:  # the whole call failed
             results = [error] * len(waiting)
         for future, result in zip(waiting, results, strict=True):
+            # The caller may have been cancelled meanwhile.
             if future.done():
                 continue
             if isinstance(result, int):

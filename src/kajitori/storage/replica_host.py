@@ -32,8 +32,12 @@ class ReplicaHost:
         self._links: set[Link] = set()
         self._followers: set[Link] = set()
         self._unsent: list[Row] = []
-        self._sent = committed[0] = storage.known_revision()
-        self._closed = b""
+        self._sent = storage.known_revision()
+        """The revision up to which events have been sent to the replicas."""
+        # Publish the current revision now, because replicas read it before the first event.
+        committed[0] = self._sent
+        self._closed_notice: bytes | None = None
+        """The message that tells a replica why the store has ended; None while it is open."""
         self._task = asyncio.create_task(self._forward(), name="events for replicas")
 
     async def attach(self, end: socket.socket) -> None:
@@ -48,6 +52,7 @@ class ReplicaHost:
         }
         link = Link({name: partial(self._respond, call) for name, call in calls.items()}, self._buffer_bytes)
         link.handlers["follow"] = partial(self._respond, partial(self._follow, link))
+        # A congested replica misses events. Once it has caught up, its position tells it which ones.
         link.on_relief = partial(self._send_position, link)
         link.lost.add_done_callback(lambda _: self._forget(link))
         self._links.add(link)
@@ -70,14 +75,15 @@ class ReplicaHost:
 
     def _send_position(self, link: Link) -> None:
         """Notify a replica of the revision that the next events follow, or that the store has ended."""
-        link.send(self._closed or notice(EVENTS, self._sent, ()))
+        link.send(self._closed_notice or notice(EVENTS, self._sent, ()))
 
     async def _forward(self) -> None:
         """Watch the store and publish its events, until the store ends."""
         loop = asyncio.get_running_loop()
-        while not self._closed:
+        while self._closed_notice is None:
             try:
                 async for event in self._storage.watch("", self._sent):
+                    # All events of this event loop iteration are sent in one message. The first one schedules it.
                     if not self._unsent:
                         loop.call_soon(self._publish)
                     self._unsent.append(event_row(event))
@@ -93,7 +99,7 @@ class ReplicaHost:
         try:
             self._sent = self._storage.known_revision()
         except StorageError as error:
-            self._closed = notice(CLOSED, error_row(error))
+            self._closed_notice = notice(CLOSED, error_row(error))
         for link in self._followers:
             self._send_position(link)
 
@@ -111,6 +117,7 @@ class ReplicaHost:
         if not self._unsent:
             return
         message = notice(EVENTS, self._sent, self._unsent)
+        # Every revision has exactly one event.
         self._sent += len(self._unsent)
         self._unsent = []
         for link in self._followers:

@@ -60,5 +60,6 @@ def error_of(row: Row) -> StorageError:
         error = Compacted(0, detail)
     elif name == FutureRevision.__name__:
         error = FutureRevision(0, detail)
+    # The constructors above got placeholders for the key and the revision, so restore the original message.
     error.args = (message,)
     return error

@@ -127,6 +127,7 @@ class SqliteStorage:
                 results.append(await response)
             except StorageError as error:
                 results.append(error)
+        # The commits that could not be submitted any more get the error of the closed store.
         if self._closed is not None:
             results += [self._closed] * (len(commits) - len(responses))
         return results
@@ -197,6 +198,7 @@ class SqliteStorage:
         self._closed = Unavailable(damaged(self._path, damage))
         self._log.close(self._closed)
         logger.error("%s", self._closed)
+        # This marker file makes the next start check the whole store before opening it.
         with suppress(OSError):
             suspicion(self._path).write_text(damage)
 
@@ -232,6 +234,7 @@ class SqliteStorage:
         """Queue a request for the writer, and return the future of its outcome."""
         response: asyncio.Future[Revision] = self._loop.create_future()
         self._pending.append(response)
+        # All requests of this event loop iteration go to the writer together. The first one schedules that.
         if not self._gathered:
             self._loop.call_soon(self._submit_gathered)
         self._gathered.append(request)
@@ -258,6 +261,7 @@ class SqliteStorage:
                 self._log.append(outcome.event)
         for outcome in outcomes:
             self._slots.release()
+            # The writer reports the outcomes in the order of the requests.
             response = self._pending.popleft()
             if response.cancelled():
                 continue

@@ -16,6 +16,7 @@ def fault(connection: apsw.Connection, table: str = "") -> str:
 
     Returns a description of the damage, or "" if there is none. May raise apsw.Error.
     """
+    # A number in place of a table checks the whole file, and stops after that many errors.
     scope = f'"{table}"' if table else "1"
     report = str(next(iter(connection.execute(f"PRAGMA integrity_check({scope})")))[0])
     return "" if report == "ok" else report.splitlines()[-1]

@@ -164,6 +164,7 @@ def _tables(connection: apsw.Connection) -> set[str]:
 
 
 def _check_format(path: Path, connection: apsw.Connection) -> None:
+    """Raise CannotOpen unless the file is a store in the format that this version reads."""
     if not {"meta", "history", "current"} <= _tables(connection):
         raise CannotOpen(f"{path}: not a Kajitori store: move the file away or choose another --data-dir")
     file_format = read_meta(connection).get("format")
@@ -227,6 +228,7 @@ def unavailable(path: Path) -> Iterator[None]:
 
 
 def _explain(error: Exception) -> str:
+    """Describe an error of SQLite or of the file system for the user, with its remedy."""
     match error:
         case apsw.FullError():
             return "the disk is full and nothing was written: free some space, then try again"

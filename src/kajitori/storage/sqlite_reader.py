@@ -53,15 +53,18 @@ class Reader:
         self._connection = connection
 
     def read(self, key: Key, at: Revision) -> Record | None:
+        """Return a key's record at revision `at`, or None if the key did not exist then."""
         with self._snapshot(at) as (revision, newest):
             if revision == newest:
                 row = self._connection.execute(f"{_CURRENT} WHERE c.key = ?", (key,)).fetchone()
                 return record_of(*row) if row is not None else None
             query = f"{_RECORD} WHERE key = ? AND revision <= ? ORDER BY revision DESC LIMIT 1"
             row = self._connection.execute(query, (key, revision)).fetchone()
+            # `row[1]` is the value, which is NULL if the key's last change was a deletion.
             return record_of(*row) if row is not None and row[1] is not None else None
 
     def scan(self, prefix: Key, start: Key, limit: int, at: Revision) -> Page:
+        """Return the records with `prefix` at revision `at`, from the key `start` on. A `limit` of 0 means all."""
         with self._snapshot(at) as (revision, newest):
             values = {
                 "first": max(prefix, start),
@@ -83,6 +86,7 @@ class Reader:
         with self._snapshot(after) as (_, newest):
             values = {"after": after, "first": prefix, "end": prefix_end(prefix), "limit": REPLAY_EVENTS}
             events = [_event(*row) for row in self._connection.execute(_EVENTS, values)]
+            # A result below the limit has all events up to the newest revision.
             return events, newest if len(events) < REPLAY_EVENTS else events[-1].revision
 
     def close(self) -> None:
@@ -127,6 +131,7 @@ def _event(
     previous_created: Revision | None,
     previous_stored: int | None,
 ) -> Event:
+    """Build an event from a row of the `_EVENTS` query. `stored` and `previous_stored` are checksums."""
     verify(revision, key, value, stored)
     record = None if value is None else Record(key, value, created, revision)
     previous = None

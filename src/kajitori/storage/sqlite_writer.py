@@ -132,9 +132,11 @@ class Writer(threading.Thread):
             if time.monotonic() - began_s > IDLE_S:
                 self._connection.release_memory()
             commits = [request for request in group if isinstance(request, Commit)]
+            # Only the last request of a group can be something other than a commit.
             rest = group[len(commits) :]
             if commits:
                 self._publish(self._commit(commits))
+            # The file that records the newest revision may lag while writes keep coming, but not when they pause.
             more_writes_wait = not rest and not self._queue.empty()
             self._advance_mark(UNMARKED_MAX if more_writes_wait else 0)
             for request in rest:
@@ -245,9 +247,11 @@ class Writer(threading.Thread):
                 while self._compaction.pending and (quiet or self._writes_since_step >= WRITES_PER_STEP):
                     self._compaction.step()
                     self._writes_since_step -= WRITES_PER_STEP
+                    # Being idle earns only one step, so that a new request does not wait long.
                     quiet = False
         except Unavailable:
             self._compaction_failed = True
         else:
             self._compaction_failed = False
+        # Idle steps make the count negative, and writes with nothing to compact let it grow. Neither may accumulate.
         self._writes_since_step = max(0, min(self._writes_since_step, WRITES_PER_STEP))

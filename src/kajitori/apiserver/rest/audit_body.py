@@ -17,6 +17,7 @@ def record_audit_body(
     if trail is None:
         return
     if default is not None and trail.shows_bodies:
+        # `default` changes its argument, so it gets a deep copy.
         obj = orjson.loads(orjson.dumps(obj))
         default(obj)
     trail.log_request_object({"kind": resource.kind, "apiVersion": resource.api_version, **obj})

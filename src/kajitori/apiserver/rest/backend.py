@@ -93,6 +93,7 @@ def in_version(resource: Resource, stored: Object) -> Object:
 def stored_bytes(resource: Resource, obj: Object) -> bytes:
     """Encode an object in the version in which its kind is stored. This removes the resourceVersion from `obj`."""
     if resource.stored_as is not None:
+        # `encode` would remove it only from the converted object.
         obj["metadata"].pop("resourceVersion", None)
         converted = resource.to_stored(obj) if resource.to_stored is not None else {**obj}
         stored = resource.stored_as
@@ -146,6 +147,7 @@ async def confirm(backend: Backend, resource: Resource, namespace: str, name: st
 
     A request that writes nothing has no compare-and-swap, and could otherwise succeed on a stale cached state.
     """
+    # A cache that has every committed write saves the read from the store.
     if backend.cache.is_caught_up:
         now = cached(backend, resource, namespace, name)
         if now is not None and now.revision == revision:

@@ -39,6 +39,7 @@ def encode_token(position: Position) -> str:
 
 def decode_token(token: str) -> Position:
     """The position in a continue token. Raises BadRequest, with upstream's messages."""
+    # Go's base64 decoder ignores line breaks.
     token = token.replace("\r", "").replace("\n", "")
     if (wrong := _ALPHABET.match(token).end()) < len(token):  # type: ignore[union-attr]
         raise _invalid(f"illegal base64 data at input byte {wrong}")
@@ -58,6 +59,7 @@ def decode_token(token: str) -> Position:
     if not (start := fields.get("start", "")):
         raise _invalid(f"encoded start key empty (version {_VERSION})")
     key = start.removeprefix("/")
+    # Upstream too rejects a start key that is not a clean path, such as one that contains `..`.
     if key and any(part in ("", ".", "..") for part in key.split("/")):
         raise _invalid(start)
     return Position(revision, key)
@@ -78,6 +80,7 @@ def _fields(document: Any) -> dict[str, Any]:
         if name not in _TYPES or value is None:
             continue
         kind, go_type = _TYPES[name]
+        # `isinstance` would accept a boolean as an integer.
         if type(value) is not kind or (kind is int and value not in _INT64):
             description = literal(value)
             if kind is int and description == "number":

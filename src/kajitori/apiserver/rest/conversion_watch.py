@@ -112,6 +112,7 @@ class ConvertingWatch(Sink):
     # converting
 
     async def _run(self, sink: Sink) -> None:
+        """Send the converted events to `sink`, and then end it. A failure is sent as an ERROR event."""
         assert self._inner is not None
         try:
             await self._pump(sink, self._inner)
@@ -132,6 +133,7 @@ class ConvertingWatch(Sink):
                 continue
             batch = list(self._lines)
             self._lines.clear()
+            # The queue is empty again, so an inner watch that has paused for it may continue.
             inner.resume()
             for line in await self._converted(batch):
                 while not sink.writable:
@@ -150,6 +152,7 @@ class ConvertingWatch(Sink):
             if event is None:
                 lines.append(self._plain(line))
                 continue
+            # `shown` is in the order of `needed`, so the next items belong to this event.
             bodies = [next(shown) for _ in self._needed(event)]
             if (converted := self._line(event, bodies)) is not None:
                 lines.append(converted)
@@ -174,6 +177,7 @@ class ConvertingWatch(Sink):
                 if seen_as is None:
                     return None
                 if seen_as == DELETED:
+                    # A DELETED event shows the last state that matched, with the revision of this change.
                     body = revised(bodies[-1], event.before_revision, _revision(body))
                 type = seen_as
             elif not matches_now:

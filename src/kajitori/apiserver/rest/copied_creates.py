@@ -30,6 +30,7 @@ def _learn_and_store(
 
     `since` is the watch cache's revision from before admission ran.
     """
+    # Only with a generated name can the same request succeed again. A copy would skip the kind's hooks.
     if request.has_generated_name and not backend.hooks_of(request.resource):
         backend.copies.learn(context, request, backend.admission, backend.cache, since)
     return store_admitted(backend, request, context)

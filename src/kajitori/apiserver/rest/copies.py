@@ -107,6 +107,7 @@ class Copies:
         created, resource = request.object, request.resource
         if created is None or resource.schema is not None or resource.stored_as is not None:
             return
+        # A copy is always stored and gets no warnings, so such requests cannot be its original.
         if request.dry_run or context.warnings or (key := _key(context)) is None:
             return
         value = encode(resource, created)
@@ -120,6 +121,7 @@ class Copies:
             if (kinds_read := plugin.rests_on(request)) is None:
                 return
             kinds.update(kinds_read)
+        # The original is valid only until an object of one of these kinds changes.
         rests_on = tuple([cache.kind(kind) for kind in kinds])
         self._originals[key] = Original(template, created, context.user, plugins, rests_on, since)
 
@@ -138,6 +140,7 @@ def _template(value: bytes, metadata: Object) -> bytes | None:
     owned = metadata.get("managedFields") or ()
     if not all(entry.get("time") == metadata["creationTimestamp"] for entry in owned):
         return None
+    # The time occurs once as the creationTimestamp, and once in each entry of managedFields.
     if (value.count(name), value.count(uid), value.count(now)) != (1, 1, 1 + len(owned)):
         return None
     template = value.replace(b"%", b"%%")

@@ -86,6 +86,7 @@ async def _decode(backend: Backend, resource: Resource, context: RequestContext,
 
 async def _apply_defaults(backend: Backend, resource: Resource, obj: Object, context: RequestContext) -> None:
     """Drop the metadata that only the server sets, and fill in the namespace and the kind's defaults."""
+    # A custom resource loses the create verb while its CRD is being deleted.
     if resource.schema is not None and "create" not in resource.verbs:
         name = obj["metadata"].get("name", "")
         why = "create not allowed while custom resource definition is terminating"
@@ -183,6 +184,7 @@ def _record_manager(backend: Backend, resource: Resource, obj: Object, manager: 
 
 def prepare(backend: Backend, resource: Resource, obj: Object, namespace: str) -> None:
     """Fill in what only the server knows of a new object. The name comes first: a kind may derive fields from it."""
+    # `fill_in` drops the managedFields, so they are put back at the end.
     managers = obj["metadata"].get("managedFields")
     obj["metadata"] = object_meta.fill_in(
         obj["metadata"], namespace, new_uid(backend.rng), timestamp(backend.clock.now())
@@ -283,12 +285,14 @@ async def store(backend: Backend, resource: Resource, obj: Object, write: WriteC
     committed = False
     try:
         for hook in hooks:
+            # Counted first, so that a hook that fails halfway is rolled back too.
             hooks_begun += 1
             await hook.before_create(obj, write)
         converts = resource.conversion is not None
         value = await conversion.value_to_store(resource, obj) if converts else stored_bytes(resource, obj)
         namespace = metadata.get("namespace", "")
         if write.dry_run:
+            # A dry run makes no commit that could find the name taken, so check that here.
             record = await backend.storage.read(key_in_store(resource, namespace, metadata["name"]))
             if record is not None and record.modified != write.replaces:
                 raise _taken(resource, metadata["name"], record)

@@ -27,6 +27,7 @@ def decode_object(resource: Resource, context: RequestContext, validation: str, 
         document = decode_body(context.body, content_type)
     except Malformed as error:
         raise unrecognized(resource, str(error), context.body) from None
+    # Decoding hides keys that occur twice, so the body is searched: `duplicates` for JSON, `repeated` for YAML.
     duplicates: list[str] = []
     repeated: list[str] = []
     if content_type in ("", JSON) or content_type.startswith(JSON):
@@ -57,6 +58,7 @@ def in_key_order(document: Any) -> Any:
 def shown_as_sent(errors: list[FieldError], context: RequestContext) -> list[FieldError]:
     """The errors with empty lists and maps shown as the client sent them. Decoding has dropped those."""
     media = context.headers.get("content-type", "").partition(";")[0].strip().lower()
+    # A patch is decoded as plain JSON or YAML: `application/merge-patch+json` becomes `application/json`.
     if media.startswith("application/") and media.endswith(("-patch+json", "-patch+yaml")):
         media = "application/" + media.rpartition("+")[2]
     try:
@@ -85,6 +87,7 @@ def check_kind(resource: Resource, document: Any, body: bytes = b"") -> Object:
             why = f"json: cannot unmarshal {literal(value)} into Go struct field .{field} of type string"
             raise unrecognized(resource, f"couldn't get version/kind; json parse error: {why}", body)
     kind, api_version = document.get("kind") or "", document.get("apiVersion") or ""
+    # Unlike a built-in object, a custom object in a request's body must name its kind and apiVersion.
     if body and resource.schema is not None and not kind:
         raise unrecognized(resource, f"Object 'Kind' is missing in '{body.decode(errors='replace')}'", body)
     if body and resource.schema is not None and not api_version:

@@ -126,6 +126,7 @@ async def delete_object(backend: Backend, deletion: Deletion) -> Deleted:
         try:
             return await _attempt(backend, deletion, current)
         except stores.Conflict as conflict:
+            # The conflict carries the newest record, which saves a read.
             record = conflict.current
             current = Current(with_revision(record.value, record.modified), record.modified) if record else None
             is_up_to_date = True
@@ -148,6 +149,7 @@ async def _attempt(backend: Backend, deletion: Deletion, current: Current) -> De
     check_preconditions(resource, old["metadata"], options)
     if deletion.admit is not None:
         await deletion.admit(old)
+    # `marked` has the deletion's metadata. It `stays` in the store while a grace period or finalizer is pending.
     marked, stays = mark(resource, old, options, backend.clock.now())
     hooks = backend.hooks_of(resource)
     for hook in hooks:
@@ -169,6 +171,7 @@ async def _attempt(backend: Backend, deletion: Deletion, current: Current) -> De
             return Deleted(await conversion.shown_value(resource, value, revision), False)
         return Deleted(shown_bytes(resource, value, revision, marked), False)
 
+    # A repeated deletion that changes nothing is not written, and neither is a dry run.
     if with_revision(value, current.revision) == current.body or write.dry_run:
         await confirm(backend, resource, deletion.namespace, deletion.name, current.revision)
         return await shown(current.revision)
@@ -276,6 +279,7 @@ async def delete_collection(
                 rejected = True
                 raise
 
+    # Wait for all deletions before raising an error, so that none is still running after the response.
     for outcome in await asyncio.gather(*(delete_one(body) for body in bodies), return_exceptions=True):
         if isinstance(outcome, BaseException):
             raise outcome

@@ -81,6 +81,7 @@ def delete_options(query: Query, body: bytes, content_type: str) -> DeleteOption
     errors += dry_run_errors(dry_run)
     if errors:
         raise Invalid.of("meta.k8s.io", _KIND, "", errors)
+    # The deprecated `orphanDependents` is another way to choose a policy.
     if orphan is not None:
         policy = "Orphan" if orphan else "Background"
     preconditions = document.get("preconditions") or {}
@@ -133,6 +134,7 @@ def _of_this_kind(document: Any, body: bytes) -> Object:
         raise BadRequest(f"unexpected GroupVersion string: {api_version}")
     if api_version.endswith("/"):
         raise BadRequest(f"Object 'apiVersion' is missing in '{body.decode(errors='replace')}'")
+    # Upstream has one message for other kinds that its decoder knows, and another for unknown ones.
     if kind in _OF_ANY_VERSION or (kind in _OF_THIS_VERSION and api_version == _API_VERSION):
         raise BadRequest(f"converting (v1.{kind}) to (v1.{_KIND}): unknown conversion")
     if kind != _KIND:
@@ -141,6 +143,7 @@ def _of_this_kind(document: Any, body: bytes) -> Object:
 
 
 def _from_query(query: Query) -> Object:
+    """Build a DeleteOptions document from the query parameters that are present."""
     document: Object = {}
     given = query.values
     if "gracePeriodSeconds" in given:

@@ -27,6 +27,7 @@ def mark(resource: Resource, obj: Object, options: DeleteOptions, now_s: float) 
     is_deleting = bool(metadata.get("deletionTimestamp"))
     if is_deleting and held_by_spec(resource, obj):
         return Marked(marked, True)
+    # Some kinds, such as Namespace, are only marked by the first request. A controller then removes their contents.
     if resource.begin_deletion is not None and not is_deleting:
         metadata["deletionTimestamp"] = now = timestamp(now_s)
         resource.begin_deletion(marked, now)
@@ -95,6 +96,7 @@ def _shorten_grace_period(metadata: Object, grace_s: int, now_s: float) -> int:
     """
     ends_s = parse_timestamp(metadata["deletionTimestamp"]) - metadata["deletionGracePeriodSeconds"] + grace_s
     if ends_s < now_s:
+        # A positive period stays at one second, because 0 would turn this into a forced deletion.
         ends_s, grace_s = now_s, min(grace_s, 1)
     metadata["deletionTimestamp"] = timestamp(ends_s)
     metadata["deletionGracePeriodSeconds"] = grace_s
@@ -145,6 +147,7 @@ def _finalizers(resource: Resource, metadata: Object, options: DeleteOptions) ->
     rules, policy = resource.deletes, options.policy
     if not rules.has_dependents:
         return others
+    # Without a policy in the request, a finalizer that the object has already wins over the kind's default.
     if not policy:
         if FOREGROUND in existing or ORPHAN in existing or not rules.orphans_by_default:
             return existing

@@ -57,6 +57,7 @@ def streamed_list(
 
 def _batches(bodies: list[bytes], size_min: int) -> Iterator[list[bytes]]:
     """Take batches of about `size_min` bytes out of `bodies`, in order, so that sent ones can be freed."""
+    # Taking items from the end of a list is cheap, unlike taking them from its start.
     bodies.reverse()
     while bodies:
         batch, size = [], 0

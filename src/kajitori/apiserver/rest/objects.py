@@ -71,6 +71,7 @@ class ObjectStore:
         namespace = obj["metadata"].get("namespace") or ""
         if resource.default is not None:
             resource.default(obj)
+        # `prepare` drops the status that a client sends, but the server's own code may set one.
         status = obj.get("status")
 
         async def validate_and_store(new: Object) -> bytes:
@@ -129,6 +130,8 @@ class ObjectStore:
                 raise not_found(resource, name)
             old = current.decode(resource)
             try:
+                # `old` must stay unchanged. Unless `change` makes its own copy (`copies`), it gets a second decoded
+                # object.
                 new = change(old if copies else current.decode(resource))
             except StatusError:
                 if is_from_store:

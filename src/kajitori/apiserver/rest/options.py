@@ -60,6 +60,7 @@ def patch_options(query: Query, *, apply: bool) -> WriteOptions:
 
 
 def _write_options(query: Query, kind: str, errors: list[FieldError]) -> WriteOptions:
+    """Read the options that all writes share. Raises Invalid for their errors and for the caller's `errors`."""
     validation = query.get("fieldValidation")
     manager = query.get("fieldManager")
     errors = [*errors, *field_manager_errors(manager, "fieldManager"), *dry_run_errors(query.all("dryRun"))]
@@ -117,6 +118,7 @@ _MATCHES = 'supported values: "Exact", "NotOlderThan", ""'
 
 
 def _list_errors(options: ListOptions) -> list[FieldError]:
+    """Return the errors in a list's use of `resourceVersionMatch` and `sendInitialEvents`."""
     errors: list[FieldError] = []
     match = options.resource_version_match
     if options.send_initial_events is not None:
@@ -138,6 +140,7 @@ def _list_errors(options: ListOptions) -> list[FieldError]:
 
 
 def _watch_list_errors(options: ListOptions) -> list[FieldError]:
+    """Return the errors in a watch's use of `resourceVersionMatch` and `sendInitialEvents`."""
     errors: list[FieldError] = []
     match = options.resource_version_match
     if options.send_initial_events is not None and match != "NotOlderThan":

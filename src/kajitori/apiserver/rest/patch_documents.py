@@ -24,6 +24,7 @@ def media_of_patch(resource: Resource, context: RequestContext) -> str:
     """The media type, which says the kind of patch. Raises UnsupportedMediaType."""
     media = context.headers.get("content-type", "").partition(";")[0].strip().lower()
     known = (JSON_PATCH, MERGE_PATCH, APPLY_PATCH)
+    # Custom resources do not support strategic merge patches.
     if resource.schema is not None and media not in known:
         raise unsupported_media_type(*known)
     if media not in (*known, STRATEGIC_PATCH):

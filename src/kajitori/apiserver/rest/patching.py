@@ -92,6 +92,7 @@ async def _apply_patch(
         return obj
 
     change = Change(applied, options, None, subresource, copies=True)
+    # An apply to a subresource never creates the object.
     return await change_or_create(backend, resource, context, change, None if subresource else new)
 
 
@@ -157,6 +158,7 @@ def result_of_patch(
             wanted = {**wanted, "kind": resource.kind, "apiVersion": resource.api_version}
     kind, api_version = wanted.get("kind") or resource.kind, wanted.get("apiVersion")
     if not api_version:
+        # This always raises: the error for a result without an apiVersion is that of a missing name.
         check_name({}, context)
     wanted["kind"] = kind
     if (kind, api_version) != (resource.kind, resource.api_version):

@@ -91,6 +91,7 @@ async def as_new_as(backend: Backend, resource_version: str) -> None:
 
 
 async def get(backend: Backend, context: RequestContext) -> Response:
+    """Handle a GET of one object, from the watch cache. Raises NotFound."""
     resource = context.resource
     assert resource is not None
     accept = accepted(context.headers.get("accept", ""))
@@ -98,6 +99,7 @@ async def get(backend: Backend, context: RequestContext) -> Response:
     if query.flag("export"):
         raise BadRequest("the export parameter, deprecated since v1.14, is no longer supported")
     wanted = query.get("resourceVersion")
+    # Without a resourceVersion, a cache that has every committed write needs no wait.
     if wanted or not backend.cache.is_caught_up:
         await as_new_as(backend, wanted)
     name = context.name
@@ -149,7 +151,9 @@ def selection_of(resource: Resource, context: RequestContext, options: ListOptio
             known |= {"metadata.namespace"}
         fields.check(known, resource.selector_refusal or (REJECTION_BY_NAME if has_only_name else _REJECTION))
         fields = fields.renamed(stored_names)
+    # A selector that requires one namespace narrows the request just as a namespace in the path does.
     namespace = (context.namespace or fields.required("metadata.namespace") or "") if resource.namespaced else ""
+    # A watch can name one object in its path. If the field selector names it too, the selector alone is enough.
     name = context.name if context.attributes.verb == "watch" else ""
     if name and options.field_selector:
         if fields.required("metadata.name") not in (None, name):
@@ -159,6 +163,7 @@ def selection_of(resource: Resource, context: RequestContext, options: ListOptio
 
 
 async def list_objects(backend: Backend, context: RequestContext) -> Response:
+    """Handle a GET of a collection: respond with one page of the selected objects."""
     resource = context.resource
     assert resource is not None
     accept = accepted(context.headers.get("accept", ""), lists=True)
@@ -201,6 +206,7 @@ async def respond_with_list(
         if is_read and is_budgeted(context):
             backend.budget.admit()
         response = streamed_list(backend.offloader, resource, bodies, metadata, accept, now_s, include)
+        # Objects that the watch cache holds too cost no extra memory until it replaces them. Others count in full.
         if isinstance(bodies, _UncachedBodies) or not is_read:
             response.held_bytes = size
         else:
@@ -242,6 +248,7 @@ async def list_bodies(
 ) -> tuple[list[bytes], Object]:
     """Return one page of the selected objects as stored, and the list's metadata (resourceVersion, continue)."""
     kind = backend.cache.kind(resource)
+    # A list with resourceVersion "0" ignores the limit, as it does upstream.
     limit = 0 if options.resource_version == "0" else options.limit
     if options.continue_token:
         position = decode_token(options.continue_token)
@@ -249,6 +256,7 @@ async def list_bodies(
             raise BadRequest("specifying resource version is not allowed when using continue")
         revision = position.revision
         await backend.cache.caught_up()
+        # The token that replaces an expired one has the revision -1, and continues at the newest.
         if revision < 0:
             revision = backend.cache.revision
         return await _page(backend, resource, selection, limit, Position(revision, position.start), paging=True)
@@ -257,6 +265,7 @@ async def list_bodies(
             parse_revision(options.resource_version)
         except BadRequest as error:
             raise BadRequest(f"invalid resource version: {error.message}") from None
+    # A selector for one name is served by a lookup of that key, without a scan.
     key = _single_key(resource, selection)
     is_exact = options.resource_version_match == "Exact" or (not key and _exact_by_limit(options))
     if is_exact:
@@ -363,6 +372,7 @@ async def _from_store(
     stored = stored_resource(resource)
     try:
         while True:
+            # With a selector, it is unknown how many records must be read to fill the page.
             scan_limit = limit - len(bodies) + 1 if limit and not selection.has_selector else _SCAN_PAGE
             page = await backend.storage.scan(prefix, start=start, limit=scan_limit, at=revision)
             for index, record in enumerate(page.records, start=1):
@@ -379,6 +389,7 @@ async def _from_store(
                     return bodies, metadata
             if not page.more:
                 return bodies, metadata
+            # Appending a NUL gives the smallest key after the last one.
             start = page.records[-1].key + "\0"
     except Compacted:
         if paging:
@@ -396,6 +407,7 @@ def _entry_of(stored: Resource, root: str, record: Record) -> Entry:
 
 
 async def watch(backend: Backend, context: RequestContext) -> Response:
+    """Handle a watch request: respond with a stream of events, in the form that the client accepts."""
     resource = context.resource
     assert resource is not None
     accept = accepted_of_watch(context.headers.get("accept", ""))
@@ -403,6 +415,7 @@ async def watch(backend: Backend, context: RequestContext) -> Response:
     include = context.query.get("includeObject", "Metadata")
     selection = selection_of(resource, context, options)
     if resource.conversion is not None:
+        # The inner watch yields stored objects. The outer one converts them, and then applies the field selector.
         show = event_form(resource, accept, backend.clock.now, include)
         bookmark = show if accept.form is not Form.OBJECT else bytes
         converted = ConvertingWatch(resource, conversion.own_fields(selection), show, bookmark)
@@ -417,6 +430,7 @@ def _stream(
     backend: Backend, context: RequestContext, accept: Accepted, watch: WatchStream, source: Source
 ) -> Response:
     """The response that sends the events of `watch` through `source`. Raises TooManyRequests."""
+    # A watch that begins with many objects is admitted like a large list.
     if watch.backlog_bytes > STREAMED_FROM_BYTES and is_budgeted(context):
         try:
             backend.budget.admit()
@@ -474,6 +488,7 @@ async def open_watch(
         backend.clock,
         backlog=backlog,
         line=line,
+        # The default is random, so that clients that connected together do not all reconnect together.
         timeout_s=float(options.timeout_s or backend.watch_timeout_s * (1 + backend.rng.random())),
         bookmarks=options.bookmarks,
         initial_end=bool(options.send_initial_events) and options.bookmarks,

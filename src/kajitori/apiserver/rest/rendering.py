@@ -173,8 +173,10 @@ def _items(resource: Resource, bodies: Iterable[bytes]) -> Iterator[bytes]:
     Built-in objects lose their kind and apiVersion. The strings are bytes and not memoryviews, because `bytes.join`
     lets other threads run only while it copies bytes.
     """
+    # A stored object normally begins with `head`, such as `{"kind":"Pod","apiVersion":"v1",`. Replacing that by `{`
+    # removes the two fields without decoding the object.
     head, custom = head_of(resource), _custom(resource)
-    after = len(head)
+    head_length = len(head)
     for number, body in enumerate(bodies):
         if custom:
             yield b"," if number else b""
@@ -182,8 +184,9 @@ def _items(resource: Resource, bodies: Iterable[bytes]) -> Iterator[bytes]:
             continue
         yield b",{" if number else b"{"
         if body.startswith(head):
-            yield body[after:]
+            yield body[head_length:]
         else:
+            # This object begins differently, so it must be decoded. `[1:]` drops the `{` that was yielded above.
             yield orjson.dumps(_without_kind_and_version(orjson.loads(body)))[1:]
 
 
@@ -253,6 +256,7 @@ def event_encoder(
     needs the column definitions in its own first event.
     """
     if accept.form is Form.OBJECT:
+        # `bytes` returns a bookmark's object unchanged.
         return _ObjectLine(resource), bytes
     show = event_form(resource, accept, now, include)
     if accept.form is not Form.TABLE:

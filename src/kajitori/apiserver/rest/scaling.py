@@ -132,6 +132,7 @@ def _decode_for_custom_object(kind: Resource, context: RequestContext, validatio
 
 
 async def put_scale(backend: Backend, context: RequestContext) -> Response:
+    """Handle a PUT of the `scale` subresource."""
     resource = context.resource
     assert resource is not None
     paths = _paths(resource)
@@ -143,6 +144,7 @@ async def put_scale(backend: Backend, context: RequestContext) -> Response:
     manager = manager_of(context, options.manager)
 
     def put(scale: Object) -> Object:
+        # A deep copy, because a conflict runs this function again with the same document.
         wanted: Object = orjson.loads(orjson.dumps(document))
         managed_fields.update(SCALE, wanted, scale, manager, timestamp(backend.clock.now()), "scale")
         return wanted
@@ -151,6 +153,7 @@ async def put_scale(backend: Backend, context: RequestContext) -> Response:
 
 
 async def patch_scale(backend: Backend, context: RequestContext) -> Response:
+    """Handle a PATCH of the `scale` subresource. The patch applies to the Scale, and not to the object."""
     resource = context.resource
     assert resource is not None
     paths = _paths(resource)
@@ -212,6 +215,7 @@ async def _write(
     def edit(current: Object) -> Object:
         nonlocal sent
         scale, metadata = before(current), current["metadata"]
+        # A custom object may have no replicas field. A placeholder shows whether the request sets one.
         lacks_replicas = resource.schema is not None and _value_at(current, paths.spec_replicas) is None
         if lacks_replicas:
             scale["spec"]["replicas"] = _NOT_SET
@@ -220,6 +224,7 @@ async def _write(
             raise _no_replicas(paths, _EMPTY)
         _check(resource, new, current)
         sent = new
+        # A resourceVersion in the Scale becomes the precondition for the object's update.
         metadata["resourceVersion"] = new["metadata"].get("resourceVersion") or metadata["resourceVersion"]
         _set_value_at(current, paths.spec_replicas, spec_of(new).get("replicas") or 0)
         # Upstream knows no type for a custom resource, so its replicas lose their owners and get no new one.

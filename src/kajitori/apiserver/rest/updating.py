@@ -61,6 +61,7 @@ async def update(backend: Backend, context: RequestContext) -> tuple[int, bytes]
     current = cached(backend, resource, context.namespace, context.name)
     stored = None
     if current is not None and resource.schema is None:
+        # Decoded once, for both the decoding of the request and the first attempt.
         stored = current.decoded = current.decode(resource)
     obj = await backend.offloader.run(
         len(context.body), decode_object, resource, context, options.field_validation, stored
@@ -130,6 +131,7 @@ async def change_object(
         try:
             return await _attempt(backend, resource, context, current, change)
         except stores.Conflict as conflict:
+            # The conflict carries the newest record, which saves a read.
             record = conflict.current
             current = Current(with_revision(record.value, record.modified), record.modified) if record else None
             is_from_store = True
@@ -282,6 +284,7 @@ async def commit(
     committed = False
     try:
         for hook in hooks:
+            # Counted first, so that a hook that fails halfway is rolled back too.
             hooks_begun += 1
             await hook.before_update(new, old, write)
         if resource.conversion is not None:
@@ -291,10 +294,12 @@ async def commit(
                 return await conversion.shown_value(resource, value, current.revision)
         else:
             value = stored_bytes(resource, new)
+            # A key in `stale` is stored in an outdated form, and is rewritten even if the object is the same.
             is_unchanged = _is_unchanged(value, new, old, current) and key not in backend.stale
             if is_unchanged or write.dry_run:
                 await confirm(backend, resource, metadata.get("namespace", ""), metadata["name"], current.revision)
                 return shown_bytes(resource, value, current.revision, new)
+        # Removing the last finalizer of an object that is being deleted completes its deletion.
         if should_delete_during_update(resource, new):
             revision = await remove(backend, key, current.revision, write.origin)
             is_deleted = True

@@ -129,6 +129,7 @@ class WatchGroup:
             if isinstance(line, _Deferred):
                 event = line.event
                 line = self._line(event, line.type)
+                # The event caches its encoded line, which would stay in memory with the history.
                 event.forget_lines()
             lines.append(line)
             size += len(line)
@@ -180,6 +181,7 @@ class WatchGroup:
     def _expire_laggards(self) -> None:
         """End the watches that are more than `LINES_MAX` or `LINES_BYTES` behind, with 410."""
         self._drop_delivered()
+        # Count the newest lines that fit both limits. A member that still needs an older line has fallen behind.
         kept, kept_bytes = 0, 0
         for line in reversed(self._lines):
             kept_bytes += len(line)
@@ -232,6 +234,7 @@ class WatchGroup:
 
     def _drop_delivered(self) -> None:
         """Drop the lines that every member has received."""
+        # Positions count all lines since the group began, so this is the position of `_lines[0]`.
         first_held = self.end - len(self._lines)
         delivered_count = min((member.at for member in self._members), default=self.end) - first_held
         if delivered_count > 0:

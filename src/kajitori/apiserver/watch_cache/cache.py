@@ -128,6 +128,7 @@ class WatchCache:
     def kind(self, resource: Resource) -> KindCache:
         """The cache of a kind, whichever of its versions is given."""
         kind = self._kinds.get(prefix := prefix_of(resource))
+        # The slow path: the kind is new, its declaration has changed, or `resource` is not the stored version.
         if kind is None or kind.resource is not resource:
             kind, stored = self._of_prefix(prefix), stored_resource(resource)
             if kind.resource is not stored:
@@ -246,8 +247,10 @@ class WatchCache:
     async def _rebuild(self) -> None:
         """Read all objects again, apply the differences, and end every watch with 410."""
         records, revision = await self._everything()
+        # Watchers first get the events that were applied before the gap.
         self.deliver()
         stored_keys_by_kind: dict[KindCache, set[str]] = {kind: set() for kind in self._kinds.values()}
+        # End the watches before applying the differences, which are not the real sequence of events.
         for kind in self._kinds.values():
             kind.forget_history(revision)
         for record in records:
@@ -257,6 +260,8 @@ class WatchCache:
             cached_entry = kind.get(key)
             if cached_entry is None or cached_entry.revision != record.modified:
                 self._apply(kind, key, record, revision)
+        # Remove the objects that the store no longer has, and drop the events that the differences added to the
+        # history.
         for kind, stored_keys in stored_keys_by_kind.items():
             for key in kind.held_keys():
                 if key not in stored_keys:
@@ -324,7 +329,9 @@ class WatchCache:
         return stop
 
     def _send_bookmarks(self) -> None:
+        """Send a bookmark to every subscribed watch, drop old events from the histories, and set the next timer."""
         self._bookmark_timer = None
+        # A bookmark promises that the watcher has received all earlier events.
         self.deliver()
         for send in list(self._bookmarks):
             send()

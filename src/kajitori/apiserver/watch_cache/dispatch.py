@@ -78,6 +78,7 @@ class Outbox:
         senders, limit = self._round, WATCHERS_PER_TURN
         while senders and limit:
             served = senders[0].send(limit)
+            # A group that has served fewer watchers than it was allowed to has finished its round.
             if served < limit:
                 senders.popleft()
             limit -= served

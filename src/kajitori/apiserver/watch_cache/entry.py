@@ -51,6 +51,7 @@ class Entry:
         Returns the decoded object so that the caller can reuse it, or None if no decoding was necessary.
         """
         readers = resource.selectable_fields if resource is not None else {}
+        # A search in the bytes is much cheaper than decoding an object that turns out to have no labels.
         if not readers and _LABELS not in self.body:
             return None
         document = self._object if self._object is not None else self.copy()
@@ -58,6 +59,7 @@ class Entry:
             self.labels = _mapping(tuple(labels), tuple(labels.values()))
         if readers:
             self._paths = _positions(tuple(readers))
+            # Interned, because many objects have the same values, such as a node's name.
             self._values = tuple([sys.intern(read(document)) for read in readers.values()])
         return document
 

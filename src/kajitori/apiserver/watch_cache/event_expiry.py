@@ -64,6 +64,7 @@ class Expiry:
         """Sleep until the next object is due, and delete it unless it was written again. Runs until cancelled."""
         while True:
             await self._written.wait()
+            # `_due` is a heap of (time, key, revision), so this is the earliest time.
             if (wait_s := self._due[0][0] - self._clock.now()) > 0:
                 # The sleep is bounded: if the wall clock is set back, a later event is due before this one.
                 await sleep_or_wake(self._clock, min(wait_s, self._kept_s))

@@ -60,6 +60,7 @@ class EarlierEvents:
             if after >= oldest:  # another watcher has loaded the events while this one waited for the lock
                 return
             limit = kind.earlier_events_max
+            # An earlier call may have found too many events since this revision or a later one.
             if limit == 0 or after <= state.unreachable_revision:
                 return
             # Reading one event more than the limit shows whether there are too many.

@@ -28,6 +28,7 @@ class KeyOrder:
         chunk = self._chunks[position]
         insort(chunk, key)
         self._firsts[position] = chunk[0]
+        # Split a full chunk, so that an insertion never has to move many keys.
         if len(chunk) > CHUNK_MAX:
             half = chunk[CHUNK_MAX // 2 :]
             del chunk[CHUNK_MAX // 2 :]

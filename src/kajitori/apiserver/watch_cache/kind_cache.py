@@ -114,6 +114,8 @@ class KindCache:
         changed = self.resource is None or self.resource.selectable_fields is not resource.selectable_fields
         self.resource = resource
         if changed and resource.selectable_fields:
+            # The history's entries are included, because a watch from an old revision matches its selector against
+            # them.
             earlier = (entry for event in self._history for entry in (event.entry, event.previous) if entry is not None)
             for entry in {*self._entries.values(), *earlier}:
                 entry.index(resource)
@@ -331,6 +333,7 @@ class KindCache:
         by_selection.setdefault(selection, {})[watcher] = None
 
     def remove_watcher(self, watcher: Watcher) -> None:
+        """Stop sending events to a watcher, and drop the index entries that become empty."""
         selection = watcher.selection
         trigger = selection.trigger()
         by_selection = self._broad if trigger is None else self._triggered.get(trigger, {})

@@ -79,6 +79,7 @@ class WatchStream:
     def start(self, sink: Sink) -> None:
         """Begins to write to the connection, and sets the timers for the timeout and for bookmarks."""
         self._sink = sink
+        # A last bookmark shortly before the timeout lets the client resume from a recent revision.
         until_last_s = self._timeout_s - LAST_BOOKMARK_S
         if self._bookmarks and until_last_s > 0:
             self._timer = self._clock.call_later(until_last_s, self._bookmark_last)

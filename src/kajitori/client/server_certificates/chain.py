@@ -92,6 +92,7 @@ class _Search:
         name = path[-1].issuer
         reasons: list[Untrusted] = []
         for issuer in (*self._trusted.named(name), *self._intermediates.named(name)):
+            # CAs that have signed each other would otherwise form an endless path.
             if issuer in path:
                 continue
             if self._signatures_left == 0:
@@ -106,6 +107,7 @@ class _Search:
         raise min(reasons, key=lambda each: _WRONG_SIGNATURE in str(each), default=Untrusted(_UNKNOWN_CA))
 
     def _continue_with(self, issuer: x509.Certificate, path: Path) -> None:
+        """Check that `issuer` has signed the last certificate of `path`, and complete the chain from there."""
         is_trusted = issuer in self._trusted
         try:
             _check_may_sign(issuer, is_trusted=is_trusted)
@@ -151,6 +153,7 @@ def _is_known_constraint(value: x509.ExtensionType) -> bool:
 
 
 def _check_key(certificate: x509.Certificate) -> None:
+    """Raise Untrusted unless the certificate's public key has a supported algorithm and size."""
     match certificate.public_key():
         case rsa.RSAPublicKey(key_size=bits) if bits not in _RSA_BITS:
             raise Untrusted(f"RSA key of {bits} bits: use {_RSA_BITS[0]} to {_RSA_BITS[-1]}")
@@ -189,6 +192,7 @@ def _check_path_length(issuer: x509.Certificate, intermediates: int) -> None:
 
 def _check_whole_path(path: Path) -> None:
     """Checks the limits that each CA puts on all certificates below it."""
+    # The path begins at the server's certificate, so each CA comes after the certificates that it limits.
     names_below: list[x509.GeneralName] = []
     for certificate in path:
         _check_usage(certificate)

@@ -21,6 +21,7 @@ def read_host_cas() -> tuple[x509.Certificate, ...]:
 
 @cache
 def _read(bundle: str | None, directory: str | None) -> tuple[x509.Certificate, ...]:
+    """Return the CAs in a bundle file, in a directory and in Python's default context, each of them once."""
     files = {Path(bundle)} if bundle else set()
     if directory:
         files.update(Path(directory).glob("*.[0-9]"))  # the links that OpenSSL reads

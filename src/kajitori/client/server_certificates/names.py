@@ -57,6 +57,7 @@ def check_constraints(names: Sequence[x509.GeneralName], constraints: x509.NameC
             continue
         if not _is_comparable(name):
             raise _not_authorized(f'{kind} "{name.value}" cannot be matched against constraints')
+        # Permitted subtrees restrict only names of their own type: DNS constraints say nothing about IP addresses.
         limits = [each for each in permitted if type(each) is type(name)]
         if limits and not any(_is_within(name, each) for each in limits):
             raise _not_authorized(f'{kind} "{name.value}" is not permitted by any constraint')

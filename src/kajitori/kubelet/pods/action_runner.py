@@ -157,10 +157,12 @@ class PodActions:
             self._record_event("Warning", "SharedProcessNamespace", message)
 
     async def _allocate_devices(self) -> None:
+        """Allocate the pod's devices from the device plugins, and record an event if that takes long."""
         message = f"still waiting for a device plugin after {SLOW_ALLOCATION_S:g} s: check the plugin's log"
         notice = self._context.clock.call_later(
             SLOW_ALLOCATION_S, lambda: self._record_event("Warning", "FailedAllocateDevices", message)
         )
+        # The worker cancels this task if the pod ends meanwhile.
         self.allocating = asyncio.current_task()
         try:
             await self._context.devices.allocate(self._state.pod)
@@ -169,6 +171,10 @@ class PodActions:
             notice.cancel()
 
     async def _prepare_devices(self) -> None:
+        """Allocate the devices of device plugins, and prepare those of ResourceClaims. Raises ActionFailed.
+
+        A rejected allocation ends the pod. After any other problem, the action is retried.
+        """
         devices, state = self._context.devices, self._state
         try:
             await self._allocate_devices()
@@ -214,6 +220,8 @@ class PodActions:
         raise ActionFailed
 
     async def _start(self, action: StartContainer) -> None:
+        """Start a container, and run its postStart hook. A failure to start becomes its `waiting` reason."""
+
         def record_event(type_: str, reason: str, message: str) -> None:
             self._record_event(type_, reason, message, action.name)
 
@@ -271,6 +279,7 @@ class PodActions:
             raise ActionFailed from None
 
     async def _post_start(self, action: StartContainer, container_id: str) -> None:
+        """Run the container's postStart hook, if it has one. If the hook fails, stop the container."""
         container = container_named(self._state.spec, action.name) or {}
         handler = (container.get("lifecycle") or {}).get("postStart")
         if not handler:
@@ -289,6 +298,7 @@ class PodActions:
         This happens within the start action, so that the container is never reported as started or ready.
         """
         self._state.stops[container_id] = StopReason.POST_START
+        # Saved before the signal, so that the reason for the stop survives a restart of the node agent.
         self._notes.save()
         self._record_event("Normal", "Killing", STOP_RULES[StopReason.POST_START].message, name)
         clock = self._context.clock
@@ -322,6 +332,7 @@ class PodActions:
         if container is None:
             return
         if problem := await self._memory_shrink_problem(action, container):
+            # The action is retried, so record an event only when the problem has changed.
             if problem != state.resize_error:
                 message = resize_message("error", state.pod, state.resize_generation, problem)
                 self._record_event("Warning", "ResizeError", message)
@@ -359,6 +370,7 @@ class PodActions:
     # --- ending
 
     async def _pre_stop(self, action: PreStop) -> None:
+        """Run the container's preStop hook, if it has one. The hook runs only once, even if it fails or times out."""
         container = container_named(self._state.spec, action.name) or {}
         handler = (container.get("lifecycle") or {}).get("preStop")
         if not handler or action.container_id in self._state.pre_stopped:

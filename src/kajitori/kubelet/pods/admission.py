@@ -59,6 +59,7 @@ def _forbidden_sysctl(pod: Object, allowed: Iterable[str]) -> tuple[str, str] | 
 
 
 def _wrong_system(pod: Object, node: Object | None) -> tuple[str, str] | None:
+    """Return the reason and message if the pod needs another OS, or a groups policy that the node lacks."""
     if labels_of(pod).get(LABEL_OS, "linux") != "linux":
         return (
             "PodOSSelectorNodeLabelDoesNotMatch",

@@ -82,6 +82,7 @@ def _image(component: MirroredComponent) -> str:
 
 def mirror_pod(component: MirroredComponent, node: Object) -> Object:
     """Build the mirror pod that represents a component on this node."""
+    # Another image or a new Node object changes the hash, so that the mirror pod is replaced.
     digest = sha256(f"{_image(component)} {uid_of(node)}".encode()).hexdigest()[:32]
     metadata = {
         "name": f"{component.name}-{name_of(node)}",
@@ -112,6 +113,7 @@ def _container_state(run: Run) -> Object:
 
 
 def mirror_status(component: MirroredComponent, pod: Object, node: Object, now_s: float) -> Object:
+    """Return the status of a component's mirror pod. Unchanged conditions keep their transition times."""
     run = component.observe()
 
     def condition(kind: str, holds: bool) -> Object:
@@ -197,6 +199,7 @@ class ComponentPods:
                     failures = 0 if all(done) else failures + 1
                     self.attempted.set()
                     await self._clock.sleep(PAUSE_S)
+                # Wait for the next change. After a failure, retry when the backoff ends even without one.
                 with suppress(TimeoutError):
                     changed = self._changed.wait()
                     await (within(self._clock, RETRY.delay_s(failures), changed) if failures else changed)
@@ -221,9 +224,11 @@ class ComponentPods:
         return True
 
     async def _sync(self, key: ObjectKey, node: Object) -> None:
+        """Create a component's mirror pod, or update its status. An outdated one is deleted, and created next time."""
         component = self.components[key]
         wanted = mirror_pod(component, node)
         pod = self._pods.get(key) or await self._client.create(POD, wanted)
+        # Somebody else's pod with this name is left alone.
         if not is_component_pod(pod):
             return
         if is_deleting(pod) or annotations_of(pod)[ANNOTATION_MIRROR_POD] != annotations_of(wanted)[HASH]:

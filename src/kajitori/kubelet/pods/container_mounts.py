@@ -37,6 +37,7 @@ class ContainerMounts:
             expanded = [await self._mount(container["name"], index, mount, environment) for index, mount in wanted]
         except OSError as error:
             raise ConfigProblem(f"cannot prepare the node's files: {error}") from error
+        # The first mount of each expansion is at the volume mount's own path.
         targets = [Path(mounts[0].container_path) for mounts in expanded]
         return [
             mount
@@ -78,6 +79,7 @@ class ContainerMounts:
             relabel=not RELABELLED.isdisjoint(self._kinds.get(name, ())),
         )
         relative, node_path = sub_path_of(mount, environment), self._volumes.mounted[name].placement.node_path
+        # On a node with files of its own, a path of the node must be translated to paths of the machine.
         if node_path and (files := self._volumes.node_files()):
             node_path, relative = files.descend(node_path, relative)
             if not relative:

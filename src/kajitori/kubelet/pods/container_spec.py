@@ -72,6 +72,7 @@ def _by_path(added: Iterable[Placed], but: Iterable[Placed]) -> list[Placed]:
 
 
 def container_config(pod: Object, container: Object, resolved: Resolved) -> ContainerConfig:
+    """Build the runtime's configuration for a container. `resolved.edits` are the additions for its devices."""
     environment, edits, security = resolved.environment, resolved.edits, resolved.security
     grace = pod["spec"].get("terminationGracePeriodSeconds")
     return ContainerConfig(

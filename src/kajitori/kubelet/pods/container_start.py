@@ -133,6 +133,7 @@ class ContainerStarter:
     async def _create_and_start(
         self, pod: Object, container: Object, resolved: Resolved, sandbox: SandboxRecord, record_event: RecordEvent
     ) -> str:
+        """Create the container in the sandbox, start it, and return its ID. Raises StartProblem."""
         context = self._context
         sandbox_settings = sandbox_config(
             pod, sandbox.attempt, context.config, context.host_dns(), sandbox.runtime_handler, self._users(pod)
@@ -158,6 +159,10 @@ class ContainerStarter:
     async def _resolve(
         self, pod: Object, container: Object, action: StartContainer, name: str, image: ImageRecord, handler: str
     ) -> Resolved:
+        """Collect what a container needs besides its spec: environment, mounts, devices and security settings.
+
+        `name` is the image's name, and `handler` is the sandbox's runtime handler.
+        """
         devices = self._context.devices
         edits = await devices.edits(pod, container)
         environment = edits.default_env | await self._environment(pod, container)
@@ -169,6 +174,7 @@ class ContainerStarter:
             recursive_read_only=features.recursive_read_only,
         )
         message_file = self._message_file(pod, container)
+        # An ephemeral container can join the PID namespace of the container that it debugs.
         target = container.get("targetContainerName") if action.kind is ContainerKind.EPHEMERAL else None
         record = self._state.latest(target) if target else None
         config = self._context.config
@@ -248,6 +254,7 @@ class ContainerStarter:
         return self._state.sandboxes[0].ips if self._state.sandboxes else ()
 
     def resource(self, reference: Object, own: Object | None = None) -> str:
+        """Return the value of a `resourceFieldRef`. `own` is the container to use if the reference names none."""
         name = reference.get("containerName")
         container = container_named(self._state.spec, name) if name else own
         if container is None:
@@ -280,12 +287,14 @@ class ContainerStarter:
         return tuple(views(self._context.config, mounts))
 
     def _hosts_file(self, pod: Object) -> Path:
+        """Write the pod's /etc/hosts, and return its path on the node."""
         path = self._context.config.pod_dir(uid_of(pod)) / "etc-hosts"
         path.parent.mkdir(parents=True, exist_ok=True)
         hostname, domain = pod_hostname(pod, self._context.config.cluster_domain)
         hosts, config = Path("/etc/hosts"), self._context.config
         node_hosts = hosts.read_text(errors="replace") if hosts.exists() else ""
         text = hosts_text(pod, self.pod_ips, hostname, domain, with_node(node_hosts, config.node_ip, config.node_name))
+        # Written in place: running containers have this file mounted, and would not see a replacement.
         with path.open("w") as file:
             file.write(text)
             os.fchmod(file.fileno(), 0o644)

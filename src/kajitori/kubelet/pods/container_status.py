@@ -18,6 +18,7 @@ def container_id(record: ContainerRecord) -> str:
 
 
 def terminated(record: ContainerRecord) -> Object:
+    """Return the `terminated` state of a container status, for a run that has exited."""
     reason = record.reason or ("Completed" if record.exit_code == 0 else "Error")
     state: Object = {
         "exitCode": record.exit_code,
@@ -95,8 +96,10 @@ def _resources(state: PodState, container: Object, newest: ContainerRecord | Non
 
 
 def _state(state: PodState, newest: ContainerRecord | None, container: Object, *, ending: bool) -> Object:
+    """Return the `state` of a container's status: running, terminated or waiting. `newest` is its latest run."""
     name = container["name"]
     waiting = state.waiting.get(name)
+    # A container is not shown as running until its start, which includes the postStart hook, has finished.
     if newest is not None and newest.state is ContainerState.RUNNING and (ending or not state.is_starting(name)):
         return {"running": {"startedAt": timestamp(newest.started_s)}}
     if newest is not None and newest.state is ContainerState.EXITED:

@@ -15,6 +15,7 @@ RESOLVED_FILE = Path("/run/systemd/resolve/resolv.conf")
 
 
 def parse_resolv_conf(text: str) -> DnsConfig:
+    """Parse a resolv.conf. DNS servers and options accumulate, but only the last `search` line counts."""
     servers: list[str] = []
     searches: list[str] = []
     options: list[str] = []
@@ -70,6 +71,7 @@ def pod_dns(
 
 
 def _merge(base: DnsConfig, extra: Object) -> DnsConfig:
+    """Add a pod's `dnsConfig` (`extra`) to the settings. Its options replace those with the same names."""
     options = _by_name(base.options)
     for option in extra.get("options") or ():
         value = option.get("value")
@@ -82,8 +84,10 @@ def _merge(base: DnsConfig, extra: Object) -> DnsConfig:
 
 
 def _truncate_to_limits(wanted: DnsConfig) -> tuple[DnsConfig, tuple[str, ...]]:
+    """Cut the DNS servers and search domains to the resolver's limits, and return a warning for each cut."""
     servers = wanted.servers[:SERVERS_MAX]
     short = [search for search in wanted.searches[:SEARCHES_MAX] if len(search) <= DOMAIN_LENGTH_MAX]
+    # The length of the search line after each domain. Each counts a space, which the last one does not need.
     line_lengths = accumulate(len(search) + 1 for search in short)
     searches = tuple(search for search, end in zip(short, line_lengths, strict=True) if end - 1 <= SEARCH_LINE_MAX)
     omitted = []

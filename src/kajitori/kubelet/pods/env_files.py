@@ -24,10 +24,12 @@ def value_in(text: str, key: str) -> str:
         if not equals or not name or name != name.rstrip(" \t"):
             raise WrongEnvFile(f"line {number}: not of the form NAME='value'")
         value = ""
+        # Whitespace directly after the `=` makes the value empty.
         if rest == rest.lstrip(" \t"):
             if not rest.startswith("'"):
                 raise WrongEnvFile(f"line {number}: the value must be enclosed in single quotes")
             value, closed, after = rest[1:].partition("'")
+            # A quoted value can span several lines.
             while not closed:
                 following = next(lines, None)
                 if following is None:

@@ -27,6 +27,7 @@ def service_variables(services: Iterable[Object], namespace: str, *, links: bool
     `links` is the pod's `enableServiceLinks`. If it is false, only the `kubernetes` Service is included.
     """
     variables: dict[str, str] = {}
+    # The pod's own namespace comes last, so that its Service named `kubernetes` overrides the default one.
     for service in sorted(services, key=lambda s: (namespace_of(s) == namespace, name_of(s))):
         spec = service["spec"]
         ip = spec.get("clusterIP")
@@ -43,6 +44,7 @@ def _variable(name: str) -> str:
 
 
 def _of_service(name: str, ip: str, ports: list[Object]) -> dict[str, str]:
+    """Return one Service's variables: `NAME_SERVICE_*`, and `NAME_PORT*` in the format of Docker links."""
     if not ports:
         return {}
     prefix = _variable(name)
@@ -101,6 +103,7 @@ def container_environment(
 
 
 def _from_source(source: Object, lookup: Lookup) -> dict[str, str]:
+    """Return the variables of one `envFrom` entry. Keys that are not valid variable names are skipped."""
     prefix = source.get("prefix") or ""
     for key, kind in (("configMapRef", "ConfigMap"), ("secretRef", "Secret")):
         reference = source.get(key)
@@ -129,6 +132,7 @@ def _from_origin(
     resource: Callable[[Object], str],
     namespace: str,
 ) -> str | None:
+    """Return the value of a `valueFrom`, or None if it is optional and missing. Raises ConfigProblem."""
     if reference := origin.get("fieldRef"):
         return field(reference["fieldPath"])
     if reference := origin.get("resourceFieldRef"):
@@ -140,6 +144,7 @@ def _from_origin(
 
 
 def _from_file(reference: Object, file: Callable[[Object], str]) -> str | None:
+    """Return the value of a `fileKeyRef`, or None if it is optional and missing or empty. Raises ConfigProblem."""
     try:
         value = value_in(file(reference), reference["key"])
     except (OSError, ValueError) as error:
@@ -152,6 +157,7 @@ def _from_file(reference: Object, file: Callable[[Object], str]) -> str | None:
 
 
 def _key_of(obj: Object | None, reference: Object, kind: str, namespace: str) -> str | None:
+    """Return a key's value in a ConfigMap or Secret, or None if it is optional and missing. Raises ConfigProblem."""
     name, key = reference["name"], reference["key"]
     if obj is None:
         if reference.get("optional"):

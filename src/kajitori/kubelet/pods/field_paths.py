@@ -22,6 +22,7 @@ def _lines(mapping: dict[str, str]) -> str:
 
 def pod_field(pod: Object, path: str, *, host_ips: tuple[str, ...] = (), pod_ips: tuple[str, ...] = ()) -> str:
     """Return the value of a `fieldRef` path, such as `metadata.name`. Raises KeyError for an unsupported path."""
+    # A path such as `metadata.labels['app']` selects one label or annotation.
     if match := _SUBSCRIPT.fullmatch(path):
         return (labels_of if match[1] == "labels" else annotations_of)(pod).get(match[2], "")
     simple = {
@@ -53,6 +54,7 @@ def resource_field(
     quantity = amounts.get(name)
     if quantity is None or (side == "limits" and not parse(quantity).nanos):
         quantity = allocatable.get(name, "0") if side == "limits" else "0"
+    # The division is in billionths, so that it needs only integers. `-(-a // b)` rounds up.
     unit = parse(divisor or "1").nanos or _NANO
     if name == "cpu":
         return str(-(-milli(quantity) * 10**6 // unit))

@@ -30,6 +30,10 @@ def final_status(pod: Object, status: Object, *, was_initializing: bool = False)
 
 
 def _reached_main_containers(spec: Object, inits: list[Object], mains: list[Object]) -> bool:
+    """Whether the main containers were due to run: one has begun, or the last init container was done.
+
+    `inits` and `mains` are container statuses. A sidecar is done once it has started.
+    """
     if not inits or any(map(_has_begun, mains)):
         return True
     last, state = spec["initContainers"][-1], inits[-1]["state"]

@@ -44,6 +44,7 @@ def pod_hostname(pod: Object, cluster_domain: str) -> tuple[str, str]:
     spec = pod["spec"]
     if override := spec.get("hostnameOverride"):
         return override, ""
+    # The cut may leave a "-" or "." at the end, which a host name must not have.
     hostname = (spec.get("hostname") or pod["metadata"]["name"])[:63].rstrip("-.")
     subdomain = spec.get("subdomain")
     domain = f"{subdomain}.{pod['metadata']['namespace']}.svc.{cluster_domain}" if subdomain else ""

@@ -53,6 +53,7 @@ def decide(state: PodState, now_s: float) -> Plan:
     else:
         _compute_pod_actions(state, now_s, plan)
         _hold_status(state, now_s, plan)
+    # The plan is made from scratch each time, so drop the actions that are in progress or wait for a retry.
     not_running = [action for action in plan.actions if action.key not in state.busy]
     plan.actions = [action for action in not_running if _is_due(state, action, now_s, plan)]
     return plan
@@ -197,6 +198,7 @@ def _create_sandbox(state: PodState, now_s: float, plan: Plan) -> None:
         return
     if missing_volumes(state):
         return
+    # This function runs at every step, but the event is recorded only when an attempt begins.
     begins_now = CreateSandbox.key not in state.busy and state.retry_at_s.get(CreateSandbox.key, 0.0) <= now_s
     if old is not None and begins_now:
         plan.actions.append(
@@ -333,6 +335,7 @@ def _resize(state: PodState, plan: Plan) -> None:
         else:
             plan.actions.append(ResizeContainer(record.id, record.name))
             return
+    # No container is left to resize in place. The resize is complete once none waits for a restart either.
     state.resize_error = ""
     if state.resize_generation is not None and not state.resizing:
         message = resize_message("completed", state.pod, state.resize_generation)
@@ -345,6 +348,7 @@ def _remove_dead_containers(state: PodState, plan: Plan) -> None:
 
     Old sandboxes are stopped, and removed once they hold none of the kept containers.
     """
+    # Sandboxes and each container's records are sorted with the newest first.
     kept_sandboxes = {state.sandboxes[0].id} if state.sandboxes else set()
     for records in state.containers.values():
         for record in records[1 + DEAD_CONTAINERS_KEPT :]:

@@ -85,9 +85,11 @@ def remove_pod_logs(agent_path: Path, system_logs: Path | None) -> None:
     if agent_path.is_symlink():
         agent_path.unlink(missing_ok=True)
     if system_logs is not None:
+        # The directory is named `<namespace>_<pod>_<uid>`, but the links begin with `<pod>_<namespace>_`.
         namespace, _, rest = agent_path.name.partition("_")
         name = rest.rpartition("_")[0]
         for link in _links(system_logs, f"{name}_{namespace}_"):
+            # A newer pod with the same name keeps its links.
             if f"/{agent_path.name}/" in str(link.readlink()):
                 link.unlink(missing_ok=True)
 
@@ -142,6 +144,7 @@ def purge_logs(pod_logs_dir: Path, system_logs: Path | None) -> None:
                 logger.warning("logs in %s: %s", agent_path, error)
     if system_logs is not None:
         for name in (CONTAINERS, PODS):
+            # `rmdir` fails for a directory that still has other logs, which must stay.
             with contextlib.suppress(OSError):
                 (system_logs / name).rmdir()
 

@@ -32,6 +32,7 @@ class ManifestUrl:
         return bool(self._text)
 
     async def refresh(self) -> None:
+        """Fetch the URL, and update `pods`. After an error, the last pods stay, and the error is logged once."""
         try:
             text = await self._fetch()
             if text != self._text:
@@ -49,6 +50,7 @@ class ManifestUrl:
         return text
 
     def _read(self, text: bytes) -> tuple[Object, ...]:
+        """Parse a Pod or a list of Pods into static pods. Raises BadManifest."""
         try:
             document = load_yaml(text)
         except YamlError as error:

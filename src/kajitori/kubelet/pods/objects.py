@@ -89,6 +89,7 @@ class WatchedObjects:
             self._cache.drop(unused)
 
     async def token(self, pod: Object, audience: str, expiration_s: int) -> Token:
+        """Request a token of the pod's service account. It is bound to the pod, and so ends with it."""
         request: Object = {
             "apiVersion": "authentication.k8s.io/v1",
             "kind": "TokenRequest",

@@ -51,6 +51,7 @@ class PodProbes:
         for record in running.values():
             if record.id not in self._state.probes:
                 self._begin_probing(record)
+        # A pod that is ending gets no new probers.
         if self._state.is_leaving or self._state.end:
             return
         for record in running.values():
@@ -77,6 +78,8 @@ class PodProbes:
         self._state.probes[record.id] = ProbeState(started, ready, adopted=reported is not None)
 
     def _start_prober(self, record: ContainerRecord, container: Object) -> asyncio.Task[None]:
+        """Start the task that runs a container's probes, and reports their results, events and metrics."""
+
         def ip() -> str:
             ips = self._starter.pod_ips
             return ips[0] if ips else "127.0.0.1"

@@ -70,6 +70,8 @@ def applied(record: ContainerRecord, remembered: Mapping[str, Amounts]) -> Amoun
 
 
 def _same(left: Amounts, right: Amounts) -> bool:
+    """Whether the requests and limits are equal as numbers, so that `1` and `1000m` are the same."""
+
     def counted(amounts: Amounts) -> dict[tuple[str, str], int]:
         return {
             (side, name): amount(name, text)

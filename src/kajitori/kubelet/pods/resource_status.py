@@ -32,6 +32,7 @@ def _spec_in_force(state: PodState) -> Object:
     outdated = outdated_amounts(state)
     if not outdated:
         return state.spec
+    # Each container that is not resized yet also records the old pod-level values, so any of them will do.
     pod_level = in_force(state.spec.get("resources"), next(iter(outdated.values())), "pod ")
     pod = with_resources(state.pod, lambda c: in_force(c.get("resources"), outdated.get(c["name"])), pod_level)
     return pod["spec"]  # type: ignore[no-any-return]
@@ -44,6 +45,7 @@ def _of_pod(spec: Object, side: str) -> dict[str, str]:
     """
     totals = needed_together(spec, side) | ((spec.get("resources") or {}).get(side) or {})
     for name, extra in (spec.get("overhead") or {}).items():
+        # A resource without a limit is unlimited, and the overhead must not give it one.
         if side == "requests" or name in totals:
             totals[name] = add(totals.get(name, "0"), extra)
     return totals

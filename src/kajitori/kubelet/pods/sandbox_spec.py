@@ -14,6 +14,7 @@ from kajitori.kubelet.runtime.interface import DnsConfig, PortMapping, SandboxCo
 
 
 def _port_mappings(pod: Object) -> tuple[PortMapping, ...]:
+    """Return the pod's host ports. A pod with `hostNetwork` listens on the node itself, and needs no mappings."""
     if pod["spec"].get("hostNetwork"):
         return ()
     containers = [*(pod["spec"].get("initContainers") or ()), *pod["spec"]["containers"]]
@@ -75,6 +76,7 @@ def sandbox_config(
         cgroup_parent=pod_cgroup(config.cgroup, pod),
         namespaces=pod_namespaces(pod, users=users),
         run_as_user=context.get("runAsUser"),
+        # A runtime accepts no group without a user.
         run_as_group=context.get("runAsGroup") if context.get("runAsUser") is not None else None,
         supplemental_groups=tuple(groups),
         privileged=any((c.get("securityContext") or {}).get("privileged") for c in containers),

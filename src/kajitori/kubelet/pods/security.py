@@ -69,6 +69,10 @@ def has_strict_groups(pod: Object) -> bool:
 
 
 def pod_namespaces(pod: Object, target_id: str = "", users: UserRange | None = None) -> Namespaces:
+    """Return the Linux namespaces that a pod's containers use.
+
+    `target_id` is the container whose PID namespace an ephemeral container joins.
+    """
     spec = pod["spec"]
     pid = NamespaceMode.CONTAINER
     if spec.get("hostPID"):
@@ -153,6 +157,10 @@ def container_security(
 def _check_non_root(
     pod: Object, container: Object, image: ImageRecord | None, user: int | None, *, required: bool
 ) -> None:
+    """Raise ConfigProblem if `runAsNonRoot` is `required`, and the container may run as root.
+
+    `user` is its `runAsUser`. Without one, the image's user counts.
+    """
     if not required:
         return
     where = f'(pod: "{pod["metadata"]["name"]}_{pod["metadata"]["namespace"]}({pod["metadata"]["uid"]})", '

@@ -212,6 +212,7 @@ class PodState:
         """Return the attempt number for the container's next run, which will be its `restartCount`."""
         if name in self.attempts:
             return self.attempts[name] + 1
+        # The runtime has no record of this container, but the pod's status may still show an earlier run.
         for status in reported_containers(self.pod):
             if status["name"] == name and status.get("containerID"):
                 return int(status.get("restartCount") or 0) + 1
@@ -244,6 +245,7 @@ class PodState:
 
     def take_records(self, sandboxes: Sequence[SandboxRecord], containers: Sequence[ContainerRecord]) -> None:
         """Take in the records that the runtime has now."""
+        # These runs should still be listed. At the first observation, only the pod's status knows of any.
         known_runs = list(self._latest_runs() if self.observed else reported_runs(self.pod))
         # Sorted by number rather than by time: after a clock was set back, the newest looks old.
         self.sandboxes = sorted(sandboxes, key=lambda box: box.attempt, reverse=True)
@@ -280,6 +282,7 @@ class PodState:
             self.last_ended[name] = run
 
     def _forget_past_runs(self) -> None:
+        """Drop the probe results, deadlines and other data of containers that no longer run."""
         running = {record.id for record in self.running()}
         for memory in (self.probes, self.kill_deadlines_s, self.pre_stopped, self.resized):
             for container_id in memory.keys() - running:

@@ -42,11 +42,13 @@ def completed(pod: Object, place: str, source: str, node: str) -> Object:
 
 
 def _complete(pod: Object, place: str, source: str, node: str) -> Object:
+    """Fill in and validate a static pod, as `completed` describes. This modifies `pod`."""
     if not isinstance(pod, dict) or (pod.get("apiVersion"), pod.get("kind")) != ("v1", "Pod"):
         raise BadManifest("not a Pod of v1")
     metadata, spec = pod.get("metadata"), pod.get("spec")
     if not isinstance(metadata, dict) or not isinstance(spec, dict) or not metadata.get("name"):
         raise BadManifest("a name and a spec are required")
+    # The same manifest gets the same uid after a restart of the agent, and a changed one makes another pod.
     digest = sha256(json.dumps(pod, sort_keys=True).encode() + f"host:{node}{place}".encode()).hexdigest()[:32]
     uid = metadata.get("uid") or digest
     metadata["name"] = f"{metadata['name']}-{node.lower()}"
@@ -54,6 +56,7 @@ def _complete(pod: Object, place: str, source: str, node: str) -> Object:
     metadata["uid"] = uid
     metadata["annotations"] = {**(metadata.get("annotations") or {}), HASH: uid, SOURCE: source}
     spec["nodeName"] = node
+    # A static pod tolerates every NoExecute taint, so that it is not evicted from a node with problems.
     tolerations = spec.get("tolerations") or []
     spec["tolerations"] = [*tolerations, {"operator": "Exists", "effect": "NoExecute"}]
     if POD.default is not None:

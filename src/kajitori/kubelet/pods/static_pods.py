@@ -90,7 +90,7 @@ class StaticPods:
         self._started_uids: set[str] = set()
         self._mirrors: dict[ObjectKey, Object] = {}
         self._wanted: dict[str, Object] = {}
-        """The pods that the files and the page describe, by uid."""
+        """The pods that the manifest files and the manifest URL describe, by uid."""
         self.files_read = asyncio.Event()
         """Set when the pods of the files have their workers."""
         self._has_started_page = page is None
@@ -98,7 +98,7 @@ class StaticPods:
         self._mirrors_changed = asyncio.Event()
 
     async def run(self) -> None:
-        """Runs until cancelled. The files wait neither for the page nor for the API server."""
+        """Runs until cancelled. The files wait neither for the manifest URL nor for the API server."""
         async with asyncio.TaskGroup() as group:
             group.create_task(self._keep_pods(), name="static pods")
             group.create_task(self._keep_mirrors(), name="mirror pods")
@@ -157,7 +157,9 @@ class StaticPods:
         self._mirrors_changed.set()
 
     async def _sync(self) -> None:
-        """Start the pods that the files and the page describe, and end those that they no longer do."""
+        """Start the pods that the manifest files and the manifest URL describe, and end the other static pods."""
+        # Checked together with `wanted`: the URL may be read during the await below, and its pods would then count as
+        # started although `wanted` lacks them.
         is_page_read = self._page is None or self._page.was_read
         wanted = {uid_of(pod): pod for pod in (*self._of_files(), *self._of_page())}
         for uid in self._started_uids - wanted.keys():
@@ -171,6 +173,8 @@ class StaticPods:
             if uid not in self._workers and key_of(pod) not in taken:
                 taken.add(key_of(pod))
                 self._start(pod)
+        # Remember the static pods that have a worker: the wanted ones, and removed ones that are still ending.
+        # `_workers` alone would not do, because it also has the pods from the API server.
         self._started_uids = (self._started_uids | wanted.keys()) & self._workers.keys()
         self._wanted, self._has_started_page = wanted, is_page_read
         self.files_read.set()
@@ -180,6 +184,7 @@ class StaticPods:
         return self._page.pods if self._page is not None else ()
 
     def _of_files(self) -> Iterator[Object]:
+        """Yield the pods of the manifest files. A file is parsed again only if its time or size has changed."""
         if self._list_files is None:
             return
         files = [file for file in self._list_files() if file.is_file() and not file.name.startswith(".")]
@@ -203,6 +208,7 @@ class StaticPods:
         wanted = {key_of(pod): pod for pod in self._wanted.values()}
         for key, mirror in list(self._mirrors.items()):
             pod = wanted.get(key)
+            # The manifest URL has not been read yet, and may still describe this mirror's pod.
             if pod is None and self.is_awaited(annotations_of(mirror).get(SOURCE, "")):
                 continue
             if pod is None or is_deleting(mirror) or annotations_of(mirror)[ANNOTATION_MIRROR_POD] != uid_of(pod):

@@ -153,6 +153,7 @@ def _rejection(state: PodState, now: str) -> Object:
 
 
 def _pod_ips(state: PodState, node: NodeAddress, old: Object) -> list[str]:
+    """Return the pod's IP addresses: the node's with `hostNetwork`, and otherwise those of its newest sandbox."""
     if state.spec.get("hostNetwork"):
         return list(node.ips)
     newest = state.sandboxes[0] if state.sandboxes else None
@@ -165,6 +166,7 @@ def _pod_ips(state: PodState, node: NodeAddress, old: Object) -> list[str]:
 
 
 def _phase(state: PodState, old: Object) -> str:
+    """Return the pod's phase, from the progress of its containers and the phase in the `old` status."""
     mains = [_progress(state, container) for container in state.spec["containers"]]
     is_deleted_too_early = state.is_leaving and Progress.WAITING in mains
     is_restarting_all = state.restarting_all and not state.is_leaving
@@ -179,6 +181,7 @@ def _phase(state: PodState, old: Object) -> str:
 
 
 def _progress(state: PodState, container: Object) -> Progress:
+    """Return how a main container counts for the pod's phase. One that will be restarted is still ACTIVE."""
     record = state.latest(container["name"])
     if record is None or _never_ran(state, record):
         return Progress.WAITING
@@ -243,6 +246,7 @@ def _conditions(
         updated = {"lastProbeTime": probed, "observedGeneration": generation, **condition}
         if updated["observedGeneration"] is None:
             del updated["observedGeneration"]
+        # Remove an old reason and message that the new condition lacks, or they would stay in it.
         if previous is not None:
             for field in ("reason", "message"):
                 if field not in condition:
@@ -280,6 +284,7 @@ def _ready_to_start(state: PodState) -> Object:
 
 
 def _initialized_condition(state: PodState, phase: str, inits: list[Object]) -> Object:
+    """Return the Initialized condition. `inits` are the statuses of the init containers."""
     # An init container that exits with 0 because its pod ends must not make the condition true for ever.
     is_stopping_init = state.was_initializing and phase not in TERMINAL
     if (_is_initialized(state) and not is_stopping_init) or phase == "Succeeded" or _was_initialized(state):
@@ -306,6 +311,7 @@ def _sidecars(state: PodState) -> set[str]:
 
 
 def _containers_ready(state: PodState, phase: str, inits: list[Object], mains: list[Object]) -> Object:
+    """Return the ContainersReady condition, for which the main containers and the sidecars count."""
     kind = "ContainersReady"
     # A pod that the node ends must get no more traffic during its grace period.
     if phase in TERMINAL or state.end is not None:
@@ -321,6 +327,7 @@ def _containers_ready(state: PodState, phase: str, inits: list[Object], mains: l
 
 
 def _ready_condition(state: PodState, phase: str, inits: list[Object], mains: list[Object]) -> Object:
+    """Return the Ready condition: all containers are ready, and all readiness gates are true."""
     containers = _containers_ready(state, phase, inits, mains)
     if containers["status"] != "True":
         return {**containers, "type": "Ready"}

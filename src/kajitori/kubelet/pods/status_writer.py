@@ -53,6 +53,7 @@ class StatusWriter:
             self._task.cancel()
 
     async def _send(self) -> None:
+        """Write the wanted status, with retries, until the newest one is stored or the pod is gone."""
         failures = 0
         while self._wanted is not None:
             pod, status = self._wanted
@@ -73,12 +74,14 @@ class StatusWriter:
                     return
                 # Whatever the reason is, a pod whose status never arrives looks as if it never started.
                 failures += 1
+                # Log one line for a series of failures, not one for every try.
                 if failures == 3:
                     logger.warning("cannot update the status of pod %s/%s: %s", namespace_of(pod), name_of(pod), error)
                 await self._clock.sleep(RETRY.delay_s(failures))
                 continue
             failures = 0
             self._reported, self._revision = status, int(written["metadata"]["resourceVersion"])
+            # A newer status that has arrived during the request stays, for the next round.
             if self._wanted is not None and self._wanted[1] is status:
                 self._wanted = None
 

@@ -50,6 +50,7 @@ class StopNotes:
             )
 
     def _load_own(self) -> None:
+        """Load the reasons that `save` has written for this pod. A damaged file is logged and ignored."""
         try:
             notes = json.loads(self._path.read_bytes())
             stops = {container_id: StopReason(reason) for container_id, reason in notes["containers"].items()}

@@ -96,6 +96,7 @@ class TearDownActions:
         await asyncio.to_thread(remove_pod_logs, logs, config.system_logs)
 
     async def finish(self, status_written: Drained) -> None:
+        """Remove the pod's cgroup and directory, and then delete the pod from the API. Raises ActionFailed."""
         state, context, pod = self._state, self._context, self._state.pod
         # Once more, because a container that was still being removed may have kept the cgroup in use.
         await self._remove_cgroup()
@@ -110,6 +111,7 @@ class TearDownActions:
             try:
                 await context.client.delete(POD, name_of(pod), namespace_of(pod), grace_period_s=0, uid=state.uid)
             except (NotFound, Conflict):
+                # The pod is gone already. A Conflict means that a new pod has its name.
                 pass
             except (StatusError, Disconnected) as error:
                 logger.warning(

@@ -95,6 +95,7 @@ def kill_all(state: PodState, deadline_s: float, plan: Plan, now_s: float) -> No
 
 def _before(spec: Object, name: str) -> Iterator[str]:
     """The containers that must end before this one."""
+    # Only sidecars wait: for the main containers, and for the sidecars that were started after them.
     if kind_of(spec, name) is not ContainerKind.SIDECAR:
         return
     yield from (container["name"] for container in spec["containers"])

@@ -11,6 +11,7 @@ POD_BYTES_MAX = 12 * 1024
 
 
 def read_message(host_path: str, policy: str, log: Path, exit_code: int) -> str:
+    """Return a container's termination message: its message file, or the end of its log if `policy` allows that."""
     text = ""
     if host_path:
         try:
@@ -32,6 +33,7 @@ def log_tail(log: Path) -> str:
     """The last lines of a log, as the container wrote them."""
     try:
         with log.open("rb") as file:
+            # Read only the end of the file, but more than the limit: each line also has a timestamp and a stream name.
             file.seek(0, 2)
             file.seek(max(0, file.tell() - 4 * LOG_BYTES_MAX))
             lines = file.read().splitlines(keepends=True)[-LOG_LINES_MAX:]

@@ -38,6 +38,7 @@ def user_range(pods_dir: Path, pod_uid: str) -> UserRange:
     if (known := noted_range(pods_dir, pod_uid)) is not None:
         return known
     taken = {found.host_id for path in pods_dir.glob(f"*/{NOTE}") if (found := _noted(path))}
+    # The search skips the first range, which has the node's own users.
     first = next((start for start in range(IDS_PER_POD, 2**32, IDS_PER_POD) if start not in taken), None)
     if first is None:
         raise NoUserNamespace("could not find an empty slot to allocate a user namespace")

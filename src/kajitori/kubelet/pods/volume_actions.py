@@ -80,6 +80,7 @@ class VolumeActions:
             self._state.rotations_s[name] = due_s
 
     async def _set_up(self, name: str, downward: Downward) -> None:
+        """Set up a volume. Raises ActionFailed; exceeding the node's attachment limit also ends the pod."""
         try:
             await self.volumes.set_up(self._state.pod, name, downward)
         except AttachLimitExceeded as problem:
@@ -99,6 +100,8 @@ class VolumeActions:
         self._context.metrics.mounts.add(took_s, plugin, "volume_mount", status, "false")
 
     async def _mount_image(self, source: Object, target: Path) -> None:
+        """Pull the image of an `image` volume if necessary, and mount it at `target`."""
+
         def record_event(type_: str, reason: str, message: str) -> None:
             self._record_event(type_, reason, message)
 

@@ -102,6 +102,7 @@ class PodWorker:
         """Take in a new version of the pod."""
         old = self.state.pod
         self.state.pod = pod
+        # Downward API volumes show the labels and annotations.
         if labels_of(old) != labels_of(pod) or annotations_of(old) != annotations_of(pod):
             self._outdate_volumes()
         if old["spec"] != pod["spec"]:
@@ -113,6 +114,7 @@ class PodWorker:
 
     def mirrored(self, mirror: Object) -> None:
         """Set the mirror pod that represents this static pod in the API."""
+        # A new mirror pod has none of the status written so far, so it gets a new writer and the whole status.
         if self._mirror is None or uid_of(self._mirror) != uid_of(mirror):
             self._status.close()
             self._status = StatusWriter(self._context.client, self._context.clock, status_of(mirror))
@@ -171,6 +173,7 @@ class PodWorker:
         self._wakeup.set()
 
     def record_event(self, type_: str, reason: str, message: str, container: str = "") -> None:
+        """Record an event of the pod. With `container`, it gets a field path such as `spec.containers{web}`."""
         path = ""
         if container:
             kind = kind_of(self.state.spec, container)
@@ -197,6 +200,7 @@ class PodWorker:
     async def run(self) -> None:
         """Runs until the pod is gone from the node and from the API."""
         clock = self._context.clock
+        # A pod with a startTime was started before this worker existed, by an earlier run of the node agent.
         reported = status_of(self.state.pod).get("startTime")
         if reported and not is_ending(self.state):
             self._actions.starter.watch_references()
@@ -227,6 +231,7 @@ class PodWorker:
             state.began_s = min(state.began_s, self._monotonic(state.started_s))
 
     def _close(self) -> None:
+        """Cancel the worker's timers, actions, probes and status writes."""
         for timer in (self._timer, self._observe_timer):
             if timer is not None:
                 timer.cancel()
@@ -252,6 +257,7 @@ class PodWorker:
             self._context.clock.call_later(RETRY.max_s, self._wakeup.set)
 
     async def _step(self) -> None:
+        """Sync the pod once: read the runtime if necessary, plan and launch the next actions, and report the status."""
         if self._must_observe:
             self._must_observe = False
             finished_before = self._actions_finished
@@ -307,8 +313,10 @@ class PodWorker:
             return False
         self.state.take_records(sandboxes, [self._with_message(record) for record in containers])
         ended = [record for record in containers if record.state is ContainerState.EXITED]
+        # Each exit time is converted to the monotonic clock only once, so that a clock change moves no back-off.
         known = self.state.ended_at_s
         self.state.ended_at_s = {r.id: known.get(r.id) or self._monotonic(r.finished_s) for r in ended}
+        # The reason of a failed start no longer applies to a container that runs.
         for name in list(self.state.waiting):
             latest = self.state.latest(name)
             if latest is not None and latest.state is ContainerState.RUNNING:
@@ -338,6 +346,7 @@ class PodWorker:
         self._missing_counts = {runtime_id: self._missing_counts.get(runtime_id, 0) + 1 for runtime_id in missing}
         if not missing:
             return False
+        # The smallest count decides, so that a container that has only now gone missing gets all its checks.
         attempts = min(self._missing_counts.values())
         if attempts > MISSING_CHECKS_MAX:
             return False
@@ -386,6 +395,7 @@ class PodWorker:
         return replace(record, message=self._messages[record.id] or record.message)
 
     def _report(self) -> None:
+        """Compute the pod's status. If it has changed, update the metrics, and write it to the API."""
         if not self.state.observed or self.state.removed:
             return
         devices = self._context.devices

@@ -52,6 +52,7 @@ def forget_stale(wanted: Mapping[Destination, frozenset[Sender]], family: IPFami
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_NETFILTER) as link:
         link.bind((0, 0))
         stale = [flow for flow in _dump(link, family) if is_stale(flow, wanted)]
+        # The dump had the sequence number 1. Each deletion waits for the kernel's acknowledgement.
         for sequence, flow in enumerate(stale, start=2):
             link.send(_message(_DELETE, _REQUEST | _ACK, sequence, family, flow.identity))
             link.recv(_BUFFER_BYTES)
@@ -59,6 +60,7 @@ def forget_stale(wanted: Mapping[Destination, frozenset[Sender]], family: IPFami
 
 
 def _dump(link: socket.socket, family: IPFamily) -> Iterator[Flow]:
+    """Ask the kernel for its conntrack table, and yield the flows of this IP family."""
     link.send(_message(_GET, _REQUEST | _DUMP, 1, family))
     while True:
         data = link.recv(_BUFFER_BYTES)
@@ -88,6 +90,7 @@ def _attributes(data: bytes) -> dict[int, bytes]:
         length, kind = struct.unpack_from("=HH", data)
         if length < 4:
             break
+        # The two highest bits of the type are flags.
         by_type[kind & 0x3FFF] = data[4:length]
         data = data[(length + 3) & ~3 :]
     return by_type
@@ -95,8 +98,10 @@ def _attributes(data: bytes) -> dict[int, bytes]:
 
 def parse_flow(body: bytes, family: IPFamily = IPV4) -> Flow | None:
     """A flow from the body of a ctnetlink message; None unless it is of this family and has ports."""
+    # The attributes follow a 4-byte netfilter header.
     attributes = _attributes(body[4:])
     try:
+        # The original direction has the address that the client used. The reply's source is the endpoint after DNAT.
         original, reply = attributes[_TUPLE_ORIGINAL], attributes[_TUPLE_REPLY]
         addresses, ports = _attributes(_attributes(original)[_IP]), _attributes(_attributes(original)[_PROTOCOL])
         senders, sender_ports = _attributes(_attributes(reply)[_IP]), _attributes(_attributes(reply)[_PROTOCOL])

@@ -90,9 +90,13 @@ class LargeBackends:
     def find(
         self, slices: Iterable[Object], port_name: str, protocol: str, node: NodeView, family: IPFamily
     ) -> Backends:
-        """The same endpoints as those of `backends`, but `everywhere` is in another order."""
+        """Return the endpoints of a Service port, like `backends`, but parse only the slices that have changed.
+
+        The endpoints in `everywhere` keep their positions from the last call, so that few rules change.
+        """
         port = port_name, protocol
         before = self._parsed.get(port, {})
+        # The informer replaces a slice when it changes, so the same `id` means the same content.
         parsed = self._parsed[port] = {
             id(each): before.get(id(each)) or _ParsedSlice(each, list(_candidates(each, port_name, protocol, family)))
             for each in slices
@@ -118,6 +122,7 @@ def _choose(all_candidates: Iterable[_Candidate], node: NodeView) -> Backends:
     """Apply the Service API's rules to the candidates of one port."""
     candidates = sorted(_one_each(all_candidates), key=attrgetter("endpoint"))
     ready = [each for each in candidates if each.ready]
+    # `behind` are the other nodes on this machine, which outside traffic reaches through this one.
     machine_nodes = {node.name, *node.behind}
     on_machine = [each for each in candidates if each.endpoint.node in machine_nodes]
     return Backends(
@@ -139,6 +144,7 @@ def count_ready(slices: Iterable[Object], node: str, family: IPFamily = IPV4) ->
         if each.get("addressType", "IPv4") != family.name:
             continue
         for entry in each.get("endpoints") or ():
+            # The API defines a missing `ready` condition as true.
             is_ready = (entry.get("conditions") or {}).get("ready") is not False
             if is_ready and entry.get("nodeName") == node and entry.get("addresses"):
                 ready_ips.add(entry["addresses"][0])
@@ -199,6 +205,7 @@ def _of_entry(entry: dict[str, Any], port: int, family: IPFamily) -> _Candidate 
     hints = entry.get("hints") or {}
     return _Candidate(
         endpoint=Endpoint(family.written(address), port, entry.get("nodeName") or ""),
+        # The API defines a missing `ready` or `serving` condition as true.
         ready=conditions.get("ready") is not False,
         serving=conditions.get("serving") is not False,
         terminating=bool(conditions.get("terminating")),

@@ -1,6 +1,6 @@
 """Metrics of the proxy, under kube-proxy's names."""
 
-from collections.abc import Callable, Collection
+from collections.abc import Collection
 from dataclasses import dataclass
 
 from kajitori.kit.clock import Clock
@@ -40,22 +40,34 @@ class ProxyMetrics:
         self.of[family].synced_at_s = self._clock.now()
 
     def register(self, metrics: Metrics) -> None:
-        """Add the proxy's metrics, under kube-proxy's names."""
-
-        def by_family(read: Callable[[FamilyMetrics], float]) -> Callable[[], list[Sample]]:
-            return lambda: [({"ip_family": family.name}, read(numbers)) for family, numbers in self.of.items()]
-
+        """Add the proxy's metrics, under kube-proxy's names. Each function given here is called at every scrape."""
+        # `.family` is Prometheus's metric family (all series of one name), and has nothing to do with IP families.
         metrics.register(self._syncs.family, self.healthz.family, self.livez.family)
-        last, queued = f"{_SYNC}_last_timestamp_seconds", f"{_SYNC}_last_queued_timestamp_seconds"
-        metrics.gauge(last, "Time of the last rule sync.", by_family(lambda n: n.synced_at_s))
-        metrics.gauge(queued, "Time when a rule sync was last queued.", by_family(lambda n: n.queued_at_s))
-        changes = {"service": lambda: self.service_changes, "endpoint": lambda: self.endpoint_changes}
-        for kind, read in changes.items():
-            name = f"{_SYNC}_{kind}_changes_total"
-            metrics.counter(name, f"Changes of {kind}s.", lambda read=read: [({}, read())])  # type: ignore[misc]
-        failures, flows = (
-            f"{_SYNC}_nftables_sync_failures_total",
-            "kubeproxy_conntrack_reconciler_deleted_entries_total",
+        metrics.gauge(
+            f"{_SYNC}_last_timestamp_seconds",
+            "Time of the last rule sync.",
+            lambda: self._per_ip_family("synced_at_s"),
         )
-        metrics.counter(failures, "Rule syncs that the kernel rejected.", by_family(lambda n: n.failures))
-        metrics.counter(flows, "Conntrack flows to deleted endpoints.", by_family(lambda n: n.forgotten_flows))
+        metrics.gauge(
+            f"{_SYNC}_last_queued_timestamp_seconds",
+            "Time when a rule sync was last queued.",
+            lambda: self._per_ip_family("queued_at_s"),
+        )
+        metrics.counter(f"{_SYNC}_service_changes_total", "Changes of services.", lambda: [({}, self.service_changes)])
+        metrics.counter(
+            f"{_SYNC}_endpoint_changes_total", "Changes of endpoints.", lambda: [({}, self.endpoint_changes)]
+        )
+        metrics.counter(
+            f"{_SYNC}_nftables_sync_failures_total",
+            "Rule syncs that the kernel rejected.",
+            lambda: self._per_ip_family("failures"),
+        )
+        metrics.counter(
+            "kubeproxy_conntrack_reconciler_deleted_entries_total",
+            "Conntrack flows to deleted endpoints.",
+            lambda: self._per_ip_family("forgotten_flows"),
+        )
+
+    def _per_ip_family(self, field: str) -> list[Sample]:
+        """Return one sample for each IP family, with the value of this field of its `FamilyMetrics`."""
+        return [({"ip_family": ip_family.name}, getattr(numbers, field)) for ip_family, numbers in self.of.items()]

@@ -20,6 +20,7 @@ def node_port_ranges(wanted: Sequence[str], node_ip: str, family: IPFamily = IPV
             raise ValueError(f"{', '.join(wanted)}: `{PRIMARY}` and ranges cannot be combined; specify one of the two")
         return (f"{node_ip}/{family.bits}",) if node_ip else ()
     ranges = [cidr for text in wanted if (cidr := _range(text)).version == family.number]
+    # A range such as 0.0.0.0/0 covers all addresses.
     if any(not cidr.prefixlen for cidr in ranges):
         return ()
     return tuple(map(str, collapsed(ranges)))

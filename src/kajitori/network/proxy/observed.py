@@ -60,6 +60,7 @@ def parse_table(listing: Iterable[Mapping[str, Any]], config: TableConfig) -> Ru
                 elements[CLUSTER_IPS] = frozenset(members.get("elem") or ())
             else:
                 client_sets[members["name"]] = clients(config.family)
+    # The table has a chain whose name identifies the settings and the version that made it.
     if version(config) not in chains or not all(chains.get(name) for name in BASE_CHAINS):
         return None
     ours = {name: rules for name, rules in chains.items() if name not in BASE_CHAINS and name != version(config)}

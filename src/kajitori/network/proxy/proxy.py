@@ -155,6 +155,7 @@ class Proxy:
         """
         config = self._compiled.config
         nodes = ip_network(config.table.node_cidr)
+        # The first node has the first host address of the nodes' network.
         is_first_node = config.node_ip == str(nodes[1])
         if not is_first_node or key_of(node) == self._node:
             return known
@@ -194,6 +195,7 @@ class Proxy:
 
     async def _sync(self) -> None:
         """Compile the changed Services, and send the difference to the kernel."""
+        # Another program may have changed the kernel's table. If it has not, and nothing else is due, there is no sync.
         if self._must_check_kernel and self.synced.is_set():
             self._must_check_kernel = False
             is_same = await self._table.check()
@@ -204,6 +206,7 @@ class Proxy:
         began_s = self._clock.monotonic()
         dirty, self._dirty = self._dirty, set()
         changed_udp = self._compiled.update(dirty)
+        # If the kernel rejects the update, the Service at fault is searched among these.
         self._unconfirmed |= dirty
         self._update_desired(dirty)
         await self._apply()
@@ -231,6 +234,7 @@ class Proxy:
         updates of all others.
         """
         now_s = self._clock.monotonic()
+        # Services that the kernel has rejected earlier are tried again from time to time.
         accepted = await self._rejections.reconsider(self._rejected, now_s)
         self._unconfirmed.update(accepted)
         self._update_desired(accepted)

@@ -165,6 +165,7 @@ def compile_service(
     if not addresses or PROXY_NAME_LABEL in labels_of(service):
         return Ruleset()
     spec = service["spec"]
+    # The slices are read once for each port.
     slices = list(slices)
     ports = [_port_of(service, port, slices, config, find) for port in spec.get("ports") or ()]
     known = Ruleset(elements={CLUSTER_IPS: frozenset(addresses)})
@@ -206,11 +207,13 @@ def _compile_port(service: Object, addresses: list[str], port: _Port, config: Ru
 
     hairpin = {HAIRPIN: _hairpin(port.backends, config.node)}
     is_exposed = bool(port.node_port or external_ips or balancers)
+    # A plain ClusterIP port needs only map entries, and no chains of its own.
     if not is_exposed and not port.affinity_s:
         endpoints = port.backends.local if internal_local else port.backends.everywhere
         spreading = spread(addresses, port.protocol, port.number, endpoints, config.family)
         return merge([spreading, Ruleset(elements=hairpin)])
 
+    # The chain "svc" selects among all endpoints, "loc" among this node's, and "ext" handles external traffic.
     chains = _balance(port, "svc", port.backends.everywhere)
     if (internal_local or external_local) and port.backends.local:
         chains |= _balance(port, "loc", port.backends.local)
@@ -228,6 +231,7 @@ def _compile_port(service: Object, addresses: list[str], port: _Port, config: Ru
         for ip in balancers:
             verdicts.setdefault(port.key(ip), f"goto {entry}")
     node_ports = {f"{port.protocol} . {port.node_port}": to_external} if port.node_port else {}
+    # With session affinity, each endpoint's chain `ep-NAME` records its clients in a set `aff-NAME`.
     declaration = clients(config.family)
     client_sets = {name.replace("ep-", "aff-", 1): declaration for name in chains if name.startswith("ep-")}
     return Ruleset(chains, {SERVICE_IPS: verdicts, NODE_PORTS: node_ports}, hairpin, client_sets)

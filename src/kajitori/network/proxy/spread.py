@@ -20,6 +20,8 @@ def spread(
     keys = [f"{ip} . {protocol} . {port}" for ip in addresses]
     if not endpoints:
         return Ruleset(maps={SERVICE_IPS: dict.fromkeys(keys, "drop")})
+    # All ports with this protocol and number of endpoints share one chain. It picks a random number, and looks up the
+    # endpoint in a map by the destination address, the port and that number.
     chain, table = f"any-{protocol}-{len(endpoints)}", ENDPOINTS[protocol]
     rule = f"dnat {family.nft} to {endpoint_key(family, protocol, len(endpoints))} map @{table}"
     targets = {

@@ -93,6 +93,8 @@ def _body(config: TableConfig) -> str:
     """The declarations of the maps, the sets and the base chains."""
     family = config.family
     ip, icmp, address = family.nft, family.icmp, family.address_type
+    # An ICMP error quotes the rejected packet. That packet's destination port follows the ICMP header (8 bytes), its IP
+    # header, and its source port (2 bytes).
     quoted_port_bit = (8 + family.header_bytes + 2) * 8
     return f"""\
   map {SERVICE_IPS} {{ type {address} . inet_proto . inet_service : verdict; }}

@@ -25,7 +25,7 @@ class _Claims(Generic[Value]):
         """For each key, the claims of the other owners, which take effect when the current one is withdrawn."""
 
     def add(self, owner: Any, key: str, value: Value) -> None:
-        """Record an owner's claim."""
+        """Record an owner's value for a key. Of several owners, the one that sorts first counts; the others wait."""
         first = self._owners.get(key)
         if first is None or first == owner:
             self._owners[key], self.effective[key] = owner, value
