@@ -20,7 +20,8 @@ def build(directory):
 def test_the_manual_leads_to_a_playground_that_starts(browser):
     with exported_site(build) as site, new_tab(browser) as page:
         failures = []
-        page.on("response", lambda response: response.ok or failures.append(response.url))
+        # The second page may get a 304 for what the browser has cached.
+        page.on("response", lambda response: response.status < 400 or failures.append(response.url))
         for path, label in (("docs/ja/playground.html", "プレイグラウンドを開く"), ("", "Open the playground")):
             page.goto(site.url + path)
             link = page.get_by_role("link", name=label)
