@@ -100,7 +100,7 @@ def _fields(new: Object, model: Object) -> Object:
 
 
 def _shared_items(new: list[Any], model: list[Any]) -> list[Any]:
-    """Replace each item of `new` by the equal one at the same index of `model`, or share its parts."""
+    """Save memory by making `new` refer to the objects of `model`, a similar list, wherever they are equal."""
     for index, value in enumerate(new):
         other = model[index] if index < len(model) else None
         if value == other:

@@ -100,14 +100,17 @@ def _prepare(request: Fetch) -> tuple[Address, bytes]:
     headers |= {name.lower(): value for name, value in request.headers.items()}
     if request.body:
         headers["content-length"] = str(len(request.body))
-    named = proxy_from_environment(request.url, os.environ)
-    proxy = replace(Proxy.parse(named), cas=request.cas) if named else None
-    address = Address(host, port, trusting(request.cas) if scheme == "https" else None, proxy=proxy)
+    proxy_url = proxy_from_environment(request.url, os.environ)
+    proxy = replace(Proxy.parse(proxy_url), cas=request.cas) if proxy_url else None
     if proxy is not None and scheme == "http" and not proxy.is_socks:
         # Proxies usually allow CONNECT only to port 443, and expect a plain request with the whole URL.
-        address, target = Address(proxy.host, proxy.port, proxy.tls()), f"http://{host_header}{target}"
+        address = Address(proxy.host, proxy.port, proxy.tls())
+        target = f"http://{host_header}{target}"
         if proxy.authorization:
             headers["proxy-authorization"] = proxy.authorization
+    else:
+        tls = trusting(request.cas) if scheme == "https" else None
+        address = Address(host, port, tls, proxy=proxy)
     if any("\r" in value or "\n" in value for value in headers.values()):
         raise ValueError("a header has a line break")
     return address, encode_head("POST" if request.body else "GET", target, headers)

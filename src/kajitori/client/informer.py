@@ -108,7 +108,7 @@ class Informer:
 
     @property
     def resource_version(self) -> str:
-        """The version up to which the cache is complete; empty from a failure until the next list or event."""
+        """The version up to which the cache is complete. After a failure, it is empty until the next list or event."""
         return "" if self._has_failed else self._resource_version
 
     async def synced(self) -> None:

@@ -122,8 +122,9 @@ class Writes:
         patch_type: PatchType = PatchType.MERGE,
         subresource: str | None = None,
     ) -> Object:
-        """Patch exactly this object: the server rejects the uid in a merge patch if another object has the name."""
+        """Patch the object, and wait until the cache shows the change or the object's deletion."""
         key = key_of(obj)
+        # With the uid in the patch, the server rejects it if the object was replaced by another of the same name.
         if isinstance(patch, dict) and (uid := obj["metadata"].get("uid")):
             patch = {**patch, "metadata": {"uid": uid, **patch.get("metadata", {})}}
         patched = await self._count_in_flight(

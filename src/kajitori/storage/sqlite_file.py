@@ -216,8 +216,9 @@ def read_meta(connection: apsw.Connection) -> dict[str, Any]:
 def unavailable(path: Path) -> Iterator[None]:
     """Turn SQLite's errors into Unavailable that names the path, the reason and the remedy.
 
-    A failed sync is OutcomeUnknown: the commit may be in the log, and would reappear after a power failure before the
-    next one. A full disk is not: the record that completes a commit is written last, so it is missing.
+    An I/O error, such as a failed sync, raises OutcomeUnknown instead: the commit may have reached the log, and would
+    then reappear if the power failed before the next commit. On a full disk, the commit has certainly failed, because
+    the record that completes it is written last.
     """
     try:
         yield

@@ -152,7 +152,7 @@ async def _validate(backend: Backend, request: AdmissionRequest, obj: Object, co
 
 
 async def _validate_fields(backend: Backend, resource: Resource, obj: Object, context: RequestContext) -> None:
-    """Run `check`, in another thread if the object is large or slow to validate. Raises Invalid."""
+    """Validate a new object's fields, in another thread if it is large or slow to validate. Raises Invalid."""
     await backend.offloader.attempt(len(context.body) + resource.weight_bytes, check, resource, obj, context)
 
 

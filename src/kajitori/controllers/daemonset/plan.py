@@ -77,7 +77,7 @@ def _roll_with_surge(pods: DaemonPods, surge_max: int) -> Plan:
 
 
 def _is_outdated(node: NodeState) -> bool:
-    """Whether the node has an old pod, and the update has not reached it yet."""
+    """Whether the node has a pod of an old revision, and no pod of the current one beside it."""
     return node.exists and node.old is not None and node.new is None
 
 

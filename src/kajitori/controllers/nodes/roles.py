@@ -26,7 +26,8 @@ def options_patch(node: Object, labels: Mapping[str, str], taints: Sequence[Mapp
     wanted += [f"{each['key']}={each.get('value', '')}:{each['effect']}" for each in taints]
     if (before := annotations_of(node).get(APPLIED, "").split()) == wanted:
         return None
-    # Pairs of key and effect, from "key=value:effect". A label has no effect.
+    # The key and the effect of each earlier or present option: "a=b:NoSchedule" is a taint, and gives
+    # ("a", "NoSchedule"); "a=b" is a label, and gives ("a", "").
     owned = {(text.partition("=")[0], text.partition(":")[2]) for text in (*before, *wanted)}
     kept = [each for each in node["spec"].get("taints") or () if (each["key"], each["effect"]) not in owned]
     metadata = {

@@ -42,8 +42,8 @@ REMINDED_S = 1800.0
 BY_CLASS, BY_VOLUME = "class of a claim without a volume", "volume that a claim names"
 
 
-def looking_in(claim: Object) -> list[str]:
-    """Return the index values of a claim that looks for a volume: its storage class, or none if it names a volume."""
+def class_of_unbound(claim: Object) -> list[str]:
+    """Return the storage class of a claim that names no volume yet, for the index BY_CLASS. Others are not indexed."""
     return [] if claim["spec"].get("volumeName") else [class_of(claim)]
 
 
@@ -66,7 +66,7 @@ class ClaimBinder(Controller):
         self.pods = context.informer(POD)
         self.pods.add_index(BY_CLAIM, claim_values, only=has_claims)
         self.events = context.recorder(self.name)
-        self.claims.add_index(BY_CLASS, looking_in)
+        self.claims.add_index(BY_CLASS, class_of_unbound)
         self.claims.add_index(BY_VOLUME, _volume_named)
         self.free = FreeVolumes()
 
@@ -74,10 +74,10 @@ class ClaimBinder(Controller):
         return (
             own(PERSISTENT_VOLUME_CLAIM),
             mapped(PERSISTENT_VOLUME, self._interested),
-            mapped(STORAGE_CLASS, self._looking_in),
+            mapped(STORAGE_CLASS, self._unbound_claims_of),
         )
 
-    def _looking_in(self, storage_class: Object) -> list[ObjectKey]:
+    def _unbound_claims_of(self, storage_class: Object) -> list[ObjectKey]:
         """The claims that wait for the class; if it is the default, also those without a class."""
         names = [name_of(storage_class), *([""] if is_default(storage_class, OF_STORAGE) else [])]
         return [key_of(claim) for name in names for claim in self.claims.by_index(BY_CLASS, name)]

@@ -21,7 +21,7 @@ from kajitori.api.objects.machines import SIMULATED
 from kajitori.api.values.quantity import compare
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped
-from kajitori.controllers.volumes.claims import BY_CLASS, REMINDED_S, looking_in
+from kajitori.controllers.volumes.claims import BY_CLASS, REMINDED_S, class_of_unbound
 from kajitori.controllers.volumes.local_path_fields import ignored, source_of, unfit_source, unsupported
 from kajitori.controllers.volumes.local_path_volume import make_volume, share_machine
 from kajitori.controllers.volumes.matching import class_of, requested, selected_node, waits_for_consumer
@@ -42,7 +42,7 @@ class LocalPathProvisioner(Controller):
         self.classes = context.informer(STORAGE_CLASS)
         self.nodes = context.informer(NODE)
         self.events = context.recorder(self.name)
-        self.claims.add_index(BY_CLASS, looking_in)
+        self.claims.add_index(BY_CLASS, class_of_unbound)
         self.volumes.add_index(BY_HOST, _host_of)
         self.catalog = SnapshotCatalog(context)
 

@@ -57,12 +57,12 @@ def manifest_files(config: KubeletConfig) -> ListFiles | None:
 
 
 class StaticPods:
-    """Runs the static pods from manifest files and a URL (`page`), and keeps their mirror pods in the API."""
+    """Runs the static pods from manifest files and a URL, and keeps their mirror pods in the API."""
 
     def __init__(
         self,
         list_files: ListFiles | None,
-        page: ManifestUrl | None,
+        manifest_url: ManifestUrl | None,
         node_name: str,
         client: Client,
         clock: Clock,
@@ -78,7 +78,7 @@ class StaticPods:
         removed.
         """
         self._list_files = list_files
-        self._page = page
+        self._manifest_url = manifest_url
         self._node_name = node_name
         self._client = client
         self._clock = clock
@@ -93,7 +93,8 @@ class StaticPods:
         """The pods that the manifest files and the manifest URL describe, by uid."""
         self.files_read = asyncio.Event()
         """Set when the pods of the files have their workers."""
-        self._has_started_page = page is None
+        self._has_started_url_pods = manifest_url is None
+        """Whether the pods of the manifest URL have their workers. Without a URL, there are none to wait for."""
         self._pods_changed = asyncio.Event()
         self._mirrors_changed = asyncio.Event()
 
@@ -102,8 +103,8 @@ class StaticPods:
         async with asyncio.TaskGroup() as group:
             group.create_task(self._keep_pods(), name="static pods")
             group.create_task(self._keep_mirrors(), name="mirror pods")
-            if self._page is not None:
-                group.create_task(self._follow_page(self._page), name="static pod URL")
+            if self._manifest_url is not None:
+                group.create_task(self._follow_url(self._manifest_url), name="static pod URL")
 
     async def _keep_pods(self) -> None:
         while True:
@@ -111,9 +112,9 @@ class StaticPods:
             await self._sync()
             await self._wait(self._pods_changed, CHECK_INTERVAL_S if self._list_files else None)
 
-    async def _follow_page(self, page: ManifestUrl) -> None:
+    async def _follow_url(self, manifest_url: ManifestUrl) -> None:
         while True:
-            await page.refresh()
+            await manifest_url.refresh()
             self._pods_changed.set()
             await self._clock.sleep(CHECK_INTERVAL_S)
 
@@ -141,7 +142,7 @@ class StaticPods:
 
     def is_awaited(self, source: str) -> bool:
         """Whether pods from this source may still be missing, because it has not been read since the agent started."""
-        return source == PAGE_SOURCE and not self._has_started_page
+        return source == PAGE_SOURCE and not self._has_started_url_pods
 
     def mirrored(self, kind: WatchEventType, mirror: Object) -> None:
         """Take in a change of a mirror pod."""
@@ -160,7 +161,7 @@ class StaticPods:
         """Start the pods that the manifest files and the manifest URL describe, and end the other static pods."""
         # Checked together with `wanted`: the URL may be read during the await below, and its pods would then count as
         # started although `wanted` lacks them.
-        is_page_read = self._page is None or self._page.was_read
+        is_url_read = self._manifest_url is None or self._manifest_url.was_read
         wanted = {uid_of(pod): pod for pod in (*self._of_files(), *self._of_page())}
         for uid in self._started_uids - wanted.keys():
             if worker := self._workers.get(uid):
@@ -176,12 +177,12 @@ class StaticPods:
         # Remember the static pods that have a worker: the wanted ones, and removed ones that are still ending.
         # `_workers` alone would not do, because it also has the pods from the API server.
         self._started_uids = (self._started_uids | wanted.keys()) & self._workers.keys()
-        self._wanted, self._has_started_page = wanted, is_page_read
+        self._wanted, self._has_started_url_pods = wanted, is_url_read
         self.files_read.set()
         self._mirrors_changed.set()
 
     def _of_page(self) -> Iterable[Object]:
-        return self._page.pods if self._page is not None else ()
+        return self._manifest_url.pods if self._manifest_url is not None else ()
 
     def _of_files(self) -> Iterator[Object]:
         """Yield the pods of the manifest files. A file is parsed again only if its time or size has changed."""

@@ -59,6 +59,7 @@ def parse_table(listing: Iterable[Mapping[str, Any]], config: TableConfig) -> Ru
             elif members["name"] == CLUSTER_IPS:
                 elements[CLUSTER_IPS] = frozenset(members.get("elem") or ())
             else:
+                # The kernel fills a set of clients for session affinity, so only its declaration is ours.
                 client_sets[members["name"]] = clients(config.family)
     # The table has a chain whose name identifies the settings and the version that made it.
     if version(config) not in chains or not all(chains.get(name) for name in BASE_CHAINS):

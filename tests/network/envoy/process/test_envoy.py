@@ -5,7 +5,7 @@ import os
 import signal
 import socket
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
 import pytest
@@ -54,8 +54,10 @@ async def test_an_envoy_serves_until_one_with_other_settings_is_ready(tmp_path: 
     async with two_envoys(tmp_path) as (first, second, port):
         starting = asyncio.ensure_future(second.start())
         while not starting.done():
-            _, writer = await asyncio.open_connection("127.0.0.1", port)  # fails if nobody listens
-            writer.close()
+            # The connection is refused if nobody listens. The kernel resets one that waits in a socket as it closes.
+            with suppress(ConnectionResetError):
+                _, writer = await asyncio.open_connection("127.0.0.1", port)
+                writer.close()
             await asyncio.sleep(0.001)
         await starting
         assert [process.pid for process in read_record(tmp_path)[0]] == [second.pid]
