@@ -137,7 +137,6 @@ async def _set_owners(
     try:
         return await context.writes.patch(resource, obj, {"metadata": changes})
     except (NotFound, Invalid):
-        # Invalid means that the uid differs: the object was replaced by another with its name.
         return None
 
 

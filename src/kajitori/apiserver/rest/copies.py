@@ -107,7 +107,7 @@ class Copies:
         created, resource = request.object, request.resource
         if created is None or resource.schema is not None or resource.stored_as is not None:
             return
-        # A copy is always stored and gets no warnings, so such requests cannot be its original.
+        # A copy is always stored, and could lack this request's warnings, so such requests cannot be its original.
         if request.dry_run or context.warnings or (key := _key(context)) is None:
             return
         value = encode(resource, created)

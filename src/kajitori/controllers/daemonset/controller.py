@@ -89,7 +89,7 @@ class DaemonSetController(Controller):
             return None
         revision, collisions = await self.history.current(daemonset, selector)
         if await self._merge_revisions(daemonset, revision, pods):
-            # The merge has relabeled pods, so start again with the new state.
+            # The merge has deleted revisions and may have relabeled pods, so start again with the new state.
             return 0.0
         revision_hash, backoff_s_by_node = pod_hash(revision), self._nodes_in_backoff(key, daemonset)
         pods = self._evaluate(daemonset, revision_hash)

@@ -68,7 +68,7 @@ def _roll_with_surge(pods: DaemonPods, surge_max: int) -> Plan:
     if room > 0:
         create += outdated(wanted=True, serving=True)[:room]
     delete_on = outdated(wanted=False, serving=False)
-    # On unwanted nodes, only the available pods beyond the desired number may be deleted.
+    # Available pods on unwanted nodes are deleted only while more pods are available than desired.
     serving = nodes.count(lambda node: node.exists and _is_available(node.old or node.new))
     spare = serving - nodes.count(lambda node: node.is_wanted)
     if spare > 0:
@@ -107,7 +107,7 @@ def next_status(daemonset: Object, pods: DaemonPods, collisions: int | None) -> 
         "numberUnavailable": desired - available,
         "collisionCount": collisions,
     }
-    # The server omits these when they are 0, so that a status with them would always look changed.
+    # The server omits a pod count of 0 here, so a status that had one would always look changed.
     status |= {key: value for key, value in optional.items() if value}
     if status_of(daemonset).get("conditions"):
         status["conditions"] = daemonset["status"]["conditions"]

@@ -160,7 +160,7 @@ def _with_content(present: Object, wanted: Group, endpoints: list[Object], templ
 
     If that would change nothing, `present` itself is returned.
     """
-    # The trigger time differs with every write, so it must not count as a change.
+    # A different trigger time alone is no reason to write the slice.
     own_annotations = {key: value for key, value in annotations_of(present).items() if key != TRIGGER_TIME}
     annotations = own_annotations if template.annotations is None else dict(template.annotations)
     has_content = (present.get("endpoints") or []) == endpoints and _fits(present, wanted)

@@ -63,7 +63,7 @@ class GarbageCollector(Loop[Uid]):
         else:
             node = node_of(resource, obj)
             to_check = self.graph.put(node)
-            # An object whose owners all exist needs no check, which saves one for every new pod.
+            # An object whose owners all exist and do not wait for it needs no check, as with most new pods.
             if not node.deleting and self._is_held(node):
                 to_check.discard(node.uid)
         for uid in to_check:

@@ -138,7 +138,7 @@ class PodGarbageCollector(Controller):
             status = with_condition(pod, condition) if condition else status_of(pod)
             seen = pod["metadata"].get("generation", 0)
             pod = await self.writes.update_status(POD, pod, status | {"phase": "Failed", "observedGeneration": seen})
-        # No kubelet will confirm the deletion, so there is no grace period.
+        # The pod has ended already, or has no working kubelet to confirm the deletion, so there is no grace period.
         await self.writes.delete(POD, pod, grace_period_s=0)
         self._deleted.add(namespace_of(pod), why)
 

@@ -110,7 +110,7 @@ class StatefulSetController(Controller):
             await self._ensure_claims(statefulset, action.ordinal)
             await self.writes.create(POD, identity.make_pod(statefulset, template, action.revision, action.ordinal))
         except AlreadyExists:
-            # The cache was behind. The retry will see the pod, so this needs no warning.
+            # Usually the cache was behind and the retry will see the pod, so no warning is recorded.
             raise
         except Exception as error:
             if not is_namespace_terminating(error):
