@@ -4,8 +4,6 @@ import asyncio
 from dataclasses import replace
 from types import SimpleNamespace
 
-import pytest
-
 from kajitori.api.kinds.core import NODE
 from kajitori.app.components import machine_report
 from kajitori.app.components.machine_report import shared_options
@@ -34,8 +32,13 @@ def test_options_of_one_machine_are_not_compared():
     assert shared_options(own, b"key") == shared_options(SECRETIVE, b"key")
 
 
-@pytest.mark.anyio
+async def call_at_once(function):
+    """Replaces a thread, for which virtual time does not wait."""
+    return function()
+
+
 async def test_an_idle_machine_writes_nothing(tmp_path, monkeypatch):
+    monkeypatch.setattr(machine_report, "in_own_thread", call_at_once)
     layout, record, listeners = Layout(tmp_path), ClusterRecord(backup_interval=0), []
     write_record(layout, record)
     holds = stub(monkeypatch, machine_report, "is_held_here", False)
