@@ -54,7 +54,7 @@ async def test_an_envoy_serves_until_one_with_other_settings_is_ready(tmp_path: 
     async with two_envoys(tmp_path) as (first, second, port):
         starting = asyncio.ensure_future(second.start())
         while not starting.done():
-            # The connection is refused if nobody listens. The kernel resets one that waits in a socket as it closes.
+            # Connecting fails if nobody listens. The kernel resets one that waits in a socket as it closes.
             with suppress(ConnectionResetError):
                 _, writer = await asyncio.open_connection("127.0.0.1", port)
                 writer.close()
