@@ -63,7 +63,6 @@ OPERATIONS = [
 ]
 
 
-@pytest.mark.anyio
 @pytest.mark.parametrize("operation", OPERATIONS, ids=lambda each: each.programs)
 async def test_failure_is_reported(tmp_path, monkeypatch, operation):
     monkeypatch.setattr("kajitori.kubelet.runtime.ctr.major_version", lambda _: 2)

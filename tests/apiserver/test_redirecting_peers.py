@@ -15,7 +15,6 @@ from kajitori.testing.objects import FakeObjects
 from tools.harness.awkward_peers import Peer, Redirect
 from tools.harness.certificate_forms import ca, signed_by
 
-pytestmark = pytest.mark.anyio
 SETUP = signed_by(ca())
 
 

@@ -112,7 +112,6 @@ def test_the_plugin_examines_the_cluster_of_kubectl_with_its_flags(cluster, tmp_
 
 
 @pytest.mark.slow
-@pytest.mark.anyio
 async def test_the_mcp_server_only_reads_and_has_the_same_gate_and_masking(tmp_path):
     mcp = pytest.importorskip("mcp")
     async with simulated_cluster(1, journal=True) as cluster:

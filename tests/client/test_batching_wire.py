@@ -10,8 +10,6 @@ from kajitori.client.transport import TransportSettings
 from kajitori.client.wire import WireResponse
 from kajitori.kit.clock import VirtualClock
 
-pytestmark = pytest.mark.anyio
-
 PODS, BATCH = "/api/v1/namespaces/a/pods", "/kajitori/v1/batch"
 BINDINGS = (f"{PODS}/x/binding", "/api/v1/namespaces/b/pods/y/binding")
 

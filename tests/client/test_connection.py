@@ -8,8 +8,6 @@ import pytest
 from kajitori.client.connection import Address, Connection, encode_head
 from kajitori.client.interface import Disconnected
 
-pytestmark = pytest.mark.anyio
-
 OK = b"HTTP/1.1 200 OK\r\n"
 
 

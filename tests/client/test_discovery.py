@@ -7,8 +7,6 @@ import pytest
 from kajitori.client.discovery import discover, discover_group, served_kinds
 from kajitori.client.interface import Disconnected
 
-pytestmark = pytest.mark.anyio
-
 NAMES = {"shortNames": ["wg"], "categories": ["all"], "verbs": ["get", "list"]}
 VERSIONS = [{"groupVersion": "a.test/v1"}, {"groupVersion": "a.test/v2"}]
 GROUP = {"versions": VERSIONS, "preferredVersion": VERSIONS[1]}

@@ -12,7 +12,6 @@ from tests.support.client.front import serving
 from tools.harness.awkward_peers import HABITS, Peer, Redirect
 from tools.harness.certificate_forms import ca, signed_by
 
-pytestmark = pytest.mark.anyio
 SETUP = signed_by(ca())
 LOGIN = {"X-Token": "secret"}
 FAILURES = {

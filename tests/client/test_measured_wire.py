@@ -10,7 +10,6 @@ from kajitori.client.wire import WireResponse
 from tests.support.doubles import SkippingClock, read_samples
 
 
-@pytest.mark.anyio
 @pytest.mark.parametrize(("status", "code"), [(404, "404"), (None, "<error>")])
 async def test_each_request_and_watch_is_counted_once_with_the_time_until_its_response(status, code):
     clock = SkippingClock()

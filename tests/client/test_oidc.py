@@ -13,8 +13,6 @@ from kajitori.client.oidc import get_id_token
 from kajitori.configuration.section import BadConfiguration, Section
 from tests.support.client.scripted_server import Server, replying, respond
 
-pytestmark = pytest.mark.anyio
-
 
 def token(expires_s):
     claims = base64.urlsafe_b64encode(json.dumps({"exp": expires_s}).encode()).decode().rstrip("=")

@@ -10,8 +10,6 @@ from kajitori.api.kinds.core import POD
 from kajitori.client.interface import ObjectList
 from kajitori.client.paging import list_all
 
-pytestmark = pytest.mark.anyio
-
 
 async def test_every_page_has_the_same_selectors():
     client = Mock(list=AsyncMock(side_effect=[ObjectList([1], "7", "next"), ObjectList([2], "7")]))

@@ -11,8 +11,6 @@ from kajitori.client.proxies import Proxy, proxy_from_environment
 from tests.support.handshakes import connect
 from tools.harness.certificate_forms import ca, signed_by
 
-pytestmark = pytest.mark.anyio
-
 
 async def read_async(proxy):
     reader, writer = await proxy.open_tunnel("api.test", 443)

@@ -6,8 +6,6 @@ from kajitori.api.objects.resource_claims import ClaimProblem
 from kajitori.client.interface import Disconnected
 from kajitori.client.resource_claims import fetch_claims
 
-pytestmark = pytest.mark.anyio
-
 USER = {
     "metadata": {"name": "p", "namespace": "shop", "uid": "u"},
     "spec": {"resourceClaims": [{"name": "gpu", "resourceClaimName": "c"}]},

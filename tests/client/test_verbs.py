@@ -14,8 +14,6 @@ from kajitori.client.interface import Disconnected
 from kajitori.client.verbs import WireClient
 from kajitori.client.wire import WireResponse
 
-pytestmark = pytest.mark.anyio
-
 OPTIONS = {"kind": "DeleteOptions", "apiVersion": "v1", "propagationPolicy": "Orphan"}
 SELECTORS, QUERY = {"label_selector": "a", "field_selector": "b"}, "?labelSelector=a&fieldSelector=b"
 

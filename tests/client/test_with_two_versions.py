@@ -16,7 +16,6 @@ from tests.support.doubles import SkippingClock
     ("error", "other", "switches"),
     [(NotFound("a"), HTTP_ROUTE, True), (NotFound("a"), None, False), (Disconnected("a"), HTTP_ROUTE, False)],
 )
-@pytest.mark.anyio
 async def test_an_outage_does_not_change_the_version(monkeypatch, error, other, switches):
     first = replace(HTTP_ROUTE, version="v1beta1")
     found = Informer(Mock(), SkippingClock(), first)

@@ -17,7 +17,6 @@ WIDGET = Resource(group="a.test", version="v1", kind="Widget", plural="widgets")
 OBJECT = {"metadata": {"name": "a"}}
 
 
-@pytest.mark.anyio
 @pytest.mark.parametrize("failed", ["a.test/v1", "b.test/v1"])
 async def test_kind_is_forgotten_only_if_the_discovery_of_its_group_works(monkeypatch, failed):
     monkeypatch.setattr(kinds, "discover", AsyncMock(side_effect=[Discovery([WIDGET]), Discovery([], {failed: "503"})]))

@@ -23,8 +23,6 @@ from kajitori.controllers.replicaset import ReplicaSetController
 from kajitori.controllers.statefulset.controller import StatefulSetController
 from tests.support.controllers.summaries import LABELS, make_node, make_object, make_template, running
 
-pytestmark = pytest.mark.anyio
-
 SMALL, LARGE = 20, 200
 
 

@@ -9,7 +9,6 @@ from kajitori.api.kinds.core import POD
 from kajitori.controllers.writes import Writes
 
 
-@pytest.mark.anyio
 async def test_write_counts_until_its_response(loops):
     def reject(*_):
         raise Forbidden(f"in flight: {writes.under_way}")

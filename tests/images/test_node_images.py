@@ -29,8 +29,6 @@ from kajitori.kubelet.runtime.pause_image import PAUSE_ALIAS
 from tests.support.doubles import SkippingClock, stub, write_files
 from tests.support.programs import fake_programs
 
-pytestmark = pytest.mark.anyio
-
 WEB = "docker.io/library/web:1"
 
 

@@ -3,12 +3,8 @@
 import asyncio
 import threading
 
-import pytest
-
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.computation import compute
-
-pytestmark = pytest.mark.anyio
 
 
 async def test_virtual_time_waits_for_a_thread_that_is_slower_than_the_event_loop():

@@ -9,7 +9,6 @@ import pytest
 from kajitori.kit import tar
 from tests.support.programs import Operation, fake_programs
 
-pytestmark = pytest.mark.anyio
 OPERATIONS = {
     "pack": Operation(lambda path: tar.pack(path, ["."], DEVNULL), OSError, "tar", accepted=("tar exit 1",)),
     "unpack": Operation(lambda path: tar.unpack(DEVNULL, path), OSError, "tar"),

@@ -1,11 +1,7 @@
 import asyncio
 
-import pytest
-
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.toggle import Toggle
-
-pytestmark = pytest.mark.anyio
 
 
 async def test_runs_never_overlap_their_cleanup_is_not_interrupted_and_an_error_is_raised():

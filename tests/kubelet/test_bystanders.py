@@ -86,7 +86,6 @@ CLEAN_UPS = {
 }
 
 
-@pytest.mark.anyio
 @pytest.mark.parametrize("name", CLEAN_UPS)
 async def test_clean_up_removes_only_its_own_files(tmp_path, name):
     await CLEAN_UPS[name].assert_only_own_files_are_removed(tmp_path)

@@ -9,7 +9,6 @@ from tools.compare.node.replay import replay
 RECORDED = read_outcomes(SELECTION)
 
 
-@pytest.mark.anyio
 @pytest.mark.parametrize("case", RECORDED, ids=str)
 async def test_a_pod_ends_as_on_upstreams_kubelet(case):
     outcome = await replay(case)

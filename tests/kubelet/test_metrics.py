@@ -2,15 +2,11 @@
 
 import re
 
-import pytest
-
 from kajitori.api.kinds.core import POD
 from kajitori.kubelet.metrics import AgentMetrics, rejection_labels
 from kajitori.testing.node import pod_object
 from tests.support.doubles import read_samples
 from tests.support.kubelet.scenarios import container
-
-pytestmark = pytest.mark.anyio
 
 
 async def test_a_pods_life_is_counted(node):

@@ -24,7 +24,6 @@ from tests.support.doubles import read_samples, running, stub, write_files
 from tests.support.network.ingresses import key_pair
 
 
-@pytest.mark.anyio
 async def test_an_own_containerd_is_ready_before_the_servers_start(monkeypatch):
     async with fake_node() as node:
         await node.stop()
@@ -72,7 +71,6 @@ def test_the_api_verifies_client_certificates_and_reports_the_expiry_of_its_own(
     )
 
 
-@pytest.mark.anyio
 async def test_an_absent_login_manager_is_asked_again_with_backoff(monkeypatch):
     monkeypatch.setattr("kajitori.kubelet.node.shutdown.RETRY", SimpleNamespace(delay_s=float))
     clock, announcer = AsyncMock(), Mock(delay=AsyncMock(side_effect=[OSError, OSError, EOFError]))

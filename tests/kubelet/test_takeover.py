@@ -13,8 +13,6 @@ from kajitori.kubelet.runtime.interface import ContainerState
 from kajitori.testing.node import pod_object
 from tests.support.kubelet.scenarios import container, restart
 
-pytestmark = pytest.mark.anyio
-
 
 def with_port(name, **spec):
     return pod_object(name, containers=[container(name, ports=[{"containerPort": 80, "hostPort": 80}])], **spec)

@@ -18,8 +18,6 @@ from kajitori.machines.rolling.run import RollingRun
 from tests.support.machines import SERVERS, raft, survey
 from tests.why.catalogue.manifests import DATA, app, claim, doc
 
-pytestmark = pytest.mark.anyio
-
 ONE, TWO, THREE, WORKER = (f"simulated-{number}" for number in range(1, 5))
 
 

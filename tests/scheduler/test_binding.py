@@ -12,8 +12,6 @@ from kajitori.scheduler.model.pod_view import PodView
 from tests.scheduler.conftest import make_pod
 from tests.support.doubles import SkippingClock
 
-pytestmark = pytest.mark.anyio
-
 
 class Steps(Permit, PreBind, Bind):
     name = "Steps"

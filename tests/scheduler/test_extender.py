@@ -13,8 +13,6 @@ from kajitori.scheduler.extender import Extender, ExtenderFailed, ExtenderResult
 from kajitori.scheduler.model.pod_view import PodView
 from tests.scheduler.conftest import make_pod
 
-pytestmark = pytest.mark.anyio
-
 WEB, LOW = PodView(make_pod()), PodView(make_pod("low"))
 
 

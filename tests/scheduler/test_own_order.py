@@ -73,7 +73,6 @@ def test_a_filter_has_a_pod_retried_at_its_own_time():
     assert list(placed(drain(core))) == ["p"]
 
 
-@pytest.mark.anyio
 @pytest.mark.parametrize("is_late", [False, True])
 async def test_equal_tenants_get_equal_shares_from_the_live_scheduler(is_late):
     """Pods end every few tenths of a second. If `is_late`, the first tenant has filled the cluster before."""

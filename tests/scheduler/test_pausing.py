@@ -1,10 +1,6 @@
 """A simulation pauses the scheduler and lets it decide in steps."""
 
-import pytest
-
 from tests.support.scheduler.live import node, pod, running
-
-pytestmark = pytest.mark.anyio
 
 
 async def test_a_paused_scheduler_decides_only_on_request_until_it_is_resumed():

@@ -1,12 +1,9 @@
 """A cached review is never used for another token, caller or request."""
 
-import pytest
-
 from kajitori.kit.clock import VirtualClock
 from kajitori.serving.reviews import Caller, Reviews
 from tests.support.caches import assert_cache_agrees, vary
 
-pytestmark = pytest.mark.anyio
 ATTRIBUTES = {"resourceAttributes": {"verb": "get", "resource": "nodes", "subresource": "stats"}}
 ALLOWED = {"user": "ann", "groups": ["staff"], "uid": "1", "extra": {"a": ["b"]}, **ATTRIBUTES}
 

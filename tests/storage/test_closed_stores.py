@@ -17,7 +17,6 @@ from kajitori.storage.sqlite_check import BackgroundCheck
 from kajitori.storage.sqlite_writer import Commit
 from tests.support.storage.replicas import hosted
 
-pytestmark = pytest.mark.anyio
 REQUESTS = {
     "read": lambda store: store.read("/a"),
     "scan": lambda store: store.scan("/"),

@@ -11,7 +11,6 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.storage.etcd_calls import FILES_CHECK_S, Calls
 from kajitori.storage.etcd_channel import EtcdAddress, Members, UnusableFile
 
-pytestmark = pytest.mark.anyio
 CALL = ("/test/Name", Empty(), bytes.decode, 60)
 
 

@@ -17,7 +17,6 @@ from kajitori.storage.factory import open_storage
 from kajitori.storage.interface import CannotOpen, Conflict, Full, OutcomeUnknown, Put, Unavailable
 from kajitori.storage.memory import MemoryStorage
 
-pytestmark = pytest.mark.anyio
 SILENCE = object()
 
 

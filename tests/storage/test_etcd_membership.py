@@ -11,7 +11,6 @@ from tools.harness.ports import free_port
 
 
 @pytest.mark.slow
-@pytest.mark.anyio
 async def test_each_change_reaches_only_its_member(etcd, connected):
     store = await connected(etcd.address)
     cluster = EtcdCluster(store.calls)

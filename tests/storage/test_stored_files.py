@@ -14,8 +14,6 @@ from kajitori.storage.sqlite_compaction import Compaction
 from kajitori.storage.sqlite_file import skip_revisions, stored_revision
 from kajitori.storage.sqlite_writer import Writer
 
-pytestmark = pytest.mark.anyio
-
 
 @pytest.fixture
 async def path(tmp_path):

@@ -20,7 +20,6 @@ from kajitori.storage.sqlite_file import unavailable
 from kajitori.storage.sqlite_writer import QUIET_S, Writer
 from tests.support.transcripts import check_transcript
 
-pytestmark = pytest.mark.anyio
 DETAILS = ("request is too large", "database space exceeded", "Connection refused", "no leader", "Ssl handshake failed")
 SQLITE_ERRORS = "Full IO ReadOnly CantOpen Corrupt NotADB Busy Locked Misuse"
 

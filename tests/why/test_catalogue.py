@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.needs("kubectl")]
 QUIET = quiet.CASES if os.environ.get("KAJITORI_CATALOGUE") == "all" else quiet.CASES[::4]
 
 
-class SimulatedWorld:
+class SimulatedCaseCluster:
     namespace, scope = "default", ""
 
     def __init__(self, cluster, home):
@@ -63,7 +63,7 @@ def in_world(scenario, tmp_path):
                 json.dumps({"clusters": clusters, "contexts": contexts, "current-context": "c"})
             )
             try:
-                await scenario(SimulatedWorld(cluster, tmp_path))
+                await scenario(SimulatedCaseCluster(cluster, tmp_path))
             finally:
                 await front.drain(0)
 

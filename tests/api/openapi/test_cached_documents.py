@@ -1,7 +1,5 @@
 """The cached documents of a custom kind follow every change of its declaration."""
 
-import pytest
-
 from kajitori.api.openapi import OpenApi
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource, Subresource
@@ -11,7 +9,6 @@ NAMES = {"group": "example.com", "version": "v1", "kind": "Widget", "plural": "w
 DECLARED = NAMES | {"namespaced": True, "schema": {"type": "object", "description": "A widget."}}
 
 
-@pytest.mark.anyio
 async def test_cache_agrees_when_one_field_changes():
     def create():
         registry = Registry(())

@@ -11,8 +11,6 @@ from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.kit.clock import VirtualClock
 from kajitori.testing.cluster import ControlPlane
 
-pytestmark = pytest.mark.anyio
-
 IPS = [f"10.0.0.{number}" for number in range(1, 41)]
 
 

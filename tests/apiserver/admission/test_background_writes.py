@@ -24,7 +24,6 @@ from kajitori.apiserver.authz.aggregation import Aggregator
 from kajitori.kit.clock import VirtualClock
 from kajitori.testing.objects import FakeObjects
 
-pytestmark = pytest.mark.anyio
 RULES = [{"verbs": ["get"]}]
 QUOTA = {"metadata": {"name": "a", "namespace": "team"}, "spec": {"hard": {"pods": "1"}}}
 WIDGET = Resource(group="a.test", version="v1", kind="Widget", plural="widgets")

@@ -12,7 +12,6 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.testing.objects import FakeObjects
 from kajitori.testing.requests import ADMIN
 
-pytestmark = pytest.mark.anyio
 SCOPE = {"scopeName": "PriorityClass", "operator": "In", "values": ["urgent"]}
 CONFIGURATION = f"""
 apiVersion: apiserver.config.k8s.io/v1

@@ -15,7 +15,6 @@ from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation, 
 from kajitori.testing.objects import FakeObjects
 from tests.support.caches import vary
 
-pytestmark = pytest.mark.anyio
 KINDS = {each.plural: each for each in (*BUILTIN, POD_CERTIFICATE_REQUEST)}
 NODE = User("system:node:n", ("system:nodes",))
 

@@ -9,8 +9,6 @@ from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
 from kajitori.testing.objects import FakeObjects
 from kajitori.testing.requests import ADMIN
 
-pytestmark = pytest.mark.anyio
-
 
 def build_request(new, old=None, resource=pod_groups.POD_GROUP):
     return AdmissionRequest(ADMIN, Operation.UPDATE if old else Operation.CREATE, resource, "team", "g", new, old)

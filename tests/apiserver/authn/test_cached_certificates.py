@@ -24,7 +24,6 @@ def issue_chain(ca, name):
     )
 
 
-@pytest.mark.anyio
 @pytest.mark.parametrize("is_proxy", [False, True])
 async def test_cache_agrees_when_one_input_changes(is_proxy):
     def create():

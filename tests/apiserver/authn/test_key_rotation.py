@@ -3,13 +3,11 @@
 import asyncio
 
 import jwt
-import pytest
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from kajitori.apiserver.authn.keyring import FETCH_INTERVAL_S, Keyring, VerifyingKey
 from kajitori.kit.clock import VirtualClock
 
-pytestmark = pytest.mark.anyio
 OLD, NEW, FOREIGN = (ec.generate_private_key(ec.SECP256R1()) for _ in range(3))
 LATENCY_S = 0.25
 

@@ -65,7 +65,6 @@ async def find_keys(fetch, *documents):
     return await keys.KeySource(URL, f"{URL}/d", keys.https_download(b"CA", VirtualClock())).fetch()
 
 
-@pytest.mark.anyio
 async def test_only_signing_keys_are_fetched_and_only_with_the_configured_ca(fetch):
     listed = [1, {"kty": "unknown"}, {"kty": "oct", "k": "c2VjcmV0"}, JWK | {"use": "enc", "kid": "other"}, JWK]
     assert [key.id for key in await find_keys(fetch, DISCOVERY, {"keys": listed})] == [JWK["kid"]]
@@ -73,7 +72,6 @@ async def test_only_signing_keys_are_fetched_and_only_with_the_configured_ca(fet
     assert requests == [Fetch(f"{URL}/d", cas=b"CA"), Fetch(f"{URL}/keys?a=b", cas=b"CA")]
 
 
-@pytest.mark.anyio
 @pytest.mark.parametrize(
     ("responses", "message"),
     [
@@ -89,7 +87,6 @@ async def test_unusable_issuer_is_reported(fetch, responses, message):
         await find_keys(fetch, *responses)
 
 
-@pytest.mark.anyio
 async def test_the_url_of_the_keys_is_discovered_again_only_when_it_fails():
     moved, listed = DISCOVERY | {"jwks_uri": f"{URL}/moved"}, orjson.dumps({"keys": [JWK]})
     download = AsyncMock(side_effect=[orjson.dumps(DISCOVERY), listed, listed, OSError(), orjson.dumps(moved), listed])
@@ -100,7 +97,6 @@ async def test_the_url_of_the_keys_is_discovered_again_only_when_it_fails():
     assert paths == ["/d", *["/keys?a=b"] * 3, "/d", "/moved"]
 
 
-@pytest.mark.anyio
 async def test_issuer_of_the_settings_verifies_its_tokens(fetch, tmp_path):
     clock, key = VirtualClock(), SigningKey(pki.create_signing_key())
     (tmp_path / "ca").write_bytes(b"CA")

@@ -18,7 +18,6 @@ from kajitori.apiserver.requests.interfaces import User
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock
 
-pytestmark = pytest.mark.anyio
 CLAIMS = {"sub": "jane", "email": "j@a.test", "email_verified": "true", "id": "7", "roles": ["a", ""], "count": 1}
 INFO = {"username": "jane", "uid": "7", "groups": ["a"], "extra": {"a.test/b": ["c"]}}
 JANE = User("jane", ("a",), "7", {"a.test/b": ("c",)})

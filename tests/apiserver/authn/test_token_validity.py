@@ -21,7 +21,6 @@ from kajitori.testing.objects import FakeObjects
 from tests.support.apiserver.tokens import issue_token
 from tests.support.caches import assert_cache_agrees, vary
 
-pytestmark = pytest.mark.anyio
 KEY = SigningKey(pki.create_signing_key())
 ISSUER = TokenIssuer(KEY, "issuer")
 KINDS = {"account": core.SERVICE_ACCOUNT, "pod": core.POD, "secret": core.SECRET, "node": core.NODE}

@@ -17,7 +17,6 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.testing.objects import FakeObjects
 from tests.support.caches import assert_cache_agrees, vary
 
-pytestmark = pytest.mark.anyio
 USER = User("ann", ("staff", "system:authenticated"), "uid", {"scope": ("read",)})
 SCALE = Attributes(USER, "get", "apps", "v1", "deployments", "scale", "team", "web", "/a", "a=b", "metadata.name=web")
 PATH = Attributes(USER, "get", path="/metrics")

@@ -18,7 +18,6 @@ from kajitori.testing.objects import FakeObjects
 from kajitori.testing.requests import request
 from tests.support.caches import vary
 
-pytestmark = pytest.mark.anyio
 USER = User("ann", ("staff", "ops"))
 REGISTRY = Registry(BUILTIN)
 RBAC, CERTIFICATES, AUTHENTICATION = "rbac.authorization.k8s.io", "certificates.k8s.io", "authentication.k8s.io"

@@ -107,7 +107,6 @@ def test_node_may_do_exactly_this(authorizer, resource):
         assert list_allowed(authorizer, resource, namespace, "own", user=user) == set()
 
 
-@pytest.mark.anyio
 @pytest.mark.parametrize("deleted", [core.POD, core.PERSISTENT_VOLUME])
 async def test_node_reads_its_secrets_of_a_volume_while_it_uses_the_volume(objects, authorizer, deleted):
     def list_readable():
@@ -123,7 +122,6 @@ async def test_node_reads_its_secrets_of_a_volume_while_it_uses_the_volume(objec
     assert not list_allowed(authorizer, "persistentvolumes", "", "own")
 
 
-@pytest.mark.anyio
 @pytest.mark.parametrize("kind", [core.POD, node_graph.VOLUME_ATTACHMENT, node_graph.RESOURCE_SLICE])
 async def test_access_ends_with_the_object(objects, authorizer, kind):
     namespace = ALLOWED[kind.plural][0]

@@ -28,7 +28,6 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.testing.objects import FakeObjects
 from tests.support.transcripts import check_transcript, describe_error, describe_fields
 
-pytestmark = pytest.mark.anyio
 REGISTRY = Registry()
 JANE = User("jane", ("a", "b"), "7", {"k": ("1", "2"), "j": ("3",)})
 AGENT = User("system:serviceaccount:team:agent", extra={NODE_NAME: ("n1",)})

@@ -1,15 +1,11 @@
 """The built-in Ingress class and load balancer give way to installed ones."""
 
-import pytest
-
 from kajitori.api import SERVICE, Resource
 from kajitori.api.kinds.networking import INGRESS, INGRESS_CLASS
 from kajitori.api.services import load_balancer_addresses
 from kajitori.api.shapes import definition, version
 from kajitori.api.well_known import ANNOTATION_DEFAULT_INGRESS_CLASS
 from kajitori.testing import simulated_cluster
-
-pytestmark = pytest.mark.anyio
 
 
 def manifest(resource, name, **spec):

@@ -8,7 +8,6 @@ from kajitori.api.kinds.core import NAMESPACE
 from kajitori.apiserver.rest import metadata
 from kajitori.testing.cluster import ControlPlane
 
-pytestmark = pytest.mark.anyio
 NAME_LABELS = ("job-name", "batch.kubernetes.io/job-name")
 
 

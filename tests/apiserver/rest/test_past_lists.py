@@ -4,7 +4,6 @@ from itertools import product
 from unittest.mock import AsyncMock
 
 import orjson
-import pytest
 
 from kajitori.api.kinds.core import CONFIG_MAP, SECRET
 from kajitori.apiserver.extension import Extension
@@ -29,7 +28,6 @@ async def read_pages(client, revision, namespace, selector, limit):
     return pages
 
 
-@pytest.mark.anyio
 async def test_server_without_the_history_serves_the_same_pages(monkeypatch):
     monkeypatch.setattr(reading, "_SCAN_PAGE", 2)
     monkeypatch.setattr(reading, "_from_store", from_store := AsyncMock(wraps=reading._from_store))
@@ -55,7 +53,6 @@ async def test_server_without_the_history_serves_the_same_pages(monkeypatch):
     assert from_store.called and len(expected[0][0]["items"]) == 5
 
 
-@pytest.mark.anyio
 async def test_token_of_a_future_revision_is_a_timeout():
     async with ControlPlane() as plane:
         status, _, body = await plane.client.raw(
@@ -64,7 +61,6 @@ async def test_token_of_a_future_revision_is_a_timeout():
     assert status == 504 and b"Too large resource version" in body
 
 
-@pytest.mark.anyio
 async def test_past_list_from_the_datastore_selects_by_the_fields_of_its_kind():
     async with ControlPlane() as plane:
         for name in "ab":

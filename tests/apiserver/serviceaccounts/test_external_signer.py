@@ -21,8 +21,6 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.kit.rpc import RpcError
 from kajitori.testing.objects import FakeObjects
 
-pytestmark = pytest.mark.anyio
-
 
 class Vault:
     """A signer's channel, and the server's parts that use it."""

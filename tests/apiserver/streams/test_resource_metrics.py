@@ -15,7 +15,6 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.testing.objects import FakeObjects
 from kajitori.testing.requests import ADMIN
 
-pytestmark = pytest.mark.anyio
 USED = {"cpu": {"usageNanoCores": 1_500_000}, "memory": {"workingSetBytes": 512 << 10}}
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 

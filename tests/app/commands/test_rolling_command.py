@@ -14,7 +14,6 @@ from kajitori.kit.errors import CommandError
 from tests.support.machines import node, survey
 
 
-@pytest.mark.anyio
 async def test_only_a_single_word_goes_through_the_shell():
     count = (sys.executable, "-ISc", "import sys; sys.exit(len(sys.argv))")
     assert await execute([*count, "a b; exit 9"], SystemClock(), 60) == 2

@@ -17,8 +17,6 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.kit.errors import CommandError
 from tests.support.doubles import running, stub
 
-pytestmark = pytest.mark.anyio
-
 WORKER = ClusterRecord(nodes=1, joined_as="w", machine_ip="192.0.2.7", control_plane=False)
 
 

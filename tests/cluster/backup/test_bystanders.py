@@ -36,7 +36,6 @@ CLEAN_UPS = [
 ]
 
 
-@pytest.mark.anyio
 @pytest.mark.parametrize("clean_up", CLEAN_UPS)
 async def test_clean_up_removes_only_its_own_files(tmp_path, clean_up):
     await clean_up.assert_only_own_files_are_removed(tmp_path)

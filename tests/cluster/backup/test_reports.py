@@ -20,8 +20,6 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.kit.errors import CommandError
 from tests.support.doubles import stub, write_files
 
-pytestmark = pytest.mark.anyio
-
 
 @pytest.fixture
 def client(monkeypatch):

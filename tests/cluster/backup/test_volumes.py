@@ -32,7 +32,6 @@ def pack(root):
     return volumes.pack_volumes(Layout(root), root / "packed")
 
 
-@pytest.mark.anyio
 async def test_failing_program_fails_the_backup(tmp_path):
     operation = Operation(
         lambda root: asyncio.to_thread(pack, root), (CommandError, OSError), "losetup tar", accepted=("tar exit 1",)

@@ -17,7 +17,6 @@ from tests.support.doubles import SkippingClock
         ({"type": "Failed"}, CommandError, "Failed"),
     ],
 )
-@pytest.mark.anyio
 async def test_a_live_node_of_the_same_name_is_a_failure_of_its_own(condition, raised, reason):
     respond = AsyncMock(return_value={"metadata": {"name": "csr"}, "status": {"conditions": [condition]}})
     with pytest.raises(raised, match=reason) as caught:

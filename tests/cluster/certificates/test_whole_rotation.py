@@ -112,7 +112,6 @@ def test_servers_on_an_external_etcd_cannot_rotate(world, monkeypatch):
         rotate_ca(world.layout.root, [])
 
 
-@pytest.mark.anyio
 async def test_an_outage_of_the_control_plane_is_reported_once_and_ends_the_rotation_at_its_limit(capsys):
     clock = SkippingClock()
     with pytest.raises(CommandError, match=r"has not responded .*\(down\)"):
@@ -144,7 +143,6 @@ def test_without_a_kubeconfig_no_ca_is_changed(world):
     assert ca_transfer._asked(world.layout, AsyncMock()) is None
 
 
-@pytest.mark.anyio
 @pytest.mark.parametrize(("wanted", "reported"), [(0, 0), (1, 1), (2, 0)])
 async def test_a_machine_reports_the_fingerprint_that_its_server_knows(world, wanted, reported):
     """Servers of older versions ask for the one without etcd's CA."""

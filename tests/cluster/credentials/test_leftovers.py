@@ -48,7 +48,6 @@ def test_a_named_clusters_kubeconfig_also_has_the_context_of_earlier_releases(tm
     ("error", "fix"),
     [(Unauthorized("a"), "no longer accepts.*token create"), (Disconnected("away"), "cannot request.*away")],
 )
-@pytest.mark.anyio
 async def test_a_failed_renewal_says_whether_to_join_again(tmp_path, monkeypatch, error, fix):
     layout, clock = Layout(tmp_path), SimpleNamespace(now=lambda: NOW_S)
     prepare(layout, ClusterRecord(nodes=0), NOW_S)

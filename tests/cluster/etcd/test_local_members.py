@@ -9,8 +9,6 @@ from kajitori.kit.errors import CommandError
 from kajitori.storage.interface import Put
 from tests.support.programs import fake_programs
 
-pytestmark = pytest.mark.anyio
-
 
 @pytest.mark.needs("etcd")
 async def test_a_killed_member_starts_again_with_its_data(tmp_path, monkeypatch):

@@ -11,8 +11,6 @@ from kajitori.storage.etcd_cluster import MemberStatus
 from kajitori.storage.interface import StorageError
 from tests.support.doubles import running
 
-pytestmark = pytest.mark.anyio
-
 
 @pytest.fixture
 def store():

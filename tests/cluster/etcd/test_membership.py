@@ -21,8 +21,6 @@ from kajitori.storage.interface import StorageError
 from tests.support.doubles import SkippingClock, stub
 from tests.support.programs import fake_programs
 
-pytestmark = pytest.mark.anyio
-
 
 @pytest.fixture(autouse=True)
 def installed(tmp_path):

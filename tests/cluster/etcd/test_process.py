@@ -91,7 +91,6 @@ def test_etcd_stops_when_the_machines_address_changes(tmp_path: Path, monkeypatc
         run(tmp_path, monkeypatch, WAITS)
 
 
-@pytest.mark.anyio
 async def test_etcd_restarts_only_when_the_record_has_another_address(tmp_path, monkeypatch):
     records = [
         CommandError("unreadable"),
@@ -103,7 +102,6 @@ async def test_etcd_restarts_only_when_the_record_has_another_address(tmp_path, 
     process.require_record.assert_called_with(Layout(tmp_path))
 
 
-@pytest.mark.anyio
 @pytest.mark.parametrize("is_running", [True, False])
 async def test_etcd_outlives_a_running_api_server_and_keeps_time_for_its_own_stop(tmp_path, monkeypatch, is_running):
     monkeypatch.setattr(process, "read_state", lambda layout, name: layout.root and {"apiserver": Mock(pid=7)}[name])
@@ -114,7 +112,6 @@ async def test_etcd_outlives_a_running_api_server_and_keeps_time_for_its_own_sto
     assert [call.args for call in wait.call_args_list] == [(7, 100 - process.OWN_STOP_S)] * is_running
 
 
-@pytest.mark.anyio
 async def test_a_member_that_serves_is_ready_and_can_never_be_born_again(tmp_path, monkeypatch):
     """With its first members still on disk, a server that has lost its data would start a new, empty cluster."""
     layout, records, ready = Layout(tmp_path), asyncio.StreamReader(), stub(monkeypatch, process, "notify_ready")

@@ -1,7 +1,5 @@
 """Only a response of another server shows that the cluster continues without this one."""
 
-import pytest
-
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.etcd import cluster
@@ -10,7 +8,6 @@ from kajitori.kit.errors import CommandError
 from tests.support.doubles import stub
 
 
-@pytest.mark.anyio
 async def test_an_unreachable_server_does_not_prevent_the_start(tmp_path, monkeypatch):
     ((layout := Layout(tmp_path)).etcd.data / "member").mkdir(parents=True)
     layout.etcd.restored.touch()

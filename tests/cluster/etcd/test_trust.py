@@ -6,8 +6,6 @@ from kajitori.cluster.etcd.trust import note_trusted, turn_to_restart, until_tru
 from kajitori.kit.errors import CommandError
 from tests.support.doubles import SkippingClock, write_files
 
-pytestmark = pytest.mark.anyio
-
 
 def set_ca(layout, name):
     write_files(layout.pki, {"etcd/ca.crt": f"-----BEGIN CERTIFICATE-----\n{name}\n-----END CERTIFICATE-----\n"})

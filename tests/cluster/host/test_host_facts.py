@@ -21,8 +21,6 @@ from kajitori.kit.system.users import User
 from kajitori.network.errors import NetworkError
 from tests.support.doubles import stub, write_files
 
-pytestmark = pytest.mark.anyio
-
 
 @pytest.mark.parametrize(
     ("uid", "command", "expected"),

@@ -67,7 +67,6 @@ def test_a_state_is_read_back_but_does_not_hold_for_a_copy_of_the_directory(tmp_
     assert not is_component(state, Layout(tmp_path / "copy"))
 
 
-@pytest.mark.anyio
 async def test_a_process_is_killed_only_if_that_is_allowed_and_waiting_sends_no_signal(monkeypatch):
     signalling = stub(monkeypatch, processes, "signal_until_exit", True)
     assert (

@@ -21,8 +21,6 @@ from kajitori.cluster.nodes.self_removal import delete_itself, drain, drain_itse
 from kajitori.testing.cluster import ControlPlane
 from tests.support.doubles import SkippingClock, running, stub
 
-pytestmark = pytest.mark.anyio
-
 RECORD = ClusterRecord(nodes=1, joined_as="own", machine_ip="192.0.2.7")
 
 

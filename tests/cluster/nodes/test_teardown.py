@@ -22,8 +22,6 @@ from kajitori.kit.errors import CommandError
 from kajitori.network.layout import POD_BRIDGE
 from tests.support.doubles import stub, write_files
 
-pytestmark = pytest.mark.anyio
-
 RECORD = ClusterRecord(nodes=2)
 STEPS = ("tidy_netns_mounts", "release_node", "purge_node", "purge_logs", "remove_pod_networks", "release_root")
 SHARED = ("remove_all", "remove_shared_leftovers", "remove_node_network", "other_kubelet_conflict", "has_processes")

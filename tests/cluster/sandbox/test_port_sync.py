@@ -12,8 +12,6 @@ from kajitori.kit.clock import VirtualClock
 from tests.support.cluster.fixed_api import FixedApi
 from tests.support.doubles import RecordedEvents, running
 
-pytestmark = pytest.mark.anyio
-
 
 class Sandbox:
     def __init__(self):

@@ -189,7 +189,6 @@ def test_signals_go_to_the_command_only_while_it_runs(monkeypatch):
     assert signal.getsignal(signal.SIGUSR1) == before
 
 
-@pytest.mark.anyio
 async def test_slirp_is_started_again_whenever_it_exits(layout, tmp_path, monkeypatch):
     started = stub(monkeypatch, server, "start_slirp", effect=[8, 9])
     monkeypatch.setattr(server, "_SLIRP_RESTART_S", 0)

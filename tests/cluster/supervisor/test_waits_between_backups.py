@@ -11,7 +11,6 @@ from kajitori.cluster.supervisor.backup_schedule import schedule_backups
 from kajitori.kit.errors import CommandError
 
 
-@pytest.mark.anyio
 async def test_failures_back_off_and_a_missing_disk_is_logged_once_per_outage(tmp_path, monkeypatch, caplog):
     missing, failed = MissingDisk("no disk"), CommandError("full")
     attempt = AsyncMock(side_effect=[missing, missing, None, *[failed] * 6, missing, EOFError])

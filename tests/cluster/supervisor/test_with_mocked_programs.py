@@ -16,7 +16,6 @@ from tests.support.doubles import stub
 
 
 @pytest.mark.parametrize(("errors", "reason"), [(b"odd\xff\n", "odd"), (b"", "exit code 3")])
-@pytest.mark.anyio
 async def test_a_failed_renewal_is_logged_and_retried(monkeypatch, tmp_path, caplog, errors, reason):
     run = stub(
         monkeypatch,

@@ -25,7 +25,6 @@ def supervisor(tmp_path, monkeypatch):
     return Supervisor(Layout(tmp_path), ClusterRecord(), Mock(), StartLimits(frozenset("a"), deaths_max=1))
 
 
-@pytest.mark.anyio
 async def test_an_adopted_process_is_stopped_even_if_the_request_came_first(supervisor, monkeypatch):
     exited = asyncio.Future()
     process = Mock(send_signal=Mock(side_effect=lambda number: number == 9 and exited.set_result(-9)))
@@ -37,14 +36,12 @@ async def test_an_adopted_process_is_stopped_even_if_the_request_came_first(supe
     assert (child.call_args, process.send_signal.mock_calls) == (call(7), [call(15), call(9)])
 
 
-@pytest.mark.anyio
 async def test_a_component_that_cannot_start_fails_the_start_with_the_reason(supervisor, monkeypatch):
     stub(monkeypatch, supervise, "start_component", effect=OSError("no memory"))
     await supervisor.run()
     assert re.search("could not be started: .*no memory", supervisor.failure)
 
 
-@pytest.mark.anyio
 async def test_an_internal_error_is_not_taken_for_a_clean_stop(supervisor, monkeypatch):
     stub(monkeypatch, supervise, "start_component", effect=KeyError("odd"))
     with pytest.raises(KeyError, match="odd"):

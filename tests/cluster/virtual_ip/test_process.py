@@ -20,8 +20,6 @@ from kajitori.kit.errors import CommandError
 from tests.support.doubles import stub
 from tests.support.programs import fake_programs
 
-pytestmark = pytest.mark.anyio
-
 RECORD = ClusterRecord(nodes=1, first_server_ip="192.0.2.1", virtual_ip="192.0.2.9")
 
 

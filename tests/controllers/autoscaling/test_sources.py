@@ -8,7 +8,6 @@ from kajitori.controllers.autoscaling.sources import MetricSources, NoMetrics
 from kajitori.kit.clock import VirtualClock
 
 
-@pytest.mark.anyio
 async def test_empty_list_is_no_measurement(monkeypatch):
     monkeypatch.setattr(MetricSources, "_custom", AsyncMock(return_value=[]))
     with pytest.raises(NoMetrics, match="no metrics returned from custom metrics API"):

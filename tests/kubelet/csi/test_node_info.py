@@ -11,8 +11,6 @@ from kajitori.kubelet.csi.node_info import NODE_IDS, NodeInfoWriter
 from kajitori.kubelet.plugins.interface import PluginRejected
 from kajitori.testing.cluster import ControlPlane
 
-pytestmark = pytest.mark.anyio
-
 
 async def test_an_entry_follows_its_driver_and_leaves_the_others_alone():
     async with ControlPlane() as plane:

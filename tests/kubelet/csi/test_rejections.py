@@ -35,7 +35,6 @@ def status_error(code):
         (("0.3", "v1.0"), Disconnected("away"), ""),
     ],
 )
-@pytest.mark.anyio
 async def test_a_driver_is_rejected_only_for_what_a_retry_cannot_fix(monkeypatch, versions, error, reason):
     stub(monkeypatch, drivers, "CsiClient", client := AsyncMock())
     stub(monkeypatch, drivers, "NodeInfoWriter", Mock(install=AsyncMock(side_effect=error)))
@@ -55,7 +54,6 @@ async def test_a_driver_is_rejected_only_for_what_a_retry_cannot_fix(monkeypatch
 
 @pytest.mark.parametrize(("persistent", "namespace"), [(True, "other"), (False, "shop")])
 @pytest.mark.parametrize(("response", "reason"), [(status_error(403), "odd"), ({"data": {"a": "/w=="}}, "UTF-8")])
-@pytest.mark.anyio
 async def test_an_inline_volume_reads_secrets_only_in_its_pods_namespace(persistent, namespace, response, reason):
     use = SimpleNamespace(
         persistent=persistent,

@@ -16,8 +16,6 @@ from kajitori.kubelet.devices.dra_drivers import DraDrivers
 from kajitori.kubelet.plugins.interface import CallFailed, PluginRejected
 from tests.support.doubles import running
 
-pytestmark = pytest.mark.anyio
-
 
 @pytest.fixture
 async def dra():

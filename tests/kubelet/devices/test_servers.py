@@ -15,8 +15,6 @@ from kajitori.kubelet.devices.servers import serve
 from kajitori.kubelet.plugins.interface import CallFailed
 from tests.support.doubles import SkippingClock, running, write_files
 
-pytestmark = pytest.mark.anyio
-
 WEB = {"metadata": {"name": "web", "namespace": "a", "uid": "u"}, "spec": {"containers": [{"name": "c"}]}}
 
 

@@ -31,7 +31,6 @@ def checkpoint():
     return SimpleNamespace(entries=(entries := {}), put=entries.__setitem__)
 
 
-@pytest.mark.anyio
 async def test_cpus_are_reused_after_init_and_reservations_are_rounded_up(checkpoint):
     config = SimpleNamespace(system_reserved={"cpu": "1"}, kube_reserved={"cpu": "1m"}, reserved_cpus=())
     runtime, topology = AsyncMock(), {n: Position(0, 0, n) for n in range(5)}
@@ -76,7 +75,6 @@ def gpus(checkpoint):
     ), resource
 
 
-@pytest.mark.anyio
 async def test_devices_are_reused_after_init_and_must_stay_healthy(gpus):
     allocations, resource = gpus
     await allocations.allocate(first := pod("p", "a/gpu", 2, 1, 0, 2), must_be_healthy=True)
@@ -103,7 +101,6 @@ async def test_devices_are_reused_after_init_and_must_stay_healthy(gpus):
         (CallFailed("DeadlineExceeded", ""), DeviceProblem, "not respond"),
     ],
 )
-@pytest.mark.anyio
 async def test_a_failed_allocation_holds_nothing(gpus, response, raised, reason):
     gpus[1].call.side_effect = [response]
     with pytest.raises(raised, match=reason):
@@ -111,7 +108,6 @@ async def test_a_failed_allocation_holds_nothing(gpus, response, raised, reason)
     assert not gpus[0].pods()
 
 
-@pytest.mark.anyio
 async def test_cdi_annotations_become_devices_and_a_failed_pre_start_blocks_the_container(gpus):
     allocations, resource = gpus
     await allocations.allocate(first := pod("p", "a/gpu", 1), must_be_healthy=True)

@@ -27,7 +27,6 @@ def test_an_assignment_counts_only_once_it_is_on_disk(tmp_path, monkeypatch):
     assert found.entries == {} and write.call_args.kwargs == {"durable": True}
 
 
-@pytest.mark.anyio
 async def test_only_the_present_socket_of_a_plugin_deregisters_it():
     clock, plugin = VirtualClock(), SimpleNamespace(name="a/gpu", socket="new")
     plugins = DevicePlugins(clock, stored := Mock(entries={}), Mock())

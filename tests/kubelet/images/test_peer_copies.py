@@ -12,8 +12,6 @@ from kajitori.kubelet.images import peer_images
 from kajitori.kubelet.images.peer_images import PeerImages
 from tests.support.doubles import SkippingClock, stub
 
-pytestmark = pytest.mark.anyio
-
 PEER = {
     "metadata": {"name": "b", "annotations": {MACHINE_IP: "192.0.2.2"}},
     "status": {

@@ -12,8 +12,6 @@ from kajitori.kubelet.metrics import AgentMetrics
 from kajitori.kubelet.runtime.interface import ImageRecord, RuntimeFailure
 from tests.support.doubles import SkippingClock, stub
 
-pytestmark = pytest.mark.anyio
-
 WEB = {"metadata": {"uid": "1", "namespace": "shop"}, "spec": {}}
 
 

@@ -12,8 +12,6 @@ from kajitori.kubelet.node.document import allocatable, node_status, pods_limits
 from kajitori.kubelet.node.eviction import Pressure
 from kajitori.kubelet.node.machine import read_machine
 
-pytestmark = pytest.mark.anyio
-
 
 @pytest.fixture
 def machine(tmp_path):

@@ -169,14 +169,12 @@ def test_a_link_does_not_count_with_the_size_of_its_target(tmp_path):
     assert sizes(tmp_path, ("v",))["v"] < MIB / 2
 
 
-@pytest.mark.anyio
 async def test_a_rotated_log_has_upstreams_name(tmp_path):
     (path := tmp_path / "0.log").write_text("old")
     await rotate(path, "id", Reopening(path), 3, 86_400 + 3723)
     assert (tmp_path / "0.log.19700102-010203").read_text() == "old"
 
 
-@pytest.mark.anyio
 @pytest.mark.parametrize(
     ("signal", "is_soft", "removes_images", "grace_s"),
     [

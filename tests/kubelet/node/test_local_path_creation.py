@@ -13,8 +13,6 @@ from kajitori.kubelet.node.local_path_creation import LocalPathCreation
 from kajitori.kubelet.volumes import tree_copy
 from tests.support.doubles import RecordedEvents, stub, write_files
 
-pytestmark = pytest.mark.anyio
-
 NOTE = "kajitori.io/local-path-"
 
 

@@ -39,7 +39,6 @@ def test_the_class_selects_the_type_and_only_local_volumes_are_marked(parameters
     assert not LocalPathMarks(tmp_path, "node-2", print).concerns(volume)
 
 
-@pytest.mark.anyio
 async def test_the_format_follows_the_volumes(tmp_path):
     layout, record = Layout(tmp_path), ClusterRecord()
     write_record(layout, record)

@@ -9,8 +9,6 @@ from kajitori.kubelet.node.logind import Logind
 from tests.support.doubles import write_files
 from tests.support.programs import fake_programs
 
-pytestmark = pytest.mark.anyio
-
 
 @pytest.mark.parametrize("grace_s", [5, 30])
 async def test_the_delay_is_raised_only_if_needed_and_the_lock_is_taken_once(tmp_path, grace_s):

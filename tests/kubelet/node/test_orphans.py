@@ -3,13 +3,9 @@
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock, call
 
-import pytest
-
 from kajitori.kubelet.node.orphans import Orphans
 from kajitori.kubelet.runtime.interface import RuntimeFailure
 from tests.support.doubles import SkippingClock
-
-pytestmark = pytest.mark.anyio
 
 
 async def test_an_orphan_is_ended_even_without_its_manifest_once_the_runtime_responds():

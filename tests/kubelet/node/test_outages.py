@@ -27,8 +27,6 @@ from kajitori.testing.node import pod_object
 from tests.support.doubles import read_samples, running, write_files
 from tests.support.kubelet.scenarios import container, events_of, restart
 
-pytestmark = pytest.mark.anyio
-
 
 async def ready(node):
     found = next(

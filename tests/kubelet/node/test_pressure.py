@@ -21,8 +21,6 @@ from kajitori.kubelet.volumes.pod_volumes import PodVolumes
 from kajitori.testing.node import pod_object
 from tests.support.kubelet.scenarios import container, restart
 
-pytestmark = pytest.mark.anyio
-
 GIB = 1024**3
 
 

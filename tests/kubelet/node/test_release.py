@@ -17,8 +17,6 @@ from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
 from kajitori.kubelet.runtime.interface import RuntimeFailure
 from tests.support.doubles import SkippingClock, reroot, stub, write_files
 
-pytestmark = pytest.mark.anyio
-
 
 class Host:
     """Shim 10 has the sandbox 11 and the container 12, with its child 13. Shim 20 and its container 21 belong to

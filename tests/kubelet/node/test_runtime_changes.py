@@ -11,8 +11,6 @@ from kajitori.kubelet.node.runtime_changes import RuntimeChanges
 from kajitori.kubelet.runtime.interface import RuntimeEventKind, RuntimeUnavailable
 from tests.support.doubles import running
 
-pytestmark = pytest.mark.anyio
-
 
 @pytest.fixture
 def watch():

@@ -21,7 +21,6 @@ def test_only_a_directory_named_for_the_volume_is_removable(path, expected):
 
 
 @pytest.mark.parametrize("obstacle", ["", "clone", "foreign", "retained"])
-@pytest.mark.anyio
 async def test_each_obstacle_keeps_the_data(monkeypatch, tmp_path, obstacle):
     volume = {"metadata": {"name": "pv", "resourceVersion": "7", "finalizers": ["other", local_path.CLEANUP_FINALIZER]}}
     write_files(tmp_path, {"pv/data": "a", "draft/data": "a"})
@@ -43,7 +42,6 @@ async def test_each_obstacle_keeps_the_data(monkeypatch, tmp_path, obstacle):
 
 
 @pytest.mark.parametrize(("result", "is_retried"), [(None, False), (5, True), (OSError(), True)])
-@pytest.mark.anyio
 async def test_unfinished_work_is_retried_and_the_cleanup_knows_the_sources_of_clones(monkeypatch, result, is_retried):
     handler = Mock(reconcile=AsyncMock(side_effect=[result, None, None]))
     stub(monkeypatch, volume_reconciler, "LocalPathMarks", Mock(concerns=lambda _: False))

@@ -12,8 +12,6 @@ from kajitori.kubelet.plugins.interface import CallFailed
 from kajitori.kubelet.plugins.sockets import SocketEndpoint
 from tests.support.doubles import write_files
 
-pytestmark = pytest.mark.anyio
-
 
 async def test_an_error_names_the_plugins_socket_instead_of_its_alias(tmp_path, monkeypatch):
     monkeypatch.setattr(

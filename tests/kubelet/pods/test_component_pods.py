@@ -13,8 +13,6 @@ from kajitori.kubelet.pods.component_pods import ComponentPods, MirroredComponen
 from kajitori.testing.cluster import ControlPlane
 from tests.support.doubles import running
 
-pytestmark = pytest.mark.anyio
-
 NAME, BEGIN = "etcd-node-a", "2027-01-15T08:00:00Z"
 
 

@@ -12,8 +12,6 @@ from kajitori.kubelet.pods.environment import ConfigProblem
 from kajitori.kubelet.runtime.interface import Device, Mount
 from tests.support.doubles import write_files
 
-pytestmark = pytest.mark.anyio
-
 
 @pytest.fixture
 def volumes():

@@ -12,8 +12,6 @@ from kajitori.testing.node import pod_object
 from tests.support.doubles import stub, write_files
 from tests.support.kubelet.scenarios import container, events_of, restart
 
-pytestmark = pytest.mark.anyio
-
 VOLUMES, MOUNT = [{"name": "v", "emptyDir": {}}], {"name": "v", "mountPath": "/v"}
 
 

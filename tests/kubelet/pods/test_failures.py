@@ -20,8 +20,6 @@ from kajitori.testing.node import pod_object
 from tests.support.doubles import stub
 from tests.support.kubelet.scenarios import container, events_of
 
-pytestmark = pytest.mark.anyio
-
 MAIN = "spec.containers{main} "
 
 

@@ -11,8 +11,6 @@ from kajitori.kubelet.pods.lifecycle import _remove_dead_containers
 from kajitori.testing.node import pod_object
 from tests.support.kubelet.scenarios import container, events_of
 
-pytestmark = pytest.mark.anyio
-
 
 async def break_sandbox(node):
     newest = list(node.runtime.boxes)[-1]

@@ -18,8 +18,6 @@ from kajitori.testing.node import pod_object
 from tests.support.kubelet.scenarios import container, events_of, restart
 from tools.harness.silent_wire import SilentWire
 
-pytestmark = pytest.mark.anyio
-
 TOKEN = {"projected": {"sources": [{"serviceAccountToken": {"path": "value", "expirationSeconds": 600}}]}}
 
 

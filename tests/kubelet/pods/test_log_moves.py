@@ -4,12 +4,8 @@ import errno
 from dataclasses import replace
 from pathlib import Path
 
-import pytest
-
 from kajitori.kubelet.pods.log_links import make_pod_logs, settle_logs
 from tests.support.doubles import stub, write_files
-
-pytestmark = pytest.mark.anyio
 
 
 async def test_logs_cross_file_systems_only_while_no_container_writes_them(node, tmp_path, monkeypatch):

@@ -9,8 +9,6 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.kubelet.object_source import Token
 from kajitori.kubelet.pods.objects import WatchedObjects
 
-pytestmark = pytest.mark.anyio
-
 
 @pytest.mark.parametrize(
     ("spec", "account", "audiences"), [({}, "default", []), ({"serviceAccountName": "app"}, "app", ["vault"])]

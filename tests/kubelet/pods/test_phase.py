@@ -2,13 +2,9 @@
 
 from dataclasses import replace
 
-import pytest
-
 from kajitori.api.meta import condition_is
 from kajitori.testing.node import pod_object
 from tests.support.kubelet.scenarios import container
-
-pytestmark = pytest.mark.anyio
 
 
 async def test_a_pod_is_pending_while_its_init_containers_run_again(node):

@@ -2,15 +2,11 @@
 
 import json
 
-import pytest
-
 from kajitori.kubelet.pods.sandbox_spec import sandbox_config
 from kajitori.kubelet.runtime import labels
 from kajitori.kubelet.runtime.interface import DnsConfig, PortMapping
 from kajitori.testing.node import pod_object
 from tests.support.kubelet.scenarios import container
-
-pytestmark = pytest.mark.anyio
 
 
 def sandbox(node, **spec):

@@ -12,8 +12,6 @@ from kajitori.kubelet.pods.manifest_url import ManifestUrl
 from kajitori.kubelet.pods.static_manifest import BadManifest, static_pod
 from kajitori.kubelet.pods.static_pods import mirror_of
 
-pytestmark = pytest.mark.anyio
-
 WEB = {
     "apiVersion": "v1",
     "kind": "Pod",

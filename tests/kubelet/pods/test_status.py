@@ -15,8 +15,6 @@ from kajitori.testing.node import pod_object
 from tests.support.doubles import write_files
 from tests.support.kubelet.scenarios import container
 
-pytestmark = pytest.mark.anyio
-
 START, END = "2027-01-15T08:00:01Z", "2027-01-15T08:00:06Z"
 
 

@@ -11,8 +11,6 @@ from kajitori.kubelet.pods.stop_notes import note_power_off
 from kajitori.testing.node import pod_object
 from tests.support.kubelet.scenarios import container
 
-pytestmark = pytest.mark.anyio
-
 FAILS = {"exec": {"command": ["check"]}, "initialDelaySeconds": 5, "periodSeconds": 1, "failureThreshold": 1}
 
 

@@ -38,7 +38,6 @@ def variable(**origin):
         (variable(b=1, c=1), {}, "Failed", "source: b, c"),
     ],
 )
-@pytest.mark.anyio
 async def test_an_incomplete_container_is_not_created_and_is_retried(container, spec, reason, message):
     state, state.spec = state_of(container, **spec)
     context = AsyncMock(services=list)
@@ -60,7 +59,6 @@ async def test_an_incomplete_container_is_not_created_and_is_retried(container, 
     assert record.mock_calls == [call("Warning", reason, ANY)] and message in record.call_args.args[2]
 
 
-@pytest.mark.anyio
 async def test_a_container_waits_for_its_sandbox_without_backoff():
     state, _ = state_of()
     state.sandbox = None
@@ -80,7 +78,6 @@ def test_overhead_adds_to_all_requests_and_only_to_existing_limits(monkeypatch):
     }
 
 
-@pytest.mark.anyio
 async def test_a_probe_that_is_redirected_to_another_host_passes_with_a_warning():
     (reader := asyncio.StreamReader()).feed_data(b"HTTP/1.1 302 Found\nLocation: http://b\nContent-Length: 1\n\n\xff")
     dial, clock, heard = AsyncMock(return_value=(reader, Mock())), VirtualClock(), Mock()
@@ -104,14 +101,12 @@ async def test_a_probe_that_is_redirected_to_another_host_passes_with_a_warning(
         ),
     ],
 )
-@pytest.mark.anyio
 async def test_tls_failures_of_a_probe_have_gos_words(reason, message):
     (error := ssl.SSLError()).reason = reason
     with pytest.raises(BadResponse, match=message):
         await get(HttpRequest("https", "a", 1, "/", dial=AsyncMock(side_effect=error)))
 
 
-@pytest.mark.anyio
 async def test_a_probe_without_a_handler_neither_passes_nor_fails():
     with pytest.raises(ProbeError, match="missing probe handler"):
         await run_probe({}, Target("id", {}, str), None, None)

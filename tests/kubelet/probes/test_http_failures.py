@@ -8,8 +8,6 @@ import pytest
 from kajitori.kit.clock import VirtualClock
 from kajitori.kubelet.probes.http import HttpRequest, Outcome, ProbeError, probe_http, redirected, request_of
 
-pytestmark = pytest.mark.anyio
-
 
 async def probe(reply):
     """The server sends `reply` and then stays silent."""

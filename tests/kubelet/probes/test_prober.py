@@ -13,8 +13,6 @@ from kajitori.kubelet.probes.prober import Prober, Target, Ticker, run_probe
 from kajitori.kubelet.runtime.interface import ExecResult, RuntimeFailure
 from tests.support.doubles import SkippingClock, running
 
-pytestmark = pytest.mark.anyio
-
 
 @pytest.mark.parametrize(
     ("error", "message"),

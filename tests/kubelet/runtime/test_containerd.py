@@ -17,8 +17,6 @@ from kajitori.kubelet.runtime.pause_image import PAUSE_ALIAS
 from tests.support.doubles import SkippingClock, running, stub, write_files
 from tests.support.programs import fake_programs
 
-pytestmark = pytest.mark.anyio
-
 
 @pytest.fixture
 async def host(tmp_path, monkeypatch):

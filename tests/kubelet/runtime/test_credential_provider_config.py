@@ -11,8 +11,6 @@ from kajitori.kubelet.runtime.credential_provider_config import AccountToken, re
 from kajitori.kubelet.runtime.credential_providers import CredentialProviders
 from tests.support.doubles import write_files
 
-pytestmark = pytest.mark.anyio
-
 PROVIDER = {
     "name": "login",
     "matchImages": ["registry.example"],

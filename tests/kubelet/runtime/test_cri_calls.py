@@ -43,8 +43,6 @@ from kajitori.kubelet.runtime.interface import (
     UserRange,
 )
 
-pytestmark = pytest.mark.anyio
-
 UID = {"io.kubernetes.pod.uid": "u"}
 NOTES = {"labels": {"a": "b"}, "annotations": {"c": "d"}}
 NAMES = {"name": "web", "uid": "u", "namespace": "shop", "attempt": 2}

@@ -2,11 +2,7 @@
 
 from dataclasses import replace
 
-import pytest
-
 from kajitori.kubelet.server.configz import configuration
-
-pytestmark = pytest.mark.anyio
 
 
 async def test_the_settings_in_force_are_shown(node):

@@ -11,8 +11,6 @@ from kajitori.kubelet.runtime.log_lines import parse_line
 from kajitori.kubelet.server.log_runs import log_record
 from kajitori.kubelet.server.logs import LogOptions, read_log, render_log
 
-pytestmark = pytest.mark.anyio
-
 
 @pytest.mark.parametrize(
     ("states", "waiting", "current", "previous"),

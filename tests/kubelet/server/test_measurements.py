@@ -17,8 +17,6 @@ from kajitori.testing.node import pod_object
 from tests.support.doubles import reroot, write_files
 from tests.support.kubelet.scenarios import container
 
-pytestmark = pytest.mark.anyio
-
 TICKS, NOW = os.sysconf("SC_CLK_TCK"), "2027-01-15T08:00:12Z"
 COLUMNS = " ".join(map(str, range(1, 17)))
 PROC = {

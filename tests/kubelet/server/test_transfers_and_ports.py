@@ -24,7 +24,6 @@ from tests.support.doubles import stub
         ("GET", TimeoutError(), ConnectionError, None, "of app"),
     ],
 )
-@pytest.mark.anyio
 async def test_a_failed_transfer_frees_its_place(monkeypatch, method, error, raised, status, reason):
     stub(monkeypatch, loaded_images, "find_loaded", effect=error)
     images = LoadedImages(Path("socket"), VirtualClock())
@@ -35,7 +34,6 @@ async def test_a_failed_transfer_frees_its_place(monkeypatch, method, error, rai
         assert reason in (caught.value.message if status else str(caught.value))
 
 
-@pytest.mark.anyio
 async def test_a_third_transfer_at_once_is_rejected(monkeypatch):
     monkeypatch.setattr(loaded_images, "find_loaded", lambda *_: asyncio.sleep(0))
     images = LoadedImages(Path("socket"), VirtualClock())
@@ -45,7 +43,6 @@ async def test_a_third_transfer_at_once_is_rejected(monkeypatch):
 
 
 @pytest.mark.parametrize(("port", "health"), [(0, None), (10248, MagicMock()), (10248, OSError("taken"))])
-@pytest.mark.anyio
 async def test_the_api_is_served_with_tls_whatever_happens_to_the_health_port(monkeypatch, port, health):
     config = (node := Mock(sync_problem=lambda: "")).config
     config.healthz_port, config.version = port, "v1.36.0"

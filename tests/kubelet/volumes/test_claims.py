@@ -14,7 +14,6 @@ from kajitori.kubelet.volumes.pod_volumes import PodVolumes, VolumesNode
 from kajitori.kubelet.volumes.problems import VolumeProblem
 from kajitori.kubelet.volumes.sub_path import WrongSubPath
 
-pytestmark = pytest.mark.anyio
 MIB = 2**20
 NEW, SIZED = ({"metadata": {"annotations": {name: "true"}}} for name in (names.NEW_ANNOTATION, names.SIZED_ANNOTATION))
 ELSEWHERE = {"nodeSelectorTerms": [{"matchExpressions": [{"key": "a", "operator": "Exists"}]}]}

@@ -21,7 +21,6 @@ from kajitori.kubelet.volumes.problems import ExpansionFailed, ExpansionInfeasib
 from kajitori.kubelet.volumes.trust_bundles import TrustBundles
 from tests.support.programs import fake_programs
 
-pytestmark = pytest.mark.anyio
 POD = {"metadata": {"name": "p", "namespace": "default", "uid": "u"}, "spec": {}}
 
 

@@ -14,7 +14,6 @@ from kajitori.kubelet.volumes.ownership import own_by_group
 from kajitori.kubelet.volumes.payload import File
 from tests.support.programs import fake_programs
 
-pytestmark = pytest.mark.anyio
 GROUP = os.getegid()
 CONTAINER = {"name": "c", "resources": {kind: {"hugepages-2Mi": "2Mi"} for kind in ("requests", "limits")}}
 POD = {"spec": {"containers": [CONTAINER], "securityContext": {"fsGroup": GROUP}}}

@@ -13,7 +13,6 @@ from kajitori.kubelet.volumes.problems import ExpansionFailed
 from tests.support.doubles import stub
 from tests.support.programs import FAILURES, Operation, fake_programs
 
-pytestmark = pytest.mark.anyio
 MIB = 2**20
 IMAGE, DRAFT = f"volume/{IMAGE_FILE}", f"volume/.{IMAGE_FILE}.draft"
 FIND_DEVICE = f"losetup --noheadings --output NAME --associated {IMAGE}"

@@ -12,7 +12,7 @@ from kajitori.learn.course.catalogue import REAL_APPLICATION, built_in
 from kajitori.learn.playground.store import SavedStorage
 from tests.support.course import driven, exhaustive, learning
 
-pytestmark = [pytest.mark.anyio, pytest.mark.slow]
+pytestmark = pytest.mark.slow
 DATABASE = """
 {apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data},
   spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}

@@ -2,11 +2,7 @@
 
 from base64 import b64decode
 
-import pytest
-
 from tests.support.course import driven, learning
-
-pytestmark = pytest.mark.anyio
 
 
 async def test_the_browser_is_outside_the_cluster_and_a_page_reads_only_its_origin():

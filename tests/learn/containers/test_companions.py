@@ -4,8 +4,6 @@ import pytest
 
 from tests.support.course import learning
 
-pytestmark = pytest.mark.anyio
-
 
 @pytest.fixture
 async def learner():

@@ -17,7 +17,6 @@ from kajitori.learn.traffic.routing import destination
 from tests.support.course import driven, learning
 from tools.harness.cluster import ROOT
 
-pytestmark = pytest.mark.anyio
 STATES = "kubectl get pods --no-headers | awk '{print $1, $2, $3, $4}'"
 NOTICES = "kubectl get events --field-selector reason=NotSimulated -o custom-columns=:message --no-headers"
 

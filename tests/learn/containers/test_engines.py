@@ -7,8 +7,6 @@ import pytest
 from kajitori.kit.clock import VirtualClock
 from kajitori.learn.containers.engines import BUSY_S, EngineFailure, Engines
 
-pytestmark = pytest.mark.anyio
-
 
 async def test_only_a_process_that_computes_without_a_pause_is_ended():
     async def compute():

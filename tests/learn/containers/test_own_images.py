@@ -1,11 +1,8 @@
 """Built images, placeholders, and the computer beside the cluster."""
 
-import pytest
-
 from kajitori.learn.playground.store import SavedStorage
 from tests.support.course import learning
 
-pytestmark = pytest.mark.anyio
 DOCKERFILE = """
 FROM alpine AS first
 ARG WORD=none

@@ -8,7 +8,7 @@ from kajitori.learn.containers.node.packages import NAMES
 from tests.support.course import learning
 from tools.compare.programs import PASSWORD, RECORDED, command_for, read_programs, read_sections
 
-pytestmark = [pytest.mark.anyio, pytest.mark.slow]
+pytestmark = pytest.mark.slow
 
 
 async def test_the_programs_have_the_real_output_and_exit_code():

@@ -6,7 +6,7 @@ from kajitori.app.playground.transcript import with_exit_code
 from tests.support.course import driven, learning
 from tools.compare.playground import differences, normalize, read_sequences
 
-pytestmark = [pytest.mark.anyio, pytest.mark.slow]
+pytestmark = pytest.mark.slow
 
 
 async def shown(shell, command):

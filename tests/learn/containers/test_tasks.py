@@ -7,7 +7,6 @@ import pytest
 from kajitori.api.kinds.core import POD
 from tests.support.course import learning
 
-pytestmark = pytest.mark.anyio
 SERVICE = "kubectl get service echo -o jsonpath"
 
 

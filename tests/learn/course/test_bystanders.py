@@ -1,7 +1,5 @@
 """The end of a lesson deletes nothing that the user had before, of any kind."""
 
-import pytest
-
 from kajitori.api.kinds import core
 from kajitori.api.meta import is_deleting, name_of, uid_of
 from kajitori.api.registry import BUILTIN, Registry
@@ -12,7 +10,6 @@ LEFT_OUT = ("apiservices", "certificatesigningrequests", "ipaddresses", "nodes",
 """These need a server, a key or a machine."""
 
 
-@pytest.mark.anyio
 async def test_objects_of_every_kind_outlast_a_lesson():
     async with learning() as learner:
         client = learner.client

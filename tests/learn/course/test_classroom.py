@@ -16,7 +16,6 @@ from kajitori.learn.course.lesson import read_lesson
 from tests.support.course import learning
 from tests.support.lessons import CHECK, lesson_text
 
-pytestmark = pytest.mark.anyio
 RULES = "pods:\n- cpu: 1\n  labels:\n    app: mine\n"
 
 

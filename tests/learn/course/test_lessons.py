@@ -9,7 +9,6 @@ from kajitori.learn.course.catalogue import BUILT_IN, REAL_APPLICATION, built_in
 from tests.support.course import WAIT_S, learning
 from tools.harness.cluster import ROOT
 
-pytestmark = pytest.mark.anyio
 IDLE_S = 40
 """Longer than anything that the cluster does by itself after a step."""
 EXAMPLES = read_lessons(lesson_files([ROOT / "examples/lessons"]))

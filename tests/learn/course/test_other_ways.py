@@ -8,7 +8,7 @@ import yaml
 from kajitori.learn.course.catalogue import built_in
 from tests.support.course import learning
 
-pytestmark = [pytest.mark.anyio, pytest.mark.slow]
+pytestmark = pytest.mark.slow
 WAYS = yaml.safe_load(Path(__file__).with_name("other_ways.yaml").read_text("utf-8"))
 LESSONS = {each.name: each for each in built_in()}
 SETTLE_S = 20

@@ -9,8 +9,6 @@ from kajitori.api.kinds import core
 from kajitori.learn.course.scoring import LearnerScore
 from tests.support.course import learning
 
-pytestmark = pytest.mark.anyio
-
 
 async def schedule(learner, name, namespace="lesson-scheduling"):
     spec = {"containers": [{"name": "a", "image": "a", "resources": {"requests": {"cpu": "1"}}}]}

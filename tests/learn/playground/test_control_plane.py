@@ -9,7 +9,6 @@ from kajitori.storage.interface import Put
 from kajitori.storage.memory import MemoryStorage
 from tests.support.course import learning
 
-pytestmark = pytest.mark.anyio
 SCHEDULER = "kube-scheduler-simulated-1"
 SYSTEM = "kubectl -n kube-system"
 KEY = "/registry/core/configmaps/default/a"

@@ -14,7 +14,6 @@ from kajitori.learn.shell.programs import PROGRAMS
 from tests.support.shell import Result, run, terminal
 from tools.compare.kubectl import SCRIPTS, differences
 
-pytestmark = pytest.mark.anyio
 PAGE = Path(__file__).parents[3] / "docs/reference/terminal.md"
 BUDGET = """{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: web},
 spec: {minAvailable: 1, selector: {matchLabels: {app: web}}}}"""

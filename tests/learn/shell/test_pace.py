@@ -5,8 +5,6 @@ import pytest
 from kajitori.kit.clock import VirtualClock
 from kajitori.learn.shell.pace import Pace
 
-pytestmark = pytest.mark.anyio
-
 
 @pytest.mark.parametrize(("gap_s", "cores"), [(0.1, 1), (1, 0)], ids=["slow device", "probe every second"])
 async def test_steps_that_never_use_up_the_burst(gap_s, cores):

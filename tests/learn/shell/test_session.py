@@ -17,7 +17,6 @@ from kajitori.learn.shell.streams import Keyboard
 from tests.support.course import driven
 from tests.support.shell import Result, run
 
-pytestmark = pytest.mark.anyio
 FILES = {"a.yaml": "one\ntwo\nThree (3)\nfour\nfive\nsix\ntwo\n", "b.yaml": "no newline"}
 AS_IN_BASH = [
     "echo a  'b  c' \"d \\\" \\$e \\f\" g\\ h '' i#j # comment",

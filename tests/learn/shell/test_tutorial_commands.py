@@ -7,7 +7,6 @@ from kajitori.learn.shell.kubectl.table import COMMANDS
 from tests.support.course import learning
 from tests.support.shell import Result, run, terminal
 
-pytestmark = pytest.mark.anyio
 CONFIG_MAP = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: a\n  namespace: default\n"
 
 

@@ -14,8 +14,6 @@ from kajitori.learn.traffic.application import server_at
 from kajitori.learn.traffic.responses import Destination, Response
 from tests.support.course import learning
 
-pytestmark = pytest.mark.anyio
-
 
 def service(name, **spec):
     spec = {"selector": {"app": "shop"}, "ports": [{"port": 80, "targetPort": 8080}]} | spec

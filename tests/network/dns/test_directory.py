@@ -1,14 +1,10 @@
 """Reverse lookups find the objects that have an address."""
 
-import pytest
-
 from kajitori.api.meta import name_of
 from kajitori.client.cache import Cache
 from kajitori.network.dns.directory import CacheDirectory
 from kajitori.testing.cluster import ControlPlane
 from tests.support.doubles import running
-
-pytestmark = pytest.mark.anyio
 
 
 async def test_a_service_is_found_by_its_cluster_ip_only():

@@ -136,7 +136,6 @@ def test_the_fields_of_a_template(action, expected):
 
 
 @pytest.mark.parametrize(("count", "end"), [(1, "unknown plugin"), (99, "has the rest)")])
-@pytest.mark.anyio
 async def test_the_config_map_gets_one_bounded_event_for_each_kind_of_problem(monkeypatch, count, end):
     recorder = stub(monkeypatch, custom_rules_controller, "EventRecorder", events := Mock())
     informers = {f"metadata.name={name}": Mock(synced=AsyncMock()) for name in NAMES}

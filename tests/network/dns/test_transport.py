@@ -33,7 +33,6 @@ def aborted(writers):
 @pytest.mark.parametrize(
     ("idle_s", "is_closing", "expected"), [(10, False, [False]), (11, False, [True, False]), (0, True, [True, False])]
 )
-@pytest.mark.anyio
 async def test_only_a_recent_open_connection_is_reused(resolver, idle_s, is_closing, expected):
     client, writers, clock = resolver
     clock.jump_to(clock.monotonic() + 100)
@@ -43,7 +42,6 @@ async def test_only_a_recent_open_connection_is_reused(resolver, idle_s, is_clos
     assert await client.exchange(QUERY) == QUERY and aborted(writers) == expected
 
 
-@pytest.mark.anyio
 async def test_eight_connections_stay_until_the_client_is_closed(resolver):
     client, writers, _ = resolver
     await asyncio.gather(*(client.exchange(QUERY) for _ in range(9)))
@@ -57,7 +55,6 @@ async def test_eight_connections_stay_until_the_client_is_closed(resolver):
 
 
 @pytest.mark.parametrize("stray", [b"iD" + bytes(10), b"id" + bytes(9)])
-@pytest.mark.anyio
 async def test_a_foreign_or_short_response_is_never_returned(resolver, stray):
     client, writers, _ = resolver
     await client.exchange(QUERY)
@@ -65,7 +62,6 @@ async def test_a_foreign_or_short_response_is_never_returned(resolver, stray):
     assert await client.exchange(QUERY) == QUERY and aborted(writers) == [True, False]
 
 
-@pytest.mark.anyio
 async def test_the_first_icmp_error_ends_an_exchange_without_a_timeout():
     answer, error = asyncio.get_running_loop().create_future(), ConnectionRefusedError()
     exchange = _Exchange(b"", answer)

@@ -18,7 +18,6 @@ QUERY, SERVERS = b"id" + bytes(10), (("a", 53), ("b", 53), ("c", 53))
 
 
 @pytest.mark.parametrize(("policy", "order"), [("sequential", "aaaa"), ("round_robin", "bcab"), ("random", "cccc")])
-@pytest.mark.anyio
 async def test_the_policies_of_forward(monkeypatch, policy, order):
     ask = stub(monkeypatch, upstream, "over_udp", QUERY)
     stub(monkeypatch, upstream.secrets, "randbelow", effect=lambda count: count - 1)
@@ -41,7 +40,6 @@ async def test_the_policies_of_forward(monkeypatch, policy, order):
         ({"failover_rcodes": (2,)}, False, 0, (3, 0)),
     ],
 )
-@pytest.mark.anyio
 async def test_the_transport_follows_the_client_and_the_options(monkeypatch, options, tcp, flags, counts):
     response = b"id" + bytes([flags, 0x82])
     asks = [stub(monkeypatch, upstream, name, response) for name in ("over_udp", "over_tcp")]
@@ -55,7 +53,6 @@ async def test_the_transport_follows_the_client_and_the_options(monkeypatch, opt
     )
 
 
-@pytest.mark.anyio
 async def test_waiting_clients_and_queries_in_flight_are_bounded(monkeypatch):
     monkeypatch.setattr(upstream, "over_udp", lambda _, query: asyncio.sleep(0, query))
     client = Upstream(UpstreamConfig(SERVERS, concurrency=1, waiters_max=2), VirtualClock())
@@ -67,7 +64,6 @@ async def test_waiting_clients_and_queries_in_flight_are_bounded(monkeypatch):
 
 @pytest.mark.parametrize("tcp", [False, True])
 @pytest.mark.parametrize("is_cached", [False, True])
-@pytest.mark.anyio
 async def test_the_acl_and_the_log_see_the_client_on_every_path(monkeypatch, tcp, is_cached):
     datagrams = stub(monkeypatch, asyncio.get_running_loop(), "create_datagram_endpoint", (Mock(), None))
     streams, clock = stub(monkeypatch, asyncio, "start_server", Mock()), VirtualClock()

@@ -45,7 +45,6 @@ async def respond(query, rules="", forwarded=None):
         *((f"{label}.cluster.local", "A", 0, "", "SOA") for label in ("svc", "pod", "dns")),
     ],
 )
-@pytest.mark.anyio
 async def test_names_exist_as_in_rfc_1034_and_the_cache_limits_their_ttl(name, kind, rcode, answers, authority):
     wire, kept = await respond(dns.message.make_query(name, kind), "file db test\ncache {\nsuccess 9 3\ndenial 9 2\n}")
     found = dns.message.from_wire(wire)
@@ -68,7 +67,6 @@ async def test_names_exist_as_in_rfc_1034_and_the_cache_limits_their_ttl(name, k
         ("", "IN", 1, 0),
     ],
 )
-@pytest.mark.anyio
 async def test_neither_a_rejection_nor_a_resolvers_malformed_response_is_cached(rules, rdclass, count, rcode, caplog):
     (query := dns.message.make_query("a.", "A", rdclass)).question *= count
     wire, kept = await respond(query, rules, b"id\x80\0\0\1" + bytes(6))

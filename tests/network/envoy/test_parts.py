@@ -16,7 +16,7 @@ from kajitori.network.envoy.resources.routes import ROUTES as INDEX
 from kajitori.network.envoy.xds.feed import Feed
 from kajitori.network.envoy.xds.stream import ROUTES, SCOPES, DeltaStream
 from kajitori.network.ingress.compiler import Compiler
-from tests.support.network.ingresses import WEB, WEB_SLICE, RandomWorld, compiled, ingress
+from tests.support.network.ingresses import WEB, WEB_SLICE, RandomObjects, compiled, ingress
 from tests.support.network.served import Served, at_host, serving, site
 from tests.support.network.xds import connected, exchange, of
 
@@ -39,7 +39,7 @@ def short(said: list[str]) -> list[str]:
 def test_after_any_change_the_parts_are_those_of_a_new_split(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("kajitori.network.envoy.resources.parts.WHOLE_ROUTES_MAX", 100)
     monkeypatch.setattr("kajitori.network.envoy.resources.parts.PART_ROUTES_MAX", 20)
-    rng, lookup = random.Random(seed), Lookup(lambda _: WEB, lambda _: [WEB_SLICE], RandomWorld(seed).secret)
+    rng, lookup = random.Random(seed), Lookup(lambda _: WEB, lambda _: [WEB_SLICE], RandomObjects(seed).secret)
     compiler, parts, ingresses = Compiler(ListenConfig()), Parts(), {}
     for _ in range(120):
         notes = rng.choice([{}, {}, {"limit-rps": str(rng.randint(1, 2))}, {"proxy-body-size": "1m"}])

@@ -17,7 +17,7 @@ from kajitori.network.envoy.resources.patterns import fault_in
 from kajitori.network.envoy.xds.stream import ROUTES
 from kajitori.network.ingress import host_paths
 from kajitori.network.ingress.compiler import Compiler
-from tests.support.network.ingresses import WEB, WEB_SLICE, RandomWorld, compiled, ingress
+from tests.support.network.ingresses import WEB, WEB_SLICE, RandomObjects, compiled, ingress
 from tests.support.network.served import Served, at_host, secret, site
 from tests.support.network.xds import of
 
@@ -114,7 +114,7 @@ def test_envoy_responds_as_without_parts(envoy_of_module: Served, seed: int, mon
 @pytest.mark.parametrize("seed", range(3))
 def test_incremental_result_equals_a_fresh_computation(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """The new compiler plans each host as a whole. Now and then, an Ingress affects other paths than its own."""
-    rng, world, secrets = random.Random(seed), RandomWorld(seed), dict[Any, Object]()
+    rng, world, secrets = random.Random(seed), RandomObjects(seed), dict[Any, Object]()
     paths, lookup = [random_path(rng) for _ in range(15)], Lookup(lambda _: WEB, lambda _: [WEB_SLICE], secrets.get)
     compiler, kept, ingresses, was_split = Compiler(ListenConfig()), parts.Parts(), {}, []
     for _ in range(80):

@@ -16,7 +16,7 @@ from kajitori.network.envoy.xds.feed import Feed
 from kajitori.network.envoy.xds.server import serving
 from kajitori.network.envoy.xds.stream import CLUSTERS, ENDPOINTS, KINDS, LISTENERS, ROUTES, SCOPES
 from kajitori.network.ingress.compiler import compile_ingress
-from tests.support.network.ingresses import RandomWorld
+from tests.support.network.ingresses import RandomObjects
 from tests.support.network.xds import connected, exchange, of
 
 CLUSTER = {"@type": CLUSTERS, "type": "EDS"}
@@ -140,7 +140,7 @@ def test_message_round_trips() -> None:
 
 
 async def test_real_envoy_accepts_the_resources_of_random_ingresses(tmp_path: Path) -> None:
-    world = RandomWorld(1)
+    world = RandomObjects(1)
     with socket.create_server(("127.0.0.1", 0)) as one, socket.create_server(("127.0.0.1", 0)) as two:
         listen = ListenConfig(("127.0.0.1",), one.getsockname()[1], two.getsockname()[1])
     lookup = Lookup(world.service, world.slices, world.secret)

@@ -11,8 +11,6 @@ from kajitori.network.gateway.addresses import Allocation, Pool, give
 from kajitori.network.gateway.link import Link
 from tests.support.doubles import stub
 
-pytestmark = pytest.mark.anyio
-
 POOL = Pool(ip_network("192.0.2.0/29"), frozenset({"192.0.2.5"}))
 
 

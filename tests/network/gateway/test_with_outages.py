@@ -3,8 +3,6 @@
 from types import SimpleNamespace
 from unittest.mock import ANY, AsyncMock, Mock, call
 
-import pytest
-
 from kajitori.api.errors import Conflict
 from kajitori.api.gateway import kinds
 from kajitori.api.kinds.core import CONFIG_MAP
@@ -16,7 +14,6 @@ from tests.support.doubles import running, stub
 from tests.support.network.gateways import POOL, gateway, listener, world
 
 
-@pytest.mark.anyio
 async def test_the_class_is_retried_and_addresses_are_restored_after_a_kernel_event(monkeypatch):
     monkeypatch.setattr(controller, "_RETRY", SimpleNamespace(delay_s=float))
     link = stub(monkeypatch, controller, "Link", Mock(keep=AsyncMock())).return_value
@@ -47,7 +44,6 @@ async def test_the_class_is_retried_and_addresses_are_restored_after_a_kernel_ev
     assert kernel.subscribe.return_value.called
 
 
-@pytest.mark.anyio
 async def test_the_config_map_with_the_clients_ca_is_watched():
     validation = {"caCertificateRefs": [{"group": "", "kind": "ConfigMap", "name": "ca"}]}
     seen = world(gateway(listener("a", "HTTPS", 443), tls={"frontend": {"default": {"validation": validation}}}))

@@ -12,12 +12,12 @@ from kajitori.network.ingress import readings
 from kajitori.network.ingress.compiler import Compiler
 from kajitori.network.ingress.hosts import plan_host
 from kajitori.network.ingress.ingress_rules import route
-from tests.support.network.ingresses import WEB, WEB_SLICE, RandomWorld, compiled, ingress
+from tests.support.network.ingresses import WEB, WEB_SLICE, RandomObjects, compiled, ingress
 
 
 @pytest.mark.parametrize("seed", range(5))
 def test_incremental_compile_equals_a_fresh_one(seed: int) -> None:
-    rng, world, other = random.Random(seed), RandomWorld(seed), RandomWorld(seed + 100)
+    rng, world, other = random.Random(seed), RandomObjects(seed), RandomObjects(seed + 100)
     services: dict[ObjectKey, Object | None] = {}
     secrets: dict[ObjectKey, Object | None] = {}
     slices: dict[ObjectKey, list[Object]] = {}
@@ -47,7 +47,7 @@ def test_incremental_compile_equals_a_fresh_one(seed: int) -> None:
 @pytest.mark.parametrize("seed", range(5))
 def test_per_host_rules_equal_those_of_all_ingresses_together(seed: int) -> None:
     """`kajitori why` orders all rules at once."""
-    world, known = RandomWorld(seed), readings.Readings()
+    world, known = RandomObjects(seed), readings.Readings()
     lookup = Lookup(world.service, world.slices, world.secret)
     known.update({key_of(one): one for one in world.ingresses(60)}, (), (), lookup, ListenConfig())
     routing = route([one.reading for one in sorted(known.known.values(), key=lambda one: one.rank)])

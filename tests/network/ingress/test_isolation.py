@@ -44,7 +44,6 @@ def test_newer_ingress_cannot_take_a_path(annotations):
     assert describe_shop(ingress("i", "/cart.Prefix", annotations=annotations, metadata=NEWER)) == describe_shop()
 
 
-@pytest.mark.anyio
 async def test_cached_password_opens_only_its_own_ingress(tmp_path):
     def find_access(key):
         digests = {

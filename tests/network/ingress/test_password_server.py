@@ -10,8 +10,6 @@ import pytest
 from kajitori.network.envoy.resources.settings import BasicAuth
 from kajitori.network.ingress.password_server import PasswordServer, access_in
 
-pytestmark = pytest.mark.anyio
-
 USERS = {"data": {"auth": base64.b64encode(b"ann:{PLAIN}a:b\n#bob:{PLAIN}x").decode()}}
 
 

@@ -12,13 +12,13 @@ from kajitori.network.envoy.resources.certificates import certificate_resource, 
 from kajitori.network.envoy.resources.listeners import FALLBACK_CERTIFICATE, ListenConfig
 from kajitori.network.envoy.resources.model import Lookup
 from kajitori.network.ingress.compiler import compile_ingress
-from tests.support.network.ingresses import RandomWorld
+from tests.support.network.ingresses import RandomObjects
 
 
 @pytest.mark.skipif(sys.platform == "darwin", reason="./run installs no Envoy there")
 @pytest.mark.parametrize("seed", range(6))
 def test_envoy_accepts_the_config_of_random_ingresses(seed: int, tmp_path: Path) -> None:
-    world = RandomWorld(seed)
+    world = RandomObjects(seed)
     ingresses = world.ingresses(60)
     resources = compile_ingress(ingresses, Lookup(world.service, world.slices, world.secret), ListenConfig())
     fallback = certificate_resource(FALLBACK_CERTIFICATE, *self_signed(1_800_000_000.0))

@@ -68,7 +68,6 @@ def test_a_bad_stream_entry_leaves_the_later_ports_open(entry, reason):
 
 
 @pytest.mark.parametrize(("error", "is_done"), [(None, True), (NotFound("gone"), True), (Disconnected("away"), False)])
-@pytest.mark.anyio
 async def test_a_status_is_written_again_only_if_its_ingress_may_still_lack_it(error, is_done):
     assert await write_status(Mock(patch=AsyncMock(side_effect=error)), ingress("a"), []) == is_done
 
@@ -89,7 +88,6 @@ def test_only_a_change_by_its_owner_gives_a_rejected_ingress_another_try():
     assert [each == first for each in others] == [True, False, False]
 
 
-@pytest.mark.anyio
 async def test_a_silent_envoy_is_reported_after_a_minute():
     with pytest.raises(NetworkError, match="its Cluster, Listener"):
         await Acceptance(
@@ -98,7 +96,6 @@ async def test_a_silent_envoy_is_reported_after_a_minute():
     assert round(clock.slept_s) == 60
 
 
-@pytest.mark.anyio
 async def test_only_an_envoy_that_ends_early_is_restarted_with_backoff(monkeypatch):
     monkeypatch.setattr(restarts, "_RETRY", SimpleNamespace(delay_s=float))
     clock, lives_s, starts_s = SkippingClock(), [9, 1, 10, 1], []

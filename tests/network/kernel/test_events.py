@@ -13,8 +13,6 @@ from kajitori.network.kernel.monitor import KernelChanges
 from tests.support.doubles import running
 from tests.support.programs import fake_programs
 
-pytestmark = pytest.mark.anyio
-
 
 @pytest.mark.parametrize(
     "change", ["nft add table ip other", "ip link set lo mtu 2000", "ip route add 10.0.0.0/8 dev lo"]

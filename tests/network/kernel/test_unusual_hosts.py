@@ -23,7 +23,6 @@ from tests.support.doubles import reroot, stub, write_files
     ("families", "is_writable", "fix"),
     [((6,), True, "ipv6.disable"), ((4,), False, "sysctl -w net.ipv4.ip_forward=1"), ((4,), True, "br_netfilter")],
 )
-@pytest.mark.anyio
 async def test_a_missing_kernel_feature_names_the_fix(monkeypatch, tmp_path, families, is_writable, fix):
     reroot(monkeypatch, sysctl, write_files(tmp_path, {f"proc/sys/{name}": "0" for name in WANTED if is_writable}))
     stub(monkeypatch, sysctl, "nft")
@@ -33,7 +32,6 @@ async def test_a_missing_kernel_feature_names_the_fix(monkeypatch, tmp_path, fam
     assert run.call_args_list == [call("modprobe", "br_netfilter")] * (fix == "br_netfilter")
 
 
-@pytest.mark.anyio
 async def test_a_link_keeps_its_advertised_route_when_the_host_becomes_a_router(monkeypatch, tmp_path):
     names = [f"net/ipv6/conf/{link}/accept_ra" for link in "ab"] + [
         "net/netfilter/nf_conntrack_udp_timeout",
@@ -51,7 +49,6 @@ async def test_a_link_keeps_its_advertised_route_when_the_host_becomes_a_router(
     assert [(root / name).read_text() for name in names] == ["2", "1", "7", "1"]
 
 
-@pytest.mark.anyio
 async def test_only_the_host_ports_of_one_sandbox_are_forgotten(monkeypatch):
     rules = "\n".join(
         f'-A CNI-HOSTPORT-DNAT --comment "name: \\"kajitori\\" {name}" -j DN-{name}' for name in ("own", "other")

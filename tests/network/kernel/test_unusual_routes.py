@@ -14,7 +14,6 @@ from kajitori.network.kernel.default_route import outside_address
         (["default nexthop via 192.0.2.1 nexthop via 192.0.2.2"], "192.0.2.9"),
     ],
 )
-@pytest.mark.anyio
 async def test_the_address_is_that_of_a_route_that_leads_somewhere(namespace, routes, expected):
     await ip_batch(
         [

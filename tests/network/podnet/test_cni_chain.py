@@ -10,8 +10,6 @@ from kajitori.network.podnet.cni import CONFLIST, conflist, write_conflist
 from kajitori.network.podnet.cni_chain import CniChain, CniChainConfig
 from tests.support.doubles import write_files
 
-pytestmark = pytest.mark.anyio
-
 MESH = {"type": "mesh", "kubernetes": {"kubeconfig": "/etc/cni/net.d/token"}, "logs": ["/var/none/log", "/api"]}
 
 

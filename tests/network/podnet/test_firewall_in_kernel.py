@@ -15,8 +15,6 @@ from kajitori.network.podnet.firewall import close_firewall, open_firewall
 from tests.support.doubles import reroot, write_files
 from tests.support.programs import fake_programs
 
-pytestmark = pytest.mark.anyio
-
 TABLE = "nft add table inet own; nft add chain inet own rest; nft add rule inet own rest counter drop; nft 'add chain "
 OUTPUT = "inet own out { type filter hook output priority 0;"
 FIREWALLS = {

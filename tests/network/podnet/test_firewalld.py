@@ -50,7 +50,6 @@ def test_entries_follow_the_machines_and_those_of_the_administrator_stay(
     assert not record.exists()
 
 
-@pytest.mark.anyio
 @pytest.mark.parametrize("is_running", [True, False])
 async def test_closing_removes_only_its_own_entries_and_a_stopped_firewalld_has_none(tmp_path, monkeypatch, is_running):
     (record := tmp_path / "record").write_text(json.dumps(["source=192.0.2.1", "source=192.0.2.2"]))

@@ -13,8 +13,6 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.network.podnet import host_loopback
 from kajitori.network.podnet.host_loopback import HostLoopback, unreached_endpoints
 
-pytestmark = pytest.mark.anyio
-
 
 @pytest.fixture
 async def host(namespace, monkeypatch):

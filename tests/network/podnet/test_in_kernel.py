@@ -35,8 +35,6 @@ from tests.support.cluster.fixed_api import FixedApi
 from tests.support.doubles import running, stub, write_files
 from tests.support.network.namespace import Reconciling
 
-pytestmark = pytest.mark.anyio
-
 NETWORK = ClusterNetwork()
 LAN = """ip link add lan mtu 1400 type veth peer name peer; ip link set lan up; ip link set peer up
 ip address add 192.0.2.1/24 dev lan; ip route add 198.51.100.0/24 via 192.0.2.254"""

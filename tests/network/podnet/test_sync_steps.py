@@ -56,7 +56,6 @@ def changes(monkeypatch):
 @pytest.mark.parametrize(
     ("second", "is_direct", "far", "mtu"), [(None, True, [], 1350), (None, False, [3], 8950), (SIX, True, [2, 3], 1350)]
 )
-@pytest.mark.anyio
 async def test_the_tunnel_serves_routed_machines_and_the_second_family(
     monkeypatch, changes, second, is_direct, far, mtu
 ):
@@ -84,7 +83,6 @@ def test_a_route_through_another_family_is_read_back():
     assert parse_routes([shown]) == {"10.0.0.0/24": "via inet6 fe80::1 dev kajitori-vxlan onlink"}
 
 
-@pytest.mark.anyio
 async def test_the_stored_address_decides_with_the_oldest_workers_network_as_a_hint(monkeypatch, changes):
     ways = stub(
         monkeypatch, machine_address, "observe_ways", {f"192.0.2.{n}": NextHop(True, source=f"to {n}") for n in (2, 3)}
@@ -124,7 +122,6 @@ async def test_the_stored_address_decides_with_the_oldest_workers_network_as_a_h
         (node("b", 2), "192.0.2.2", "TCP 10250"),
     ],
 )
-@pytest.mark.anyio
 async def test_a_blocked_node_is_reported_once_beside_other_failures(other, silent, fix):
     clock, failing, changed = VirtualClock(), {"DNS": "down"}, Mock()
     ask = AsyncMock(side_effect=lambda *place: place != (silent, 10250))
@@ -133,7 +130,6 @@ async def test_a_blocked_node_is_reported_once_beside_other_failures(other, sile
     assert fix in failing.pop(f"the node {name_of(other)}") and failing == {"DNS": "down"} and changed.call_count == 1
 
 
-@pytest.mark.anyio
 async def test_another_cni_plugin_gets_only_the_firewall_and_sysctls(monkeypatch, tmp_path):
     firewall, sysctls = stub(monkeypatch, cni, "open_firewall"), stub(monkeypatch, cni, "apply_sysctls")
     config, clock = PodNetworkConfig("a", tmp_path, tmp_path, sysctl_record=Path("record")), VirtualClock()
@@ -143,7 +139,6 @@ async def test_another_cni_plugin_gets_only_the_firewall_and_sysctls(monkeypatch
     sysctls.assert_called_once_with(config.tracking, (4,), Path("record"))
 
 
-@pytest.mark.anyio
 async def test_a_killed_pod_loses_its_host_ports_even_if_its_link_has_just_gone(monkeypatch, tmp_path):
     stub(monkeypatch, removal, "read_links", {"veth": (), "other": ()})
     batch, forget = (
@@ -168,7 +163,6 @@ async def test_a_killed_pod_loses_its_host_ports_even_if_its_link_has_just_gone(
     ]
 
 
-@pytest.mark.anyio
 async def test_the_firewall_is_open_for_exactly_the_confirmed_machines_once_they_are_known(
     monkeypatch, tmp_path, changes
 ):
@@ -183,7 +177,6 @@ async def test_the_firewall_is_open_for_exactly_the_confirmed_machines_once_they
     masquerade.keep.assert_called_with({"192.0.2.2"})
 
 
-@pytest.mark.anyio
 async def test_the_routes_of_both_families_are_read(monkeypatch):
     shown = {
         "-4": '[{"dst": "10.244.2.0/24", "gateway": "192.0.2.2", "dev": "lan"}]',
@@ -193,7 +186,6 @@ async def test_the_routes_of_both_families_are_read(monkeypatch):
     assert list(await pod_routes.read_routes((4, 6))) == ["10.244.2.0/24", "fd00:1::/64"]
 
 
-@pytest.mark.anyio
 async def test_a_node_without_a_pod_range_has_no_tunnel_yet(monkeypatch, changes):
     own, ways = node("a", 1) | {"spec": {}}, stub(monkeypatch, pod_routes, "observe_ways")
     reconciler = RouteReconciler(RouteReconcilerConfig("a", JOINED, is_host=True), cache_of(own), None)

@@ -15,7 +15,6 @@ from tests.support.doubles import stub
 @pytest.mark.parametrize(
     ("error", "tables"), [(None, ["own"]), (CommandFailed(("firewall-cmd",), 1, ""), ["firewalld", "own"])]
 )
-@pytest.mark.anyio
 async def test_firewallds_table_is_edited_only_if_its_command_fails(monkeypatch, error, tables):
     chains = [
         ("input", DroppingChain(family, table, "in"))

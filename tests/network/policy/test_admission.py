@@ -8,8 +8,6 @@ import pytest
 from kajitori.kit.clock import VirtualClock
 from kajitori.network.policy.controller import PolicyController
 
-pytestmark = pytest.mark.anyio
-
 
 @pytest.mark.parametrize(
     ("source", "spec", "waits"),

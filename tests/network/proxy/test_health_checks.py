@@ -4,16 +4,12 @@ import asyncio
 import json
 from unittest.mock import Mock
 
-import pytest
-
 from kajitori.api.meta import ObjectKey
 from kajitori.kit.clock import VirtualClock
 from kajitori.network.proxy.endpoints import count_ready
 from kajitori.network.proxy.health_checks import HealthChecks
 from kajitori.serving.port import StatusPort
 from tests.support.doubles import running
-
-pytestmark = pytest.mark.anyio
 
 
 def test_each_ready_local_pod_counts_once():

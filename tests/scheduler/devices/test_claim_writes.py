@@ -12,8 +12,6 @@ from kajitori.scheduler.devices.claim_writes import ClaimWriter
 from kajitori.scheduler.model.pod_view import PodView
 from tests.scheduler.conftest import make_pod
 
-pytestmark = pytest.mark.anyio
-
 METADATA = {"name": "gpu", "namespace": "default", "uid": "c", "resourceVersion": "1"}
 FREE, MINE = {"metadata": METADATA}, {"devices": "mine"}
 TAKEN = FREE | {"status": {"allocation": {"devices": "other"}}}

@@ -8,8 +8,6 @@ from kajitori.scheduler.model.pod_view import PodView
 from kajitori.scheduler.queueing.queue import SchedulingQueue
 from tests.scheduler.conftest import make_pod
 
-pytestmark = pytest.mark.anyio
-
 
 def in_flight(**settings):
     waiting = SchedulingQueue(clock := VirtualClock(), **settings)

@@ -2,12 +2,8 @@
 
 from types import SimpleNamespace
 
-import pytest
-
 from kajitori.kit.clock import VirtualClock
 from kajitori.scheduler.results.decision_log import DecisionLog
-
-pytestmark = pytest.mark.anyio
 
 RECORD = SimpleNamespace(document=dict)
 

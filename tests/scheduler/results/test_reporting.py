@@ -14,8 +14,6 @@ from kajitori.scheduler.results.reporting import Reporter
 from tests.scheduler.conftest import make_pod
 from tests.support.doubles import RecordedEvents
 
-pytestmark = pytest.mark.anyio
-
 
 @pytest.fixture
 def api():

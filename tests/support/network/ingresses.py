@@ -89,7 +89,7 @@ def of_rules(routes: list[dict[str, Any]]) -> list[dict[str, Any]]:
     return [route for route in routes if "dynamic_metadata" not in route["match"]]
 
 
-class RandomWorld:
+class RandomObjects:
     """Objects as several users might write them: some are strange, but the API accepts all of them."""
 
     def __init__(self, seed: int) -> None:

@@ -21,7 +21,7 @@ LIMIT_S = float(os.environ.get("CATALOGUE_LIMIT_S", "240"))
 AT_ONCE = 14
 
 
-class RealWorld:
+class RealCaseCluster:
     def __init__(self, client, transport, namespace):
         self.client, self._transport = client, transport
         self.namespace = self.scope = namespace
@@ -63,7 +63,7 @@ async def main(names):
     async def attempt(case):
         namespace = await client.create(core.NAMESPACE, {"metadata": {"generateName": "case-"}})
         try:
-            await run_case(case, RealWorld(client, transport, namespace["metadata"]["name"]))
+            await run_case(case, RealCaseCluster(client, transport, namespace["metadata"]["name"]))
         except AssertionError as error:
             sys.stderr.write(f"FAILED {case.name}: {error}\n")
             return False

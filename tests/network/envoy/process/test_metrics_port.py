@@ -13,8 +13,6 @@ from kajitori.kit.process_identity import identify
 from kajitori.network.envoy.process.metrics_port import EnvoyMetrics
 from kajitori.network.envoy.process.pid_record import runs, without_directory
 
-pytestmark = pytest.mark.anyio
-
 
 async def test_no_other_page_of_the_admin_interface_is_served():
     port = EnvoyMetrics(Mock(metrics=AsyncMock(side_effect=["up 1", OSError("down")])), VirtualClock())

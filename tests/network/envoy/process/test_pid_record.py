@@ -14,8 +14,6 @@ from kajitori.network.envoy.process.envoy import Envoy, EnvoyConfig
 from kajitori.network.envoy.process.pid_record import read_record, runs, without_directory, write_record
 from kajitori.network.envoy.resources.listeners import ListenConfig
 
-pytestmark = pytest.mark.anyio
-
 
 def test_a_process_runs_only_the_very_file_that_it_was_started_from(tmp_path):
     own = identify(os.getpid())

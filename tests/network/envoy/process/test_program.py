@@ -60,7 +60,6 @@ def fetch(monkeypatch):
         (Admin.is_ready, "GET", ["/ready"], True),
     ],
 )
-@pytest.mark.anyio
 async def test_requests_follow_envoys_reference(fetch, tmp_path, ask, method, paths, result):
     assert await ask(Admin(tmp_path, VirtualClock())) == result
     assert fetch.call_args_list == [call("connection", method, "admin", path, 2**24) for path in paths]
@@ -74,7 +73,6 @@ async def test_requests_follow_envoys_reference(fetch, tmp_path, ask, method, pa
         (SimpleNamespace(is_complete=True, status=503, body=b""), "503"),
     ],
 )
-@pytest.mark.anyio
 async def test_a_bad_response_is_an_error(fetch, tmp_path, response, reason):
     fetch.side_effect = [response] * 2
     assert not await Admin(tmp_path, VirtualClock()).is_ready()

@@ -49,7 +49,6 @@ def host(monkeypatch, tmp_path):
     ("is_found", "is_alive", "reason", "waited_s"),
     [(False, False, "immediately", 0), (True, False, "during startup", 0), (True, True, "120 s", 120)],
 )
-@pytest.mark.anyio
 async def test_a_failed_start_quotes_the_log_and_a_dead_envoy_returns_the_admin_socket(
     host, tmp_path, is_found, is_alive, reason, waited_s
 ):
@@ -62,7 +61,6 @@ async def test_a_failed_start_quotes_the_log_and_a_dead_envoy_returns_the_admin_
     assert round(host.clock.slept_s) == waited_s and (tmp_path / "admin.sock").exists() != is_alive
 
 
-@pytest.mark.anyio
 async def test_a_taken_port_is_named_before_envoy_starts(host):
     host.listen_once.side_effect = [None, OSError(98, "in use")]
     with pytest.raises(AddressTaken, match=r"Ingress.*127.0.0.1:443.*in use"):
@@ -70,7 +68,6 @@ async def test_a_taken_port_is_named_before_envoy_starts(host):
     assert host.listen_once.call_args_list == [call("127.0.0.1", 80), call("127.0.0.1", 443)] and not host.spawn.called
 
 
-@pytest.mark.anyio
 async def test_an_envoy_that_cannot_be_recorded_does_not_keep_the_ports(host):
     host.write_record.side_effect = OSError("full")
     with pytest.raises(OSError, match="full"):
@@ -78,7 +75,6 @@ async def test_an_envoy_that_cannot_be_recorded_does_not_keep_the_ports(host):
     assert host.child.kill.called
 
 
-@pytest.mark.anyio
 async def test_the_next_agent_adopts_envoy_and_reports_if_it_survives_sigkill(host):
     await host.new().start()
     host.read_record.side_effect = lambda _: ([host.process], host.write_record.call_args.args[2])
@@ -101,7 +97,6 @@ def test_the_heap_is_at_most_a_quarter_of_a_usual_machine(memory_mib, heap_mib):
     [("\nerror in '{}': odd\nmore", "odd"), ("a" * 501, "a" * 500), ("", "it exited with code 3")],
     ids=["named", "long", "silent"],
 )
-@pytest.mark.anyio
 async def test_a_rejection_has_envoys_reason_and_leaves_no_keys_behind(monkeypatch, tmp_path, output, reason):
     def validate(*command):
         assert command[:4] == ("envoy", "--mode", "validate", "-c") and Path(command[4]).match(f"{tmp_path}/*.json")
