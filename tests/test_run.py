@@ -62,6 +62,15 @@ def test_pip_installs_if_uv_fails_or_would_bypass_the_configured_index(run, tmp_
     assert [each.name for each in tmp_path.glob("by-*")] == ["by-pip"]
 
 
+def test_an_ordinary_user_is_told_all_missing_packages_at_once(run, tmp_path, capfd):
+    no_venv = {"id": "echo 1000", "dpkg-query": "exit 1", "pip": "exit 1"}
+    # This machine's Python has the module venv, so `run` is made to look for one that no Python has.
+    (tmp_path / "run").write_text((ROOT / "run").read_text().replace("ensurepip", "absent_module"))
+    assert run("demo", **no_venv) == (1, "")
+    [advice] = [line for line in capfd.readouterr().err.splitlines() if "sudo ./run packages" in line]
+    assert "python3-venv" in advice and "containernetworking-plugins" in advice
+
+
 def test_the_demo_starts_nothing_after_a_failed_installation(run):
     assert run("demo", uv="exit 1", pip='[ "$1" != install ]') == (1, "")
 
