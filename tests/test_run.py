@@ -62,7 +62,7 @@ def test_pip_installs_if_uv_fails_or_would_bypass_the_configured_index(run, tmp_
     assert [each.name for each in tmp_path.glob("by-*")] == ["by-pip"]
 
 
-def test_an_ordinary_user_is_told_all_missing_packages_at_once(run, tmp_path, capfd):
+def test_all_missing_packages_are_reported_to_an_ordinary_user_at_once(run, tmp_path, capfd):
     no_venv = {"id": "echo 1000", "dpkg-query": "exit 1", "pip": "exit 1"}
     # This machine's Python has the module venv, so `run` is made to look for one that no Python has.
     (tmp_path / "run").write_text((ROOT / "run").read_text().replace("ensurepip", "absent_module"))
