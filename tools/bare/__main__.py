@@ -33,6 +33,8 @@ def write_script() -> str:
             steps.append("as_root apt-get install -q -y --no-install-recommends pipx")
         if line == "./run demo":
             steps += [f"must_with_packages {shlex.quote(line)}", "check_page"]
+        elif line == "./run test":
+            steps.append(f"must_with_packages {shlex.quote(line)}")
         elif line == "kajitori dashboard":
             steps.append("check_dashboard")
         else:
