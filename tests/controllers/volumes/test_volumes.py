@@ -7,6 +7,7 @@ import pytest
 from kajitori.api.kinds.core import EVENT, NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD
 from kajitori.api.kinds.storage import STORAGE_CLASS, VOLUME_ATTRIBUTES_CLASS
 from kajitori.api.objects import local_path
+from kajitori.api.objects.machines import VOLUMES_DIR
 from kajitori.api.schema.definitions import definitions
 from kajitori.api.times import parse_timestamp
 from kajitori.api.well_known import ANNOTATION_SELECTED_NODE
@@ -481,6 +482,22 @@ async def test_topologies_choose_the_node_and_limits_are_reported_as_ignored(loo
         assert loops.api.one(PERSISTENT_VOLUME_CLAIM, "data")["status"]["capacity"] == {"storage": "2Gi"}
 
     assert {"LimitIgnored", "VolumeResizeSuccessful"} <= {event.partition(":")[0] for event in loops.api.events()}
+
+
+@pytest.mark.parametrize(("is_ours", "expected"), [(True, "local"), (False, "hostPath")])
+async def test_a_claim_reports_that_another_kubelet_gets_no_local_volume(loops: Any, is_ours, expected) -> None:
+    annotations = {VOLUMES_DIR: "/volumes"} if is_ours else {}
+    async with loops.started(LOOPS):
+        loops.api.put(NODE, {"metadata": {"name": "a", "annotations": annotations}, "spec": {}})
+        loops.api.put(STORAGE_CLASS, local_class() | {"parameters": {"volumeType": "local"}})
+        claim = make_claim(storageClassName="local-path")
+        claim["metadata"]["annotations"] = {ANNOTATION_SELECTED_NODE: "a"}
+        loops.api.put(PERSISTENT_VOLUME_CLAIM, claim)
+        await loops.settle()
+        name = loops.api.one(PERSISTENT_VOLUME_CLAIM, "data")["spec"]["volumeName"]
+        assert expected in loops.api.one(PERSISTENT_VOLUME, name)["spec"]
+    reasons = {event.partition(":")[0] for event in loops.api.events()}
+    assert ("VolumeTypeIgnored" in reasons) is not is_ours
 
 
 async def test_a_shared_volume_serves_the_nodes_of_one_machine_and_a_clone_stays_on_that_machine(loops: Any) -> None:

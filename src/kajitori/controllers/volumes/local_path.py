@@ -163,6 +163,12 @@ class LocalPathProvisioner(Controller):
         await self.writes.create(PERSISTENT_VOLUME, volume)
         message = f"Successfully provisioned volume {name_of(volume)}"
         self.events.event(claim, "Normal", "ProvisioningSucceeded", message)
+        if local_path.volume_type(storage_class) not in volume["spec"]:
+            message = (
+                f"volumeType is ignored: the kubelet of node {name_of(node)} cannot create a local volume, "
+                "so this one is a hostPath volume, which backup agents skip"
+            )
+            self.events.event(claim, "Warning", "VolumeTypeIgnored", message)
 
     def _node_for(self, claim: Object, storage_class: Object) -> Object | None:
         chosen = selected_node(claim)
