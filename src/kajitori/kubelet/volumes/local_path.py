@@ -56,17 +56,17 @@ class LocalPathLocalPlugin(LocalPathPlugin):
     async def _place(self, use: VolumeUse, directory: Path, *, is_sized: bool) -> Placement:
         target = use.directory(self.name).with_name(use.name)
         # Only the first pod changes the files' group and modes, as upstream: a running database would reject that.
-        is_first = not _is_mounted_for_another_pod(target, use.pod_dir)
+        takes_fs_group = use.fs_group is not None and not _is_mounted_for_another_pod(target, use.pod_dir)
         if is_sized:
             await mount_image(directory, target, value(use.spec["capacity"]["storage"]))
-            return Placement(target, takes_fs_group=is_first)
+            return Placement(target, takes_fs_group=takes_fs_group)
         descriptor = os.open(directory, os.O_PATH | os.O_CLOEXEC)
         try:
             bind_sub_path(descriptor, target)
         finally:
             os.close(descriptor)
         # Containers get the directory itself: the mount would still exist after the directory has been deleted.
-        return Placement(directory, must_exist=True, takes_fs_group=is_first)
+        return Placement(directory, must_exist=True, takes_fs_group=takes_fs_group)
 
 
 def _is_mounted_for_another_pod(target: Path, pod_dir: Path) -> bool:
