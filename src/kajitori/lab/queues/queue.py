@@ -164,7 +164,7 @@ class Queue:
         if pods == job.pods:
             return
         present = self._pods[job]
-        if present[0].requests != present[-1].requests:
+        if any(pod.requests != present[0].requests for pod in present):
             raise ValueError(f"resize() got {job!r}, whose pods differ in their requests: make it with `gang`")
         self.forget(job)
         self.admit(job, self._engine.change_pod_count(job, present, int(pods)))
