@@ -10,7 +10,7 @@ from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 from kajitori.api.errors import InternalError, Invalid
 from kajitori.api.field_errors import FieldError, invalid
 from kajitori.api.meta import Object, name_of, uid_of
-from kajitori.api.objects.services import cluster_ips_field
+from kajitori.api.objects.services import cluster_ips, cluster_ips_field
 from kajitori.api.validation.service_addresses import NONE, address_errors, has_cluster_ip, settle_families
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.services.number_pool import AlreadyAllocated, Exhausted, NumberPool, Span, band
@@ -130,7 +130,7 @@ class ClusterIps:
 
 
 def addresses_of(spec: Object) -> frozenset[Address]:
-    return frozenset(ip_address(ip) for ip in cluster_ips_field(spec) if ip and ip != NONE)
+    return frozenset(map(ip_address, cluster_ips(spec)))
 
 
 def _numbers(addresses: Iterable[Address], version: int) -> list[int]:
