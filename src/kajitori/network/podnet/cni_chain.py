@@ -55,10 +55,10 @@ class CniChain:
     async def run(self) -> None:
         """Runs until cancelled. It polls only if the user has no inotify instance left. Raises OSError."""
         while True:
-            await self.sync()
+            await self.sync()  # creates the directory, and is the poll if it cannot be watched
             with suppress(OSError), DirectoryWatch(self._config.conf_dir) as watch:
                 while self._config.conf_dir.is_dir():
-                    await self.sync()
+                    await self.sync()  # also before the first event: a file may have changed before the watch began
                     await watch.wait()
             await self._clock.sleep(RETRY_S)
 
