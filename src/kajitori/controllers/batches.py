@@ -8,11 +8,10 @@ from typing import Any
 async def in_growing_batches(
     count: int, act: Callable[[int], Awaitable[Any]], size_max: int = 256
 ) -> tuple[int, Exception | None]:
-    """Call `act(0)` to `act(count - 1)` in concurrent batches of 1, 2, 4 ...
+    """Call `act(0)` to `act(count - 1)` in concurrent batches that double in size, from 1 up to `size_max`.
 
-    up to `size_max` calls. This is upstream's slow start. It stops after the first batch with a failure, so a quota
-    that rejects everything gets one request, not `count`. Returns the number of successful calls, and the first error
-    or None.
+    This is upstream's slow start. It stops after the first batch with a failure, so a quota that rejects everything
+    gets one request, not `count`. Returns the number of successful calls, and the first error or None.
     """
     done, size = 0, 1
     while done < count:

@@ -103,10 +103,15 @@ def chosen(choice: Choice, *, pod_groups: bool = False) -> tuple[Factory, ...]:
 
     The discovery controller always runs, because others need its list of the served kinds.
     """
-    pod_groups = pod_groups or enabled("GenericWorkload")
-    wanted = (loop for name, loops in LOOPS.items() if choice.runs(name) for loop in loops)
-    wanted = (loop for loop in wanted if loop not in _GATES or enabled(_GATES[loop]))
-    return (DiscoveryController, *(loop for loop in wanted if pod_groups or loop is not PodGroupProtection))
+    has_pod_groups = pod_groups or enabled("GenericWorkload")
+
+    def is_feature_enabled(loop: Factory) -> bool:
+        if loop is PodGroupProtection:
+            return has_pod_groups
+        return loop not in _GATES or enabled(_GATES[loop])
+
+    selected = (loop for name, loops in LOOPS.items() if choice.runs(name) for loop in loops)
+    return (DiscoveryController, *filter(is_feature_enabled, selected))
 
 
 CONTROLLERS = chosen(Choice())

@@ -68,6 +68,7 @@ class Context:
 
 
 def _controller_uids(obj: Object) -> list[str]:
+    """Return an object's value in the index BY_CONTROLLER: its controller's uid, or its namespace's `orphans_of`."""
     owner = controller_of(obj)
     return [owner["uid"] if owner else orphans_of(namespace_of(obj))]
 

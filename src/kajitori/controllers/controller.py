@@ -213,7 +213,8 @@ class Controller(Loop[ObjectKey]):
             # The old version counts too: a pod whose label changes must wake the Service that it leaves. One write can
             # even change the label and complete a deletion.
             # `dict.fromkeys` removes duplicates and keeps the order.
-            for key in keys(obj) if old is None else dict.fromkeys([*keys(obj), *keys(old)]):
+            affected = keys(obj) if old is None else dict.fromkeys([*keys(obj), *keys(old)])
+            for key in affected:
                 if kind is WatchEventType.DELETED and key == key_of(obj):
                     self.queue.cancel_delayed(key)  # or a CronJob's timer could stay for a year
                 self.queue.add(key)

@@ -40,7 +40,8 @@ def eviction_time_s(tolerations: Iterable[Object], taint: Object, seen_s: float)
     if any(each.get("tolerationSeconds") is None for each in matching):
         return None
     added_s = parse_timestamp(taint["timeAdded"]) if taint.get("timeAdded") else seen_s
-    return added_s + max(0.0, min((float(each["tolerationSeconds"]) for each in matching), default=0.0))
+    shortest_s = min((float(each["tolerationSeconds"]) for each in matching), default=0.0)
+    return added_s + max(0.0, shortest_s)
 
 
 class DeviceTaintEvictionController(Controller):
@@ -64,7 +65,10 @@ class DeviceTaintEvictionController(Controller):
 
     def sources(self) -> Iterable[Source]:
         yield mapped(
-            POD, self._if_concerned, changed=lambda new, old: node_name(new) != node_name(old), only=WITH_CLAIMS
+            POD,
+            self._key_if_bound_with_claims,
+            changed=lambda new, old: node_name(new) != node_name(old),
+            only=WITH_CLAIMS,
         )
         yield mapped(RESOURCE_CLAIM, self._pods_of_claim)
         yield mapped(RESOURCE_SLICE, self._pods_of_slice)
@@ -80,16 +84,18 @@ class DeviceTaintEvictionController(Controller):
         return [rule for rule in rules if rule["spec"]["taint"]["effect"] == "NoExecute"]
 
     def _pods_of_rule(self, rule: Object) -> set[ObjectKey]:
+        """Return the pods whose claims have an allocated device that the DeviceTaintRule selects."""
         claims = (claim for claim in self.claims.list() if _selected(rule, allocated_devices(allocation_of(claim))))
         return {key for claim in claims for key in _consumers(claim)}
 
-    def _if_concerned(self, pod: Object) -> list[ObjectKey]:
+    def _key_if_bound_with_claims(self, pod: Object) -> list[ObjectKey]:
         return [key_of(pod)] if node_name(pod) and claims_of(pod) else []
 
     def _pods_of_claim(self, claim: Object) -> list[ObjectKey]:
         """Return the claim's pods, or none if no taint can affect them and no eviction is pending."""
         is_tainted = any(self.slices.by_index(BY_TAINTED_POOL, pool) for pool in _pools_of_claim(claim))
-        return _consumers(claim) if is_tainted or self._seen_s or self._evicting_rules() else []
+        is_any_eviction_pending = bool(self._seen_s)
+        return _consumers(claim) if is_tainted or is_any_eviction_pending or self._evicting_rules() else []
 
     def _pods_of_slice(self, resource_slice: Object) -> list[ObjectKey]:
         claims = self.claims.by_index(BY_POOL, _pool_of_slice(resource_slice))
@@ -163,7 +169,8 @@ class DeviceTaintEvictionController(Controller):
             for device in each["spec"].get("devices") or ()
         )
         allocated = sum(len(_selected(rule, allocated_devices(allocation_of(each)))) for each in self.claims.list())
-        return Impact(pending, self._evicted.get(key_of(rule), Counter())[uid_of(rule)], published, allocated)
+        evicted = self._evicted.get(key_of(rule), Counter())[uid_of(rule)]
+        return Impact(pending, evicted, published, allocated)
 
     def _devices_of(self, pod: Object) -> list[Object]:
         """Return the allocation result of each device in the claims that are reserved for the pod."""
@@ -194,10 +201,12 @@ def _consumers(claim: Object) -> list[ObjectKey]:
 
 
 def _selected(rule: Object, results: Iterable[Object]) -> list[Object]:
+    """Return the allocation `results` whose devices the DeviceTaintRule selects."""
     return [each for each in results if selects_device(rule, each["driver"], each["pool"], each["device"])]
 
 
 def _due_s(result: Object, taint: Object, seen_s: float) -> float | None:
+    """Return when a taint evicts the pods of an allocated device; `result` is its allocation result."""
     return eviction_time_s(result.get("tolerations") or (), taint, seen_s)
 
 

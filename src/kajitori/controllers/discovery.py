@@ -33,14 +33,19 @@ class DiscoveryController(Controller):
         )
 
     def _keys_of(self, obj: Object) -> list[ObjectKey]:
-        """Return the key that refreshes the API group of a CRD or APIService, or the key that refreshes all groups.
+        """Return the queue key for a changed CRD or APIService: that of its API group if possible, otherwise ALL.
 
-        The group of an aggregated API server needs the full refresh: that reads aggregated discovery, which responds
-        even while that server is down.
+        A group's key makes `reconcile` read only that group's discovery, which is cheaper than reading all groups.
         """
         group = obj["spec"].get("group")
-        is_local = group and not obj["spec"].get("service")
-        return [ObjectKey(BY_GROUP, group) if is_local and self.context.kinds.is_ready else ALL]
+        if not group:  # the APIService of the core group
+            return [ALL]
+        if obj["spec"].get("service"):
+            # An aggregated API server serves this group. Only the discovery of all groups responds while it is down.
+            return [ALL]
+        if not self.context.kinds.is_ready:  # the first refresh of all groups has not finished
+            return [ALL]
+        return [ObjectKey(BY_GROUP, group)]
 
     async def run(self) -> None:
         self.queue.add(ALL)
@@ -61,10 +66,12 @@ class DiscoveryController(Controller):
         return RETRY.delay_s(self._incomplete) if self._incomplete else None
 
     def _is_any_missing(self, definitions: Iterable[Object]) -> bool:
+        """Whether one of these CRDs is established, but its kind is not in discovery."""
         established = (each for each in definitions if condition_is(each, "Established") and not is_deleting(each))
         return not all(map(self._is_served, established))
 
     def _is_served(self, definition: Object) -> bool:
+        """Whether discovery lists the CRD's kind in at least one of its served versions."""
         spec = definition["spec"]
         return any(
             self.context.kinds.by_kind(f"{spec['group']}/{version['name']}", spec["names"]["kind"]) is not None

@@ -119,7 +119,8 @@ def _is_healthy(state: _State | None) -> bool:
 def needs_scale(budget: Object) -> bool:
     """Whether the budget depends on the wanted number of pods; it does not when minAvailable is a whole number."""
     least = budget["spec"].get("minAvailable")
-    return budget["spec"].get("maxUnavailable") is not None or isinstance(least, str)
+    is_percentage = isinstance(least, str)
+    return budget["spec"].get("maxUnavailable") is not None or is_percentage
 
 
 def budget_status(budget: Object, pods: CoveredPods, scale: int) -> Budget:
@@ -131,7 +132,7 @@ def budget_status(budget: Object, pods: CoveredPods, scale: int) -> Budget:
     if spec.get("maxUnavailable") is not None:
         return Budget(scale, max(0, scale - resolve(spec["maxUnavailable"], scale, up=True)))
     least = spec.get("minAvailable", 1)
-    if isinstance(least, str):
+    if isinstance(least, str):  # a percentage
         return Budget(scale, resolve(least, scale, up=True))
     return Budget(len(pods.states), int(least))
 
@@ -238,6 +239,7 @@ class DisruptionController(Controller):
         return self.context.get(resource, workload.key)
 
     def _forget_workloads(self, budget: ObjectKey) -> None:
+        """Stop requeuing the budget when the workloads that it has read are resized."""
         for workload in self._sizes_read.pop(budget, ()):
             self._readers[workload].remove(budget)
             if not self._readers[workload]:

@@ -112,10 +112,11 @@ class History:
         status = status_of(owner)
         collisions = status.get("collisionCount")
         past = self.of(owner)
-        number = max((r["revision"] for r in past), default=0) + 1
+        highest = max((r["revision"] for r in past), default=0)
+        number = highest + 1
         present = find_current(owner, past)
         if present is not None:
-            if present["revision"] < number - 1:
+            if present["revision"] < highest:
                 # After an undo the old template is the newest again.
                 present = await self.writes.patch(CONTROLLER_REVISION, present, {"revision": number})
             return present, collisions

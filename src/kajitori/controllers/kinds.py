@@ -179,9 +179,14 @@ class Kinds:
                 log.warning("excluded from garbage collection until they can be listed: %s", names)
 
     def _is_failed(self, group: str) -> bool:
+        """Whether the last discovery failed for any version of this API group."""
         return any(group_version.rpartition("/")[0] == group for group_version in self.failed)
 
     def _follow(self, identity: tuple[str, str], resource: Resource) -> None:
+        """Start watching a kind, whose `identity` is (group, plural), and pass its changes to the handlers.
+
+        The objects that are cached already are passed later, by `_replay`.
+        """
         informer = self._informer(resource)
 
         def handle(kind: WatchEventType, obj: Object, old: Object | None) -> None:
@@ -192,6 +197,7 @@ class Kinds:
         self._unreplayed[informer] = handle
 
     def _is_version_gone(self, resource: Resource) -> bool:
+        """Whether the resource's version is no longer served. After a failed discovery, it may only seem so."""
         return (resource.api_version, resource.kind) not in self._by_kind and not self._is_failed(resource.group)
 
     def _forget(self, identity: tuple[str, str]) -> None:

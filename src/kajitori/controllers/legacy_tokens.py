@@ -68,7 +68,8 @@ class LegacyTokenCleaner(Controller):
         return (mapped(CONFIG_MAP, lambda found: [TRACKING] if name_of(found) == TRACKING.name else []),)
 
     async def reconcile(self, key: ObjectKey) -> float | None:
-        since_s = day_s(((self.maps.get(TRACKING) or {}).get("data") or {}).get("since"))
+        tracking = (self.maps.get(TRACKING) or {}).get("data") or {}
+        since_s = day_s(tracking.get("since"))  # the day on which the API server began to record the use of tokens
         if since_s is None:
             return None
         now_s, unused_s = self.clock.now(), self.context.settings.unused_token_s

@@ -89,6 +89,7 @@ def machines(nodes: Iterable[Object], family: str = "IPv4") -> list[Machine]:
 
 
 def _address(node: Object, family: str) -> str:
+    """Return the first address of this IP family that the node's machine, or else the node, has; "" if none."""
     own = internal_ips(node)
     return next((each for each in (*machine_addresses(node), *own) if _family_of(each) == family), "")
 
@@ -116,6 +117,7 @@ def was_served(service: Object) -> bool:
     condition = condition_of(service, SERVED)
     if condition is None:
         return False
+    # A condition that is True lists the assigned addresses in its message.
     assigned: str = condition["message"] if condition["status"] == "True" else ""
     return _listed(load_balancer_addresses(service)) == assigned
 
@@ -136,11 +138,15 @@ def _listed(addresses: Iterable[str]) -> str:
     return ", ".join(addresses)
 
 
-def _age(service: Object) -> tuple[str, ObjectKey]:
+def _creation_order(service: Object) -> tuple[str, ObjectKey]:
     return service["metadata"].get("creationTimestamp") or "", key_of(service)
 
 
 def _index(service: Object) -> Iterable[str]:
+    """Return a Service's values in the index _BY_PORT; none if this controller does not assign its addresses.
+
+    They are one value for each port, such as "TCP 80", _EVERY, and also _WAITING if the Service got no address.
+    """
     if not is_ours(service):
         return ()
     waiting = [_WAITING] if condition_is(service, SERVED, "False") else []
@@ -164,8 +170,10 @@ class LoadBalancerController(Controller):
         self.nodes = context.informer(NODE)
         self.config_maps = context.informer(CONFIG_MAP)
         self.events = context.recorder(self.name)
-        self._home = context.settings.control_plane_nodes
-        self._home_ports = context.settings.machine_ports
+        self._control_plane_nodes = context.settings.control_plane_nodes
+        """The names of the nodes that run on the control plane's machine."""
+        self._control_plane_ports = context.settings.machine_ports
+        """Maps the ports that the cluster's own components use on that machine to the name of the component."""
         self._reported: dict[ObjectKey, str] = {}
         """The last message about ignored fields, for each existing Service that has some."""
 
@@ -174,11 +182,12 @@ class LoadBalancerController(Controller):
             own(SERVICE),
             mapped(SERVICE, self._rivals),
             mapped(NODE, lambda _: self._keys(_EVERY), changed=_node_changed),
-            mapped(ENDPOINT_SLICE, self._local),
+            mapped(ENDPOINT_SLICE, self._service_if_local),
             mapped(CONFIG_MAP, lambda found: self._keys(_WAITING) if key_of(found) in STREAM_PORTS.values() else ()),
         )
 
     def _keys(self, value: str) -> list[ObjectKey]:
+        """Return the Services that have this value in the index _BY_PORT: a port, _EVERY or _WAITING."""
         return [key_of(service) for service in self.services.by_index(_BY_PORT, value)]
 
     def _rivals(self, service: Object) -> Iterable[ObjectKey]:
@@ -188,7 +197,7 @@ class LoadBalancerController(Controller):
         wanted = (f"{protocol} {number}" for protocol, number in ports_of(service))
         return {key for value in (_WAITING, *wanted) for key in self._keys(value)} - {key_of(service)}
 
-    def _local(self, endpoint_slice: Object) -> Iterable[ObjectKey]:
+    def _service_if_local(self, endpoint_slice: Object) -> Iterable[ObjectKey]:
         """The Service of a slice, if its addresses depend on where its pods are."""
         key = ObjectKey(namespace_of(endpoint_slice), labels_of(endpoint_slice).get(LABEL_SERVICE_NAME, ""))
         service = self.services.get(key)
@@ -243,10 +252,12 @@ class LoadBalancerController(Controller):
         return ""
 
     def _machines(self, service: Object) -> list[Machine]:
+        """Return the machines in the Service's IP families. The control plane's virtual IP counts as the first."""
         families = service["spec"].get("ipFamilies") or ["IPv4"]
         found = [each for family in families for each in machines(self.nodes.list(), family)]
         virtual_ip = self.context.settings.virtual_ip
-        if _family_of(virtual_ip) in families and not _is_local(service):  # its holder may have none of the pods
+        # With externalTrafficPolicy Local it is left out: the machine that holds it may have none of the pods.
+        if _family_of(virtual_ip) in families and not _is_local(service):
             serves_ingress = any(each.serves_ingress for each in found)
             found.insert(0, Machine(virtual_ip, frozenset(), serves_ingress, is_server=True))
         return found
@@ -294,8 +305,8 @@ class LoadBalancerController(Controller):
 
     def _taken(self, service: Object, machine: Machine) -> Iterator[str]:
         """Yield a message for each of the Service's ports that something else already uses on this machine."""
-        reserved = self._home_ports
-        if not machine.is_server and machine.nodes.isdisjoint(self._home):
+        reserved = self._control_plane_ports
+        if not machine.is_server and machine.nodes.isdisjoint(self._control_plane_nodes):
             # The control plane does not run on this machine, so at most the ports of the Ingress are reserved.
             reserved = {
                 port: user for port, user in reserved.items() if machine.serves_ingress and user.startswith(_INGRESS)
@@ -313,7 +324,7 @@ class LoadBalancerController(Controller):
                 if key_of(other) == key_of(service) or machine.address not in load_balancer_addresses(other):
                     continue
                 # If both Services have the address already, the older one keeps it.
-                if not has_address or _age(other) < _age(service):
+                if not has_address or _creation_order(other) < _creation_order(service):
                     yield f"{what} belongs to Service {key_of(other)}; choose another port"
 
     def _is_opened(self, protocol: str, number: int) -> bool:
@@ -367,5 +378,6 @@ def _near_pods(candidates: list[Machine], nodes: set[str], given: list[str]) -> 
 
 
 def _node_changed(new: Object, old: Object) -> bool:
-    moved = any(machines([new], family) != machines([old], family) for family in ("IPv4", "IPv6"))
-    return moved or condition_is(new, "Ready") != condition_is(old, "Ready")
+    """Whether a node's update changes its readiness, or anything else that `machines` reads from it."""
+    is_machine_changed = any(machines([new], family) != machines([old], family) for family in ("IPv4", "IPv6"))
+    return is_machine_changed or condition_is(new, "Ready") != condition_is(old, "Ready")

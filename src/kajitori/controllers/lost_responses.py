@@ -51,14 +51,16 @@ class LostResponses:
         The list is requested after this call begins, so it contains `obj` if the server did create it.
         """
         labels = set(labels_of(obj).items())
+        # The creations of one owner share a search. Without an owner, those with equal labels do.
         owner = (controller_of(obj) or {}).get("uid") or frozenset(labels)
         search = self._searches.setdefault((resource.qualified_name, namespace, owner), _Search(labels))
         # One list must find the objects of all these failures, so it selects only by the labels that they share.
         search.labels &= labels
-        number = search.failed = search.failed + 1
+        search.failed += 1
+        this_failure = search.failed
         async with search.lock:
             # No list is needed if another one began after this failure, while this call waited for the lock.
-            if search.covered < number:
+            if search.covered < this_failure:
                 search.covered = await self._list(resource, namespace, search)
 
     async def _list(self, resource: Resource, namespace: str | None, search: _Search) -> int:

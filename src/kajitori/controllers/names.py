@@ -137,8 +137,12 @@ class Choice:
             canonical = _CANONICAL.get(name, name)
             if canonical not in ALIASES and canonical not in ABSENT and word != "*":
                 raise UnknownController(f'"{name}" is not in the list of known controllers')
-            if canonical not in on | off:  # the first entry for a controller counts
-                (off if word.startswith("-") else on).add(canonical)
+            if canonical in on or canonical in off:
+                continue  # the first entry for a controller counts
+            if word.startswith("-"):
+                off.add(canonical)
+            else:
+                on.add(canonical)
         # The dataclass is frozen, so plain assignments would raise.
         object.__setattr__(self, "_on", frozenset(on))
         object.__setattr__(self, "_off", frozenset(off))

@@ -209,9 +209,12 @@ class NamespaceController(Controller):
         if not page.continue_token:
             return page.items
         cached = self.kinds.cached(resource)
-        return (cached.list(namespace) if cached is not None else None) or page.items
+        if cached is None:
+            return page.items
+        return cached.list(namespace) or page.items  # an empty cache is behind: the server has just listed objects
 
     async def _delete_all(self, resource: Resource, namespace: str, found: list[Object]) -> None:
+        """Delete the namespace's objects of one kind; those `found` one by one, if it has no deletecollection."""
         try:
             await self.client.delete_collection(resource, namespace, propagation="Background")
         except MethodNotAllowed:
@@ -266,7 +269,8 @@ class InEveryNamespace(Controller):
         present = self.objects.get(key_of(wanted))
         if present is None:
             await self.writes.create(self.resource, wanted)
-        elif any(present.get(field) != value for field, value in wanted.items() if field != "metadata"):
-            content = {field: value for field, value in wanted.items() if field != "metadata"}
+            return None
+        content = {field: value for field, value in wanted.items() if field != "metadata"}
+        if any(present.get(field) != value for field, value in content.items()):
             await self.writes.update(self.resource, {**present, **content})
         return None

@@ -32,6 +32,7 @@ class _Controlled(Generic[S]):
         """When each pod that is ready, but not yet available, will have been ready for `minReadySeconds`."""
 
     def put(self, pod: Object, now_s: float) -> None:
+        """Add a pod to the summary, or to `strays` if it no longer matches. Record when it will be available."""
         name = name_of(pod)
         if not self.matches(pod):
             self.drop(name, now_s)
@@ -160,7 +161,7 @@ class OwnedPods(Generic[S]):
     def _on_pod(self, _change: WatchEventType, pod: Object, old: Object | None) -> None:
         self.note(pod)
         if old is not None and controller_of(old) != controller_of(pod):
-            self.note(old)
+            self.note(old)  # the previous owner must drop the pod from its summary
 
     def _refresh(self, owner: Object) -> _Controlled[S]:
         """Bring the summary up to date. Pods become available without an event, so those that are due are read too."""

@@ -223,7 +223,8 @@ class ReplicaSetController(Controller):
     def _application(self, owner: Object) -> Iterator[Replicas]:
         """Yield the pod summary of each ReplicaSet of the owner's Deployment, or only the owner's if it has none."""
         deployment = controller_of(owner)
-        for each in [owner] if deployment is None else self.owners.by_index(BY_CONTROLLER, deployment["uid"]):
+        replica_sets = [owner] if deployment is None else self.owners.by_index(BY_CONTROLLER, deployment["uid"])
+        for each in replica_sets:
             yield self.pods.of(each)
 
     async def _manage_replicas(self, owner: Object, todo: Plan) -> _Failure | None:

@@ -165,7 +165,8 @@ class ClaimReleaseController(Controller):
         consumers = [consumer for consumer in reserved if not await self._is_gone(key.namespace, consumer)]
         # Only an allocated claim can be reserved, and for at most CONSUMERS_MAX pods.
         if status.get("allocation") is not None:
-            consumers += self._unreserved(claim, consumers)[: max(0, CONSUMERS_MAX - len(consumers))]
+            free_places = max(0, CONSUMERS_MAX - len(consumers))
+            consumers += self._unreserved(claim, consumers)[:free_places]
         if not consumers and (reserved or is_deleting(claim)):
             claim = await self._free(claim)
         elif consumers != reserved:

@@ -72,7 +72,7 @@ class ControllerManager:
         queues = {QUEUES.get(loop.name, loop.name): loop.queue for loop in self.controllers}
         self.context.metrics.register(*workqueue_metrics.families(queues))
         self._lead = lead
-        self._acted = False
+        self._has_run = False
         self._clock = clock
 
     def trouble(self, name: str) -> str:
@@ -97,6 +97,7 @@ class ControllerManager:
             await within(self._clock, LISTED_WITHIN_S, self.cache.synced())
 
     async def _act(self) -> None:
+        """Wait for the caches, then run the controllers: with leader election, only while this process leads."""
         await self.synced()
         if self._lead is None:
             await self._run_loops()
@@ -105,7 +106,8 @@ class ControllerManager:
 
     async def _run_loops(self) -> None:
         """Run all controllers until cancelled. This is called again each time the leadership is regained."""
-        again, self._acted = self._acted, True
+        again = self._has_run
+        self._has_run = True
         tasks = [asyncio.ensure_future(self._keep(controller, again=again)) for controller in self.controllers]
         try:
             await asyncio.gather(*tasks)

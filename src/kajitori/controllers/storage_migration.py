@@ -74,9 +74,8 @@ class StorageVersionMigrator(Controller):
         """Advance the first unfinished migration of a resource by one step. The step's write triggers the next one."""
         own = [each for each in self.migrations.list() if _target(each) == key]
         # A migration that has ended is still Running until `_finish` has recorded its end.
-        migration = min(
-            (m for m in own if condition_is(m, "Running") or not _has_ended(m)), key=_run_order, default=None
-        )
+        unfinished = (each for each in own if condition_is(each, "Running") or not _has_ended(each))
+        migration = min(unfinished, key=_run_order, default=None)
         if migration is None:
             # If a migration was deleted while it ran, its CRD still has the condition StorageMigrating.
             if not own:
@@ -163,30 +162,32 @@ class StorageVersionMigrator(Controller):
         elif definition:
             # After a change of the CRD, objects may have been written in yet another version.
             generation_at_start = (condition_of(definition, _MIGRATING) or {}).get("observedGeneration")
-            is_crd_unchanged = generation_at_start == definition["metadata"]["generation"] and not _found_mismatch(
-                definition
-            )
-            stored = [each["name"] for each in definition["spec"]["versions"] if each.get("storage")]
-            more = {"storedVersions": stored} if is_crd_unchanged else {}
-            await self._mark(
-                definition, "False", "MigrationSucceeded", _UPDATED if is_crd_unchanged else _MISMATCH, more
-            )
+            has_same_generation = generation_at_start == definition["metadata"]["generation"]
+            if has_same_generation and not _found_mismatch(definition):
+                stored = [each["name"] for each in definition["spec"]["versions"] if each.get("storage")]
+                await self._mark(definition, "False", "MigrationSucceeded", _UPDATED, {"storedVersions": stored})
+            else:
+                await self._mark(definition, "False", "MigrationSucceeded", _MISMATCH)
         await self._report(migration, "Running", "MigrationCompleted", "Migration completed", "False")
 
     async def _mark_deleted(self, target: ObjectKey) -> None:
+        """Report in the CRD of `target` that its migration was deleted, if it still shows one as running."""
         if (definition := await self._definition(target)) and condition_is(definition, _MIGRATING):
             await self._mark(definition, "False", "MigrationFailed", "The migration was deleted")
 
     def _current(self, migration: Object) -> Object | None:
+        """Return the migration's newest cached version; None if it was deleted or replaced."""
         found = self.migrations.get(key_of(migration))
         return found if found and uid_of(found) == uid_of(migration) else None
 
     async def _report(self, migration: Object, kind: str, reason: str, message: str, state: str = "True") -> None:
+        """Set the condition of the type `kind` on the migration's newest version, unless it has been deleted."""
         if current := self._current(migration):
             status = self._status_with(current, {"type": kind, "status": state, "reason": reason, "message": message})
             await self.writes.update_status(self.resource, current, status)
 
     async def _definition(self, target: ObjectKey) -> Object | None:
+        """Read the CRD of the resource `target` from the server; None if the resource has no CRD."""
         group, plural = target
         try:
             return await self.client.get(CUSTOM_RESOURCE_DEFINITION, f"{plural}.{group}") if group else None
@@ -199,9 +200,8 @@ class StorageVersionMigrator(Controller):
         """Set the CRD's condition StorageMigrating. `more` has further fields for its status."""
         meta = definition["metadata"]
         condition = {"type": _MIGRATING, "status": state, "reason": reason, "message": message}
-        conditions = self._status_with(definition, {**condition, "observedGeneration": meta["generation"]})[
-            "conditions"
-        ]
+        condition["observedGeneration"] = meta["generation"]
+        conditions = self._status_with(definition, condition)["conditions"]
         status = {"conditions": conditions, **(more or {})}
         patch = {"metadata": {"resourceVersion": meta["resourceVersion"]}, "status": status}
         await self.writes.patch(CUSTOM_RESOURCE_DEFINITION, definition, patch, subresource="status")

@@ -76,7 +76,9 @@ class Summaries(Generic[S]):
         kept = self._kept.pop(key, None)
         if kept is None or kept.basis != basis:
             selector = self._selector_of(obj)
-            kept = _Kept(self._create(obj), basis, selector, dict.fromkeys(map(name_of, self._find(obj, selector))))
+            # A new summary is empty, so all pods count as changed.
+            all_pods = dict.fromkeys(map(name_of, self._find(obj, selector)))
+            kept = _Kept(self._create(obj), basis, selector, changed=all_pods)
         for name in kept.changed:
             pod = self._pods.get(ObjectKey(key.namespace, name))
             if pod is not None and self._belongs(obj, kept.selector, pod):

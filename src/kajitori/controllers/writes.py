@@ -55,6 +55,7 @@ class Writes:
         informer.subscribe(partial(self._seen, kind))
 
     def forget(self, informer: Informer) -> None:
+        """Unregister an informer that has stopped, unless another one has replaced it for its kind."""
         if self._informers.get(kind := _kind(informer.resource)) is informer:
             del self._informers[kind]
 
@@ -89,7 +90,8 @@ class Writes:
         if created:
             newest = max(created, key=revision_of)
             # Only this wait prevents a duplicate of an object with a generated name, so it is repeated.
-            for _ in range(UNSEEN_WAITS_MAX if newest["metadata"].get("generateName") else 1):
+            attempts = UNSEEN_WAITS_MAX if newest["metadata"].get("generateName") else 1
+            for _ in range(attempts):
                 if await self._shown(resource, newest):
                     return
 

@@ -54,6 +54,7 @@ class ScalingHistory:
             self.proposals.append((now_s, current))
 
     def note_change(self, change: int, now_s: float) -> None:
+        """Record that `change` replicas were added (removed, if negative), and drop changes that no policy reads."""
         self.changes = [(at, size) for at, size in self.changes if at > now_s - _PERIOD_S_MAX] + [(now_s, change)]
 
 
@@ -89,16 +90,12 @@ def limit(
         # Take the highest recent proposal, but grow to at most twice the current size, or to 4.
         size = max(proposed, *_recent(memory, now_s - stabilization_s), 0)
         _remember(memory, proposed, now_s, stabilization_s)
-        # `_nearer` returns the last two arguments of `_bounded`: the upper bound and its reason.
-        decision = _bounded(
-            size, min_replicas, TOO_FEW, *_nearer(max_replicas, TOO_MANY, max(2 * current, 4), TOO_FAST_UP)
-        )
+        most, too_many = _upper_bound(max_replicas, rate_limit=max(2 * current, 4))
+        decision = _bounded(size, min_replicas, TOO_FEW, most, too_many)
         return decision if size == proposed else replace(decision, stabilized=HIGHER)
     up, down = _rules(behavior, "scaleUp", _UP), _rules(behavior, "scaleDown", _DOWN)
-    up_window_s, down_window_s = (
-        up["stabilizationWindowSeconds"],
-        down.get("stabilizationWindowSeconds", stabilization_s),
-    )
+    up_window_s = up["stabilizationWindowSeconds"]
+    down_window_s = down.get("stabilizationWindowSeconds", stabilization_s)
     # The lowest and the highest proposal in the stabilization windows keep the size from flapping.
     lowest = min([proposed, *_recent(memory, now_s - up_window_s)])
     highest = max([proposed, *_recent(memory, now_s - down_window_s)])
@@ -107,13 +104,16 @@ def limit(
     size = min(max(current, lowest), highest)
     decision = Decision(size)
     if size > current:
-        ceiling = _ceiling(up, current, memory.changes, now_s)
-        decision = _bounded(size, 0, TOO_FEW, *_nearer(max_replicas, TOO_MANY, ceiling, TOO_FAST_UP))
+        most, too_many = _upper_bound(max_replicas, rate_limit=_ceiling(up, current, memory.changes, now_s))
+        decision = _bounded(size, 0, TOO_FEW, most, too_many)
     elif size < current:
         floor = _floor(down, current, memory.changes, now_s)
-        min_replicas, too_few = (floor, TOO_FAST_DOWN) if floor > min_replicas else (min_replicas, TOO_FEW)
-        decision = _bounded(size, min_replicas, too_few, size, TOO_MANY)
-    return decision if size == proposed else replace(decision, stabilized=LOWER if proposed >= current else HIGHER)
+        least, too_few = (floor, TOO_FAST_DOWN) if floor > min_replicas else (min_replicas, TOO_FEW)
+        decision = _bounded(size, least, too_few, size, TOO_MANY)
+    if size == proposed:
+        return decision
+    # A stabilization window has held the size back, which the condition AbleToScale reports.
+    return replace(decision, stabilized=LOWER if proposed >= current else HIGHER)
 
 
 def _recent(memory: ScalingHistory, since_s: float) -> list[int]:
@@ -121,6 +121,7 @@ def _recent(memory: ScalingHistory, since_s: float) -> list[int]:
 
 
 def _remember(memory: ScalingHistory, proposed: int, now_s: float, window_s: float) -> None:
+    """Record the `proposed` number of replicas, and drop the proposals that are older than `window_s`."""
     memory.proposals = [(at, size) for at, size in memory.proposals if at > now_s - window_s] + [(now_s, proposed)]
 
 
@@ -133,9 +134,9 @@ def _bounded(size: int, least: int, too_few: Reason, most: int, too_many: Reason
     return Decision(size)
 
 
-def _nearer(most: int, too_many: Reason, limit: int, too_fast: Reason) -> tuple[int, Reason]:
-    """Return the lower of two upper bounds, maxReplicas (`most`) and the rate `limit`, with its reason."""
-    return (limit, too_fast) if limit < most else (most, too_many)
+def _upper_bound(max_replicas: int, rate_limit: int) -> tuple[int, Reason]:
+    """Return the lower of `max_replicas` and `rate_limit`, with the reason to report if it limits the size."""
+    return (rate_limit, TOO_FAST_UP) if rate_limit < max_replicas else (max_replicas, TOO_MANY)
 
 
 def _rules(behavior: Object, direction: str, usual: Object) -> Object:
@@ -185,11 +186,15 @@ def into_bounds(autoscaler: Object, current: int) -> tuple[int, str] | None:
 
 
 def tolerances_of(autoscaler: Object, usual: float) -> Tolerances:
+    """Return the autoscaler's tolerances for both directions, with `usual` for each that it does not set."""
     behavior = (autoscaler["spec"].get("behavior") or {}) if enabled("HPAConfigurableTolerance") else {}
-    return Tolerances(*(tolerance_of(behavior.get(way) or {}, usual) for way in ("scaleDown", "scaleUp")))
+    return Tolerances(
+        down=tolerance_of(behavior.get("scaleDown") or {}, usual),
+        up=tolerance_of(behavior.get("scaleUp") or {}, usual),
+    )
 
 
 def tolerance_of(rules: Object, usual: float) -> float:
-    """The relative deviation from the target at which these rules change nothing."""
+    """Return the `tolerance` of scale-up or scale-down rules as a fraction such as 0.1; `usual` if it is unset."""
     given = rules.get("tolerance")
     return usual if given is None else quantity.parse(given).nanos / 1e9

@@ -111,7 +111,7 @@ class HorizontalPodAutoscalerController(Controller):
         return resource, await self.client.get(resource, reference["name"], namespace, subresource="scale")
 
     async def _decide(self, key: ObjectKey, round_: "_Round", scale: Object, memory: ScalingHistory) -> tuple[int, str]:
-        """The wanted size, and the reason for the change."""
+        """Return the number of replicas that the target should have, and the reason for the event if that changes."""
         current = round_.status["currentReplicas"]
         # A target that a user has scaled to zero stays stopped.
         if current == 0 and not (enabled("HPAScaleToZero") and condition_is(round_.autoscaler, SCALED_TO_ZERO)):
@@ -234,20 +234,22 @@ class _Round:
     status: Object = field(init=False)
 
     def __post_init__(self) -> None:
+        """Begin the new status with the old one's values, so that they stay if this reconciliation ends early."""
         old = status_of(self.autoscaler)
         self.status = {key: old[key] for key in ("currentReplicas", "lastScaleTime") if key in old}
         self.status |= {
             "desiredReplicas": old.get("desiredReplicas", 0),
             "conditions": [dict(c) for c in old.get("conditions") or ()],
         }
-        self.status |= self._observed()
+        self.status |= self._observed_generation()
 
-    def _observed(self) -> Object:
+    def _observed_generation(self) -> Object:
         generation = self.autoscaler["metadata"].get("generation")
         return {"observedGeneration": generation} if generation and enabled("HPAGeneration") else {}
 
     def condition(self, kind: str, holds: bool, reason: str, message: str) -> None:
-        new = {"type": kind, "status": str(holds), "reason": reason, "message": message} | self._observed()
+        """Set the condition of the type `kind` in the new status; `holds` makes it "True" or "False"."""
+        new = {"type": kind, "status": str(holds), "reason": reason, "message": message} | self._observed_generation()
         set_condition(self.status["conditions"], new, timestamp(self.now_s))
 
     def rejection(self, reason: str, message: str) -> _SyncAborted:

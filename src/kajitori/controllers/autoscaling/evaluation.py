@@ -129,7 +129,9 @@ class MetricEvaluator:
         except NoMetrics as error:
             what = "usage" if average is not None else "utilization"
             raise NoMetrics(f"failed to get {resource} {what}: {error}") from None
-        current: Object = {"averageValue": _text(proposal.average, "binary" if resource == "memory" else "decimal")}
+        current: Object = {
+            "averageValue": _format_quantity(proposal.average, "binary" if resource == "memory" else "decimal")
+        }
         name = f"{resource} resource"
         if proposal.utilization is not None:
             current["averageUtilization"] = proposal.utilization
@@ -146,7 +148,7 @@ class MetricEvaluator:
         except NoMetrics as error:
             raise NoMetrics(f"unable to get metric {name}: {error}") from None
         proposal = by_average(query.inputs, samples, quantity.milli(target["averageValue"]))
-        detail = {"metric": identifier, "current": {"averageValue": _text(proposal.average)}}
+        detail = {"metric": identifier, "current": {"averageValue": _format_quantity(proposal.average)}}
         return Measured(proposal, _status(metric, detail), f"pods metric {name}")
 
     async def _object(self, query: MetricQuery, metric: Object) -> Measured:
@@ -165,8 +167,9 @@ class MetricEvaluator:
         except NoMetrics as error:
             where = f"on {kind} {query.namespace}/{described['name']}"
             raise NoMetrics(f"unable to get metric {name}: {error} {where}") from None
-        proposal, current = _shared(query, metric["object"]["target"], value)
+        proposal, current = _propose_for_single_value(query, metric["object"]["target"], value)
         detail = {"metric": identifier, "describedObject": described, "current": current}
+        # Upstream calls an Object metric with an `averageValue` target an "external metric" in its messages.
         title = f"{kind} metric {name}" if "value" in current else _external_name(identifier)
         return Measured(proposal, _status(metric, detail), title)
 
@@ -177,12 +180,12 @@ class MetricEvaluator:
         except NoMetrics as error:
             what = f"{query.namespace}/{identifier['name']}/{_go_selector(identifier)}"
             raise NoMetrics(f"unable to get external metric {what}: {error}") from None
-        proposal, current = _shared(query, metric["external"]["target"], value)
+        proposal, current = _propose_for_single_value(query, metric["external"]["target"], value)
         detail = {"metric": identifier, "current": current}
         return Measured(proposal, _status(metric, detail), _external_name(identifier))
 
 
-def _shared(query: MetricQuery, target: Object, value: int) -> tuple[Proposal, Object]:
+def _propose_for_single_value(query: MetricQuery, target: Object, value: int) -> tuple[Proposal, Object]:
     """Return the proposal and the MetricValueStatus for an Object or External metric.
 
     Such a metric has one `value` for the whole workload. It is divided among the pods if the target is an
@@ -190,17 +193,18 @@ def _shared(query: MetricQuery, target: Object, value: int) -> tuple[Proposal, O
     """
     if target.get("averageValue") is not None:
         proposal = by_value_per_pod(query.inputs, value, quantity.milli(target["averageValue"]), query.running)
-        return proposal, {"averageValue": _text(proposal.average)}
+        return proposal, {"averageValue": _format_quantity(proposal.average)}
     proposal = by_value(query.inputs, value, quantity.milli(target["value"]))
-    return proposal, {"value": _text(proposal.average)}
+    return proposal, {"value": _format_quantity(proposal.average)}
 
 
 def _status(metric: Object, detail: Object) -> Object:
+    """Return a MetricStatus, in which the type "Pods", for example, has its `detail` in the field `pods`."""
     kind = metric["type"]
     return {"type": kind, kind[0].lower() + kind[1:]: detail}
 
 
-def _text(milli: int, family: str = "decimal") -> str:
+def _format_quantity(milli: int, family: str = "decimal") -> str:
     return quantity.from_milli(milli, family)
 
 
@@ -209,6 +213,7 @@ def _selector(identifier: Object) -> str:
 
 
 def _summary(metric: Object) -> str:
+    """Return the words with which upstream names a metric in the message "failed to get ..."."""
     match metric["type"]:
         case "Resource":
             return f"{metric['resource']['name']} resource metric value"

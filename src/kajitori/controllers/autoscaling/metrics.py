@@ -15,10 +15,14 @@ class AutoscalerMetrics:
         self._rounds = Counter(f"{_PREFIX}_reconciliations_total", "Reconciliations by their result.", "action error")
 
     def count(self, key: ObjectKey, desired: int, change: int, *, failed: bool) -> None:
+        """Count one reconciliation of an autoscaler, which added `change` replicas (removed them, if negative)."""
         self._desired[key] = desired
-        self._rounds.add(
-            "scale_up" if change > 0 else "scale_down" if change < 0 else "none", "internal" if failed else "none"
-        )
+        action = "none"
+        if change > 0:
+            action = "scale_up"
+        elif change < 0:
+            action = "scale_down"
+        self._rounds.add(action, "internal" if failed else "none")
 
     def forget(self, key: ObjectKey) -> None:
         self._desired.pop(key, None)

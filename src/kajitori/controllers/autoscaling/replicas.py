@@ -42,6 +42,7 @@ class Tolerances:
     up: float = 0.1
 
     def hold(self, ratio: float) -> bool:
+        """Whether `ratio`, the usage divided by its target, is so close to 1 that the size stays."""
         return 1 - self.down <= ratio <= 1 + self.up
 
 
@@ -138,12 +139,14 @@ def by_average(inputs: ReplicaInputs, samples: Samples, target: int, *, is_cpu: 
 def by_value(inputs: ReplicaInputs, value: int, target: int) -> Proposal:
     """Propose the number of ready pods, multiplied by `value / target`. Raises NoMetrics."""
     ratio = value / target
-    if inputs.current and inputs.tolerances.hold(ratio):
+    if not inputs.current:
+        # A workload that is scaled to zero counts as one pod, or it could never grow again.
+        return Proposal(_ceil(ratio), value)
+    if inputs.tolerances.hold(ratio):
         return Proposal(inputs.current, value)
-    if inputs.current and not inputs.pods:
+    if not inputs.pods:
         raise NoMetrics("unable to calculate ready pods: no pods returned by selector while calculating replica count")
-    # A workload that is scaled to zero counts as one pod, or it could never grow again.
-    ready = sum(pod.is_ready for pod in inputs.pods) if inputs.current else 1
+    ready = sum(pod.is_ready for pod in inputs.pods)
     return Proposal(_ceil(ratio * ready), value)
 
 
@@ -177,8 +180,10 @@ def _size(
     if not idle and not unknown:
         return inputs.current if is_within_tolerance(ratio) else _ceil(ratio * len(used))
     filled = {**used, **idle}
-    if ratio != 1:
-        filled |= unknown if ratio < 1 else dict.fromkeys(unknown, 0)
+    if ratio < 1:
+        filled |= unknown
+    elif ratio > 1:
+        filled |= dict.fromkeys(unknown, 0)
     new_ratio = ratio_of(filled)
     # If the assumed values reverse the direction, the metrics are too incomplete to justify a change.
     is_reversed = ratio < 1 < new_ratio or new_ratio < 1 < ratio
@@ -225,7 +230,11 @@ def _is_starting(pod: TargetPod, sample: Sample, inputs: ReplicaInputs) -> bool:
 
 
 def _requested(pod: Object, resource: str, container: str) -> int:
-    """The request of one container or of the whole pod: its own, or the sum of its containers'. Raises NoMetrics."""
+    """Return the request for `resource` of the named container, or of the whole pod if `container` is empty.
+
+    A pod's request is the one in `spec.resources`, or else the sum of its containers and sidecars. Raises NoMetrics if
+    a request is missing.
+    """
     spec = pod["spec"]
     pod_level = ((spec.get("resources") or {}).get("requests") or {}) if not container else {}
     if resource in pod_level:
@@ -245,4 +254,5 @@ def _requested(pod: Object, resource: str, container: str) -> int:
 
 
 def _ceil(number: float) -> int:
+    """Round up to a number of replicas, which must fit into the API's int32."""
     return min(math.ceil(number), REPLICAS_MAX)

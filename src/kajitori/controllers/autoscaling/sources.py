@@ -108,6 +108,7 @@ class MetricSources:
         return sum(quantity.milli(item["value"]) for item in items)
 
     async def _custom(self, path: str, **query: str) -> list[Object]:
+        """Return the items at `path` in the custom metrics API, in the version that the adapter serves."""
         version = await self._version()
         if version:
             return (await self._read("custom", f"/apis/{CUSTOM}/{version}/{path}", **query)).get("items") or []
@@ -162,4 +163,6 @@ def _subject(path: str) -> str:
     # The path is /apis/GROUP/VERSION/namespaces/NAMESPACE/KIND/NAME. The padding makes missing segments empty.
     segments = path.split("/") + [""] * 8
     group, kind, name = segments[2], segments[6], segments[7]
-    return f"{kind}.{group}{f' {unquote(name)}' if name else ''}" if kind else path
+    if not kind:
+        return path
+    return f"{kind}.{group} {unquote(name)}" if name else f"{kind}.{group}"

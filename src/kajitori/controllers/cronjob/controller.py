@@ -64,11 +64,12 @@ class CronJobController(Controller):
 
     def _has_changed_schedule(self, key: ObjectKey, cronjob: Object) -> bool:
         """Record the CronJob's schedule and time zone, and return whether they have changed since the last call."""
-        seen = (uid_of(cronjob), cronjob["spec"]["schedule"], cronjob["spec"].get("timeZone") or "")
-        known = self._schedules.get(key, seen)
-        self._schedules[key] = seen
-        is_same_cronjob = known[0] == uid_of(cronjob)
-        return is_same_cronjob and known != seen
+        current = (uid_of(cronjob), cronjob["spec"]["schedule"], cronjob["spec"].get("timeZone") or "")
+        previous = self._schedules.get(key, current)
+        self._schedules[key] = current
+        previous_uid, _, _ = previous
+        # Another uid means a new CronJob with the same name, whose first schedule is no change.
+        return previous_uid == uid_of(cronjob) and previous != current
 
     def _read_schedule(self, cronjob: Object) -> tuple[Schedule, ZoneInfo] | None:
         """The CronJob's schedule and time zone; None, with an event, if either is invalid."""
@@ -119,13 +120,14 @@ class CronJobController(Controller):
 
     async def _report_unexpected(self, cronjob: Object, jobs: Iterable[Object]) -> None:
         """Record an event for running Jobs of this CronJob that `status.active` does not list."""
-        unknown = {uid_of(job): name_of(job) for job in jobs if not is_finished(job)}
-        if not unknown.keys() - _active_uids(cronjob):
+        running = {uid_of(job): name_of(job) for job in jobs if not is_finished(job)}
+        unlisted = running.keys() - _active_uids(cronjob)
+        if not unlisted:
             return
         # The cached CronJob may be stale, so check the server's before warning.
         newest = await self.client.get(CRON_JOB, name_of(cronjob), namespace_of(cronjob))
-        for uid in unknown.keys() - _active_uids(cronjob) - _active_uids(newest):
-            message = f"Saw a job that the controller did not create or forgot: {unknown[uid]}"
+        for uid in unlisted - _active_uids(newest):
+            message = f"Saw a job that the controller did not create or forgot: {running[uid]}"
             self.events.event(cronjob, "Warning", "UnexpectedJob", message)
 
     async def _still_exists(self, reference: Object) -> bool:

@@ -98,9 +98,11 @@ def due(cronjob: Object, schedule: Schedule, zone: ZoneInfo, now_s: float) -> tu
     span_s = second_s - first_s
     missed = int((now_s - first_s) // span_s) + 1
     # Jump to the last two intervals instead of stepping through every missed time, which could be years' worth.
-    latest_s, moment_s = None, next_after(schedule, first_s + (missed - 2) * span_s, zone)
+    latest_s = None
+    moment_s = next_after(schedule, first_s + (missed - 2) * span_s, zone)
     while moment_s is not None and moment_s <= now_s:
-        latest_s, moment_s = moment_s, next_after(schedule, moment_s, zone)
+        latest_s = moment_s
+        moment_s = next_after(schedule, moment_s, zone)
     return latest_s, missed
 
 
@@ -134,12 +136,12 @@ def surplus_history(cronjob: Object, jobs: Iterable[Object]) -> list[Object]:
     finished = list(jobs)
     for condition, limit_name in (("Complete", "successfulJobsHistoryLimit"), ("Failed", "failedJobsHistoryLimit")):
         limit = cronjob["spec"].get(limit_name)
-        matching = sorted((j for j in finished if condition_is(j, condition)), key=_started)
+        matching = sorted((j for j in finished if condition_is(j, condition)), key=_start_order)
         if limit is not None and len(matching) > limit:
             surplus += matching[: len(matching) - limit]
     return surplus
 
 
-def _started(job: Object) -> tuple[str, str]:
+def _start_order(job: Object) -> tuple[str, str]:
     status = status_of(job)
     return status.get("startTime") or job["metadata"].get("creationTimestamp") or "", name_of(job)

@@ -4,7 +4,7 @@ When clocks go forward, moments that do not exist are skipped. When clocks go ba
 once although that time comes twice, but a repeating one (`*/15 * * * *`) runs in both hours.
 """
 
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from zoneinfo import ZoneInfo
 
 from kajitori.api.values.cron import CronSchedule, Interval, Schedule
@@ -40,7 +40,8 @@ def next_after(schedule: Schedule, moment_s: float, zone: ZoneInfo) -> float | N
 def _clocks_go_back(moment_s: float, zone: ZoneInfo) -> bool:
     """Whether clocks go back soon, or have just done so."""
     now, soon = datetime.fromtimestamp(moment_s, zone), datetime.fromtimestamp(moment_s + _LOOK_AHEAD_S, zone)
-    return bool(now.fold) or (soon.utcoffset() or now - now) < (now.utcoffset() or now - now)
+    is_repeated_hour = bool(now.fold)
+    return is_repeated_hour or (soon.utcoffset() or timedelta()) < (now.utcoffset() or timedelta())
 
 
 def _next_minute(schedule: CronSchedule, moment_s: float, zone: ZoneInfo) -> float | None:

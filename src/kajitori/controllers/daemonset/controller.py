@@ -130,13 +130,19 @@ class DaemonSetController(Controller):
         return bool(duplicates)
 
     def _nodes_in_backoff(self, key: ObjectKey, daemonset: Object) -> dict[str, float]:
-        """Nodes where a failed pod is kept for now, with the seconds left. A change of the set ends every wait."""
+        """Return the nodes where a failed pod must not be replaced yet, each with the seconds left.
+
+        This also forgets the failures on deleted nodes, and those of earlier generations of the DaemonSet.
+        """
         now_s = self.clock.monotonic()
         generation = daemonset["metadata"].get("generation", 0)
-        found = self._failures.get(key, {})
-        kept = {node: past for node, past in found.items() if self._find_node(node) and past.generation == generation}
-        self._failures[key] = kept
-        return {node: past.until_s - now_s for node, past in kept.items() if past.until_s > now_s}
+        still_valid = {
+            node: failures
+            for node, failures in self._failures.get(key, {}).items()
+            if self._find_node(node) and failures.generation == generation
+        }
+        self._failures[key] = still_valid
+        return {node: failures.until_s - now_s for node, failures in still_valid.items() if failures.until_s > now_s}
 
     def _note_ended(self, key: ObjectKey, daemonset: Object, ended: Iterable[Object]) -> None:
         """Record an event for each pod that ended by itself, and lengthen the back-off of a node where one failed."""
@@ -148,7 +154,9 @@ class DaemonSetController(Controller):
                 self.events.event(daemonset, "Normal", "SucceededDaemonPod", message)
                 continue
             past = failures.get(node)
-            count = 1 if past is None or now_s - past.until_s > CALM_AFTER_S else past.count + 1
+            count = 1
+            if past is not None and now_s - past.until_s <= CALM_AFTER_S:
+                count = past.count + 1  # the last failure was recent, so the back-off grows
             generation = daemonset["metadata"].get("generation", 0)
             failures[node] = Failures(count, now_s + FAILURE_BACKOFF.delay_s(count), generation)
             message = f"Found failed daemon pod {key_of(pod)} on node {node}, will try to kill it"
@@ -165,8 +173,9 @@ class DaemonSetController(Controller):
         generation = annotations_of(daemonset).get(GENERATION_ANNOTATION)
         if generation:
             labels[GENERATION_LABEL] = generation
-        _, failed = await in_growing_batches(len(create), lambda i: self._create(daemonset, create[i], labels))
-        return await all_at_once([self._delete(daemonset, pod) for pod in delete]) or failed
+        _, create_error = await in_growing_batches(len(create), lambda i: self._create(daemonset, create[i], labels))
+        delete_error = await all_at_once([self._delete(daemonset, pod) for pod in delete])
+        return delete_error or create_error
 
     async def _create(self, daemonset: Object, node: str, labels: dict[str, str]) -> None:
         try:

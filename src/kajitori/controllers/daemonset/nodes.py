@@ -114,7 +114,8 @@ class DaemonPods:
         ended = [pod for pod in not_deleting if is_terminal(pod) and (phase(pod) == "Succeeded" or not is_resting)]
         running = [pod for pod in not_deleting if not is_terminal(pod)]
         # While an old pod terminates, a new one may start only if the update allows two pods on a node.
-        has_room = not pods or (not not_deleting and surges(self._daemonset))
+        are_all_terminating = not not_deleting
+        has_room = not pods or (are_all_terminating and surges(self._daemonset))
         return Plan(
             create=[name] if may_start and has_room else [],
             delete=ended + self._superfluous(running, now_s),
@@ -131,9 +132,9 @@ class DaemonPods:
             return running[1:]
         new = [pod for pod in running if self._is_current(pod)]
         old = [pod for pod in running if not self._is_current(pod)]
-        if new and old and (not is_ready(old[0]) or self._is_available(new[0], now_s)):
-            return [*old, *new[1:]]
-        return [*old[1:], *new[1:]]
+        is_old_unneeded = new and old and (not is_ready(old[0]) or self._is_available(new[0], now_s))
+        surplus_old = old if is_old_unneeded else old[1:]
+        return [*surplus_old, *new[1:]]
 
     def _state_of(self, name: str, now_s: float) -> NodeState:
         """The state of a node, from the node and its pods as they are now."""
@@ -166,4 +167,5 @@ def _hash_of(pod: Object) -> str:
 
 
 def _seniority(pod: Object) -> tuple[bool, str, str]:
+    """Return the sort key for the pods of one node: bound pods first, then the oldest."""
     return not node_name(pod), pod["metadata"].get("creationTimestamp") or "", name_of(pod)

@@ -23,9 +23,12 @@ def limits_of(daemonset: Object, wanted: int) -> Limits:
     rolling = (daemonset["spec"].get("updateStrategy") or {}).get("rollingUpdate") or {}
     unavailable = resolve(rolling.get("maxUnavailable", 1), wanted, up=True)
     surge = resolve(rolling.get("maxSurge", 0), wanted, up=True)
-    return Limits(1 if unavailable == 0 and surge == 0 else unavailable, surge)
+    if unavailable == 0 and surge == 0:
+        unavailable = 1  # or the update could never replace a pod
+    return Limits(unavailable, surge)
 
 
 def surges(daemonset: Object) -> bool:
     """Whether an update starts a node's new pod beside the old one."""
-    return is_rolling(daemonset) and limits_of(daemonset, 1).surge > 0
+    # A percentage is rounded up, so the result is the same for any positive number of nodes.
+    return is_rolling(daemonset) and limits_of(daemonset, wanted=1).surge > 0

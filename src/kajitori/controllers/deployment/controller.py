@@ -57,8 +57,14 @@ class DeploymentController(Controller):
         self.pods.subscribe(self._on_pod, existing=False)
 
     def _on_pod(self, kind: WatchEventType, pod: Object, old: Object | None) -> None:
-        """Wake a Deployment with the strategy Recreate when one of its pods ends, because it waits for the last."""
-        if old is not None and (kind is WatchEventType.DELETED or (is_terminal(pod) and not is_terminal(old))):
+        """Requeue a Deployment with the strategy Recreate when one of its pods ends or is deleted.
+
+        Such a Deployment creates its new pods only after the last old one has ended.
+        """
+        if old is None:
+            return
+        has_just_ended = kind is WatchEventType.DELETED or (is_terminal(pod) and not is_terminal(old))
+        if has_just_ended:
             for key in self._recreating(old):
                 self.queue.add(key)
 
@@ -212,6 +218,10 @@ class DeploymentController(Controller):
         return self._with_revision(deployment, str(revision), self._status_after_creation(deployment, new)), new, old
 
     def _status_after_creation(self, deployment: Object, new: Object) -> Object:
+        """Return the status with a Progressing condition that reports the creation of the ReplicaSet `new`.
+
+        A Deployment without a progress deadline has no such condition, so its status is returned unchanged.
+        """
         if statuses.deadline_s(deployment) is None:
             return status_of(deployment)
         message = f'Created new replica set "{name_of(new)}"'

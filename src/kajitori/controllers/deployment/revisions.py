@@ -64,10 +64,15 @@ def source_patch(deployment: Object) -> Object:
 
 
 def _without_hash(template: Object) -> Object:
+    """Return a copy of a pod template for comparisons, without the label pod-template-hash.
+
+    `creationTimestamp` and empty metadata fields are left out too, because they make no difference to the pods.
+    """
     meta = template.get("metadata") or {}
-    labels = {key: value for key, value in (meta.get("labels") or {}).items() if key != LABEL_POD_TEMPLATE_HASH}
-    rest = {key: value for key, value in meta.items() if value and key != "labels" and key != "creationTimestamp"}
-    return {**template, "metadata": {**rest, "labels": labels}}
+    comparable = {key: value for key, value in meta.items() if value and key != "creationTimestamp"}
+    labels = meta.get("labels") or {}
+    comparable["labels"] = {key: value for key, value in labels.items() if key != LABEL_POD_TEMPLATE_HASH}
+    return {**template, "metadata": comparable}
 
 
 def split(deployment: Object, replica_sets: Sequence[Object]) -> tuple[Object | None, list[Object]]:
@@ -77,7 +82,9 @@ def split(deployment: Object, replica_sets: Sequence[Object]) -> tuple[Object | 
     """
     ordered = by_age(replica_sets)
     new = next((rs for rs in ordered if same_template(deployment, rs)), None)
-    return new, [rs for rs in ordered if new is None or uid_of(rs) != uid_of(new)]
+    if new is None:
+        return None, ordered
+    return new, [rs for rs in ordered if uid_of(rs) != uid_of(new)]
 
 
 def next_revision(old: Iterable[Object]) -> int:
@@ -154,6 +161,7 @@ def expired(deployment: Object, old: Iterable[Object]) -> list[Object]:
 
 
 def _is_idle(replica_set: Object) -> bool:
+    """Whether the ReplicaSet neither has nor wants pods, according to a status that reflects its latest spec."""
     status = status_of(replica_set)
     return (
         not status.get("replicas")

@@ -108,6 +108,7 @@ def shrink_old(deployment: Object, new: Object, old: Sequence[Object]) -> list[R
 def is_scaling(deployment: Object, every: Sequence[Object]) -> bool:
     """Whether the Deployment's size has changed since its running sets were last resized."""
     wanted = str(replicas_of(deployment))
+    # The annotation has the Deployment's size at the set's last resize. A set without it counts as up to date.
     return any(annotations_of(rs).get(DESIRED_REPLICAS, wanted) != wanted for rs in every if replicas_of(rs))
 
 
@@ -159,8 +160,8 @@ def _in_proportion(deployment: Object, active: list[Object], allowed: int) -> li
         if to_add != added:
             fraction = _fraction(deployment, rs)
             # A share never exceeds what is left to distribute, and never has the opposite sign.
-            share = min(fraction, to_add - added) if to_add > 0 else max(fraction, to_add - added)
-            share = max(share, 0) if to_add > 0 else min(share, 0)
+            left = to_add - added
+            share = max(0, min(fraction, left)) if to_add > 0 else min(0, max(fraction, left))
         added += share
         sizes.append(replicas_of(rs) + share)
     sizes[0] = max(0, sizes[0] + to_add - added)

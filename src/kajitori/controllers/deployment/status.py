@@ -93,9 +93,13 @@ def next_status(deployment: Object, rollout: Rollout, *, judge_progress: bool) -
 
 def is_complete(deployment: Object, status: Object) -> bool:
     """Whether the rollout is finished: all desired replicas are updated and available, and no old one is left."""
-    counts = {status.get(field, 0) for field in ("updatedReplicas", "replicas", "availableReplicas")}
-    observed = int(status.get("observedGeneration", 0))
-    return counts == {replicas_of(deployment)} and observed >= deployment["metadata"].get("generation", 0)
+    wanted = replicas_of(deployment)
+    return (
+        status.get("updatedReplicas", 0) == wanted
+        and status.get("replicas", 0) == wanted
+        and status.get("availableReplicas", 0) == wanted
+        and int(status.get("observedGeneration", 0)) >= int(deployment["metadata"].get("generation", 0))
+    )
 
 
 def with_progressing(deployment: Object, status: str, reason: str, message: str, now_s: float) -> Object:
@@ -183,16 +187,21 @@ def _progressed(deployment: Object, new: Object) -> bool:
 
 
 def _is_overdue(progressing: Object | None, deadline: int, now_s: float) -> bool:
+    """Whether the condition Progressing has reported a timeout, or has shown no progress for `deadline` seconds."""
     if progressing is None or progressing.get("reason") == AVAILABLE:
         return False
-    if progressing.get("reason") in (TIMED_OUT,):
+    if progressing.get("reason") == TIMED_OUT:
         return True
     return parse_timestamp(progressing["lastUpdateTime"]) + deadline < now_s
 
 
 def _replica_failure(rollout: Rollout) -> Object | None:
-    ordered = [*([rollout.new] if rollout.new is not None else []), *rollout.old]
-    return next((c for c in (condition_of(rs, "ReplicaFailure") for rs in ordered) if c is not None), None)
+    """Return the ReplicaFailure condition of the new ReplicaSet, or else of the first old one that has it."""
+    ordered = rollout.old if rollout.new is None else [rollout.new, *rollout.old]
+    for replica_set in ordered:
+        if (failure := condition_of(replica_set, "ReplicaFailure")) is not None:
+            return failure
+    return None
 
 
 def _find(conditions: list[Object], kind: str) -> Object | None:
@@ -205,8 +214,9 @@ def _set(conditions: list[Object], kind: str, status: str, reason: str, message:
     if present is not None and (present["status"], present.get("reason")) == (status, reason):
         return
     now = timestamp(now_s)
-    has_status_changed = present is None or present["status"] != status
-    since = now if present is None or has_status_changed else present.get("lastTransitionTime", now)
+    since = now
+    if present is not None and present["status"] == status:
+        since = present.get("lastTransitionTime", now)  # a new reason alone is no transition
     fresh = {
         "type": kind,
         "status": status,

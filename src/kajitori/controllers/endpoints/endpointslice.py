@@ -57,21 +57,22 @@ class EndpointSliceController(Controller):
             own(SERVICE, changed=_service_changed),
             mapped(POD, self._endpoints.selecting, changed=matters, only=self.services.beside()),
             mapped(ENDPOINT_SLICE, _service_of),
-            mapped(NODE, self._served_from, changed=lambda new, old: _zone(new) != _zone(old)),
+            mapped(NODE, self._services_on, changed=lambda new, old: _zone(new) != _zone(old)),
             mapped(
-                NODE, self._balanced, changed=lambda new, old: topology.capacity_of(new) != topology.capacity_of(old)
+                NODE,
+                self._reset_capacities,
+                changed=lambda new, old: topology.capacity_of(new) != topology.capacity_of(old),
             ),
         )
 
-    def _served_from(self, node: Object) -> Iterable[ObjectKey]:
+    def _services_on(self, node: Object) -> Iterable[ObjectKey]:
         """Return the Services with pods on a changed node, because their endpoints depend on the node and its zone."""
         return {key for pod in self.pods.by_index(BY_NODE, name_of(node)) for key in self._endpoints.selecting(pod)}
 
-    def _balanced(self, node: Object) -> list[ObjectKey]:
-        """Discard the cached CPU capacity of the zones after a node's change, and return the Services that depend on
-        it.
+    def _reset_capacities(self, node: Object) -> list[ObjectKey]:
+        """Discard the cached CPU capacities of the zones, and return the Services with topology-aware hints.
 
-        These are the Services with topology-aware hints.
+        This is called after a node's change, because those hints are computed from the capacities.
         """
         self._capacities = None
         return [key_of(service) for service in self.services.list() if topology.is_wanted(service)]
@@ -105,8 +106,7 @@ class EndpointSliceController(Controller):
         return existing, [each for each in present if not _belongs_to(each, service)]
 
     def _endpoints_of(self, service: Object, existing: list[Object]) -> tuple[ServiceEndpoints, str]:
-        """Return the up-to-date summary of the Service's pods, and the time for the last-change-trigger-time
-        annotation.
+        """Return the up-to-date summary of the Service's pods, and the last-change-trigger-time for its slices.
 
         `existing` are the Service's slices.
         """
@@ -158,6 +158,7 @@ class EndpointSliceController(Controller):
                 self.events.event(service, "Normal", "TopologyAwareHintsEnabled", message)
 
     def _zone_of(self, node_name: str) -> str | None:
+        """Return a node's zone: "" if it has no zone label, and None if the node does not exist."""
         node = self.nodes.get(ObjectKey("", node_name))
         return None if node is None else _zone(node)
 

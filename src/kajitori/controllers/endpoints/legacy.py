@@ -82,6 +82,7 @@ class Addresses:
         self.trigger_time.drop(name)
 
     def _change(self, name: str, address: _Address | None) -> None:
+        """Set a pod's address, or remove it with None. After a change, the Endpoints must be written again."""
         if address == self.by_pod.get(name):
             return
         self.written_version = ""

@@ -148,6 +148,7 @@ def _selector(service: Object) -> Object:
 
 
 def _endpoints_of(obj: Object) -> list[ObjectKey]:
+    """Return the key of the Endpoints that a slice mirrors; none if another controller manages the slice."""
     if labels_of(obj).get(LABEL_SLICE_MANAGED_BY) != MANAGER:
         return []
     return [ObjectKey(namespace_of(obj), labels_of(obj).get(LABEL_SERVICE_NAME, ""))]

@@ -55,6 +55,7 @@ class ServiceEndpoints:
         self.trigger_time.drop(name)
 
     def _change(self, name: str, groups: list[slices.Group]) -> None:
+        """Record the endpoints that the changed pod `name` should have, one in each of the `groups`."""
         self._changed[name] = groups
         if self.hints is not None:
             self.hints.put(name, {group.address_type: group.endpoints[0] for group in groups})
@@ -89,7 +90,10 @@ class ServiceEndpoints:
             written = self._written.get(name_of(each))
             # A slice without endpoints is a placeholder, which the first endpoint replaces.
             is_settled = written is not None and written.pods and written.pods.isdisjoint(affected_pods)
-            (settled if is_settled else affected).append(each)
+            if is_settled:
+                settled.append(each)
+            else:
+                affected.append(each)
         return slices.plan(self._groups(affected, settled), affected, self._template(), most, settled)
 
     def _groups(self, affected: Iterable[Object], settled: Iterable[Object]) -> list[slices.Group]:
@@ -114,7 +118,8 @@ class ServiceEndpoints:
     def remember(self, existing: Iterable[Object], todo: slices.Plan, written: Iterable[Object]) -> None:
         """Record that a plan for the `existing` slices has succeeded. `written` are the created and updated ones."""
         # Slices that were right without a write are recorded too.
-        for each in [*(each for each in existing if name_of(each) not in self._written), *written]:
+        unrecorded = [each for each in existing if name_of(each) not in self._written]
+        for each in [*unrecorded, *written]:
             pods = frozenset(map(pod_of, each.get("endpoints") or ()))
             self._written[name_of(each)] = _Written(each["metadata"]["resourceVersion"], pods)
         for each in todo.delete:

@@ -116,7 +116,9 @@ class ZoneHints:
         """
         hinted = {field: value for field, value in entry.items() if field != "hints"}
         if kind in self._lent and entry["conditions"]["ready"]:
-            hinted["hints"] = {"forZones": [{"name": self._lent[kind].get(pod_of(entry), entry["zone"])}]}
+            # A pod serves its own zone, unless it is lent to another.
+            zone = self._lent[kind].get(pod_of(entry), entry["zone"])
+            hinted["hints"] = {"forZones": [{"name": zone}]}
         return hinted
 
 
@@ -130,6 +132,7 @@ def _lend(places: Tally[str, _Place], capacities: Capacities) -> dict[str, str]:
     if "" in present:
         raise NoHints("One or more endpoints do not have a zone specified")
     giving, receiving = _transfers(shares, present)
+    # Each zone with a surplus gives its first pods by name, and each of those is paired with one receiving zone.
     lent = [pod for zone, count in giving.items() for pod in sorted(by_zone[zone])[:count]]
     return dict(zip(sorted(lent), receiving, strict=False))
 

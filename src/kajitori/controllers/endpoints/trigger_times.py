@@ -14,10 +14,11 @@ class TriggerTime:
         self._earliest = ""
 
     def put(self, pod: Object) -> None:
-        """Take note of a new or changed pod."""
+        """Record when a pod's readiness last changed, and keep the earliest such change since the last `take`."""
         changed_at = (condition_of(pod, "Ready") or {}).get("lastTransitionTime") or ""
+        # These timestamps sort as text.
         if changed_at > self._changed_at.get(name_of(pod), ""):
-            self._earliest = min(self._earliest or changed_at, changed_at)
+            self._earliest = min(self._earliest, changed_at) if self._earliest else changed_at
         self._changed_at[name_of(pod)] = changed_at
 
     def drop(self, name: str) -> None:

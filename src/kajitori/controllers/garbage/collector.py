@@ -55,7 +55,9 @@ class GarbageCollector(Loop[Uid]):
     def _changed(self, resource: Resource, kind: WatchEventType, obj: Object, old: Object | None) -> None:
         """Apply an event of any kind to the graph, and queue the objects whose fate it may change."""
         if kind is WatchEventType.DELETED:
-            if obj is not old:  # reported by the server, which may stop serving the kind before it can be asked
+            # `obj is old` if the deletion was only inferred, as when a kind is no longer served. One that the server
+            # reported is remembered, because the server may stop serving the kind before it can be asked.
+            if obj is not old:
                 self._note_absent(obj)
             to_check = self.graph.remove(uid_of(obj))
         elif old is not None and is_same_node(obj, old):
@@ -72,6 +74,7 @@ class GarbageCollector(Loop[Uid]):
     def _note_absent(self, owner: Object) -> None:
         """Remember that a deleted owner is gone, so that its dependents need not ask the server."""
         for dependent in self.graph.dependents(uid_of(owner)):
+            # Only a cluster-scoped object, or one in the same namespace, can be the dependent's owner.
             if namespace_of(owner) in ("", dependent.key.namespace):
                 self._absent[dependent.key.namespace, uid_of(owner)] = None
 
@@ -235,6 +238,7 @@ class GarbageCollector(Loop[Uid]):
             await self._patch_metadata(node, obj, {"finalizers": [f for f in finalizers if f != finalizer] or None})
 
     async def _patch_metadata(self, node: Node, obj: Object, change: dict[str, Any]) -> Object | None:
+        """Apply `change` to the metadata of exactly this version of the object. Returns None if it is gone."""
         meta = obj["metadata"]
         patch = {"metadata": {"uid": meta["uid"], "resourceVersion": meta["resourceVersion"], **change}}
         try:

@@ -64,11 +64,8 @@ def is_same_node(new: Object, old: Object) -> bool:
 
 def owner_refs(obj: Object) -> tuple[OwnerRef, ...]:
     references = obj["metadata"].get("ownerReferences") or ()
-    return _shared(
-        tuple(
-            [(r["uid"], r["apiVersion"], r["kind"], r["name"], bool(r.get("blockOwnerDeletion"))) for r in references]
-        )
-    )
+    fields = [(r["uid"], r["apiVersion"], r["kind"], r["name"], bool(r.get("blockOwnerDeletion"))) for r in references]
+    return _shared(tuple(fields))
 
 
 @lru_cache(maxsize=256)
@@ -125,6 +122,7 @@ class Graph:
         return to_check
 
     def _relink(self, node: Node, old: Node | None) -> None:
+        """Register the node as a dependent of its present owners, instead of those of its `old` version."""
         for owner in old.owners if old else ():
             self._unlink(owner.uid, node.uid)
         for owner in node.owners:
@@ -138,6 +136,7 @@ class Graph:
                 del self._dependents[owner]
 
     def _waiting_owners(self, owners: Iterable[OwnerRef]) -> set[Uid]:
+        """Return the uids of those owners that are in foreground deletion."""
         return {o.uid for o in owners if o.uid in self._nodes and self._nodes[o.uid].waits_for_dependents}
 
 

@@ -36,6 +36,7 @@ def show(indexes: Iterable[int]) -> str:
 
 
 def _run(first: int, last: int) -> str:
+    """Format the consecutive indexes from `first` to `last`: "3", "3,4" or "3-5"."""
     if first == last:
         return str(first)
     return f"{first},{last}" if last == first + 1 else f"{first}-{last}"

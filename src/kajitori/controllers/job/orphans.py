@@ -94,4 +94,5 @@ class OrphanedJobPodController(Controller):
 
 
 def _has_ended(job: Object) -> bool:
+    """Whether the Job counts no more pods. A Job that another controller manages is left to that controller."""
     return not is_managed_elsewhere(job) and (is_finished(job) or is_deleting(job))

@@ -213,14 +213,15 @@ def _surplus(job: Object, pods: JobPods, count: Count, least: int) -> list[Objec
 
 
 def _has_needless_index(job: Object, pods: JobPods, count: Count) -> bool:
-    """Whether an active pod of an Indexed Job has no index, or one that is taken, done or unwanted."""
+    """Whether an active pod of an Indexed Job has an index that is missing, duplicate, out of range or finished."""
     if not is_indexed(job):
         return False
     running = {index for index in pods.active_indexes if index is not None}
-    is_missing_or_taken = len(running) < len(pods.active)
-    is_unwanted = max(running, default=-1) >= (completions_of(job) or 0)
-    is_settled = not running.isdisjoint(count.done) or not running.isdisjoint(count.failed_indexes)
-    return is_missing_or_taken or is_unwanted or is_settled
+    # With fewer distinct indexes than pods, some pod has no index or shares one.
+    is_missing_or_duplicate = len(running) < len(pods.active)
+    is_out_of_range = max(running, default=-1) >= (completions_of(job) or 0)
+    has_finished = not running.isdisjoint(count.done) or not running.isdisjoint(count.failed_indexes)
+    return is_missing_or_duplicate or is_out_of_range or has_finished
 
 
 def _create_indexes(
@@ -232,7 +233,8 @@ def _create_indexes(
     """
     taken = present | count.done | count.failed_indexes
     waits = []
-    for index in islice(filterfalse(taken.__contains__, range(completions_of(job) or 0)), missing):
+    free_indexes = filterfalse(taken.__contains__, range(completions_of(job) or 0))
+    for index in islice(free_indexes, missing):
         predecessor = count.held.get(index)
         wait = 0.0
         if predecessor is not None:
@@ -245,18 +247,23 @@ def _create_indexes(
 
 
 def _note_suspension(job: Object, status: Object, now_s: float, result: Plan) -> None:
-    """Record the begin or end of a suspension. The deadline counts from the start, and again after a suspension."""
+    """Update the condition Suspended and `startTime` in `status` according to `spec.suspend`.
+
+    If the Job was just suspended or resumed, an event is added to `result`.
+    """
+    is_suspended = bool(job["spec"].get("suspend"))
     was_suspended = condition_is({"status": status}, "Suspended")
-    if job["spec"].get("suspend"):
-        if not was_suspended:
-            _set(status, "Suspended", "True", "JobSuspended", "Job suspended", now_s)
-            result.events.append(("Normal", "Suspended", "Job suspended"))
-        if enabled("MutableSchedulingDirectivesForSuspendedJobs"):
-            status.pop("startTime", None)
-    elif was_suspended:
+    if is_suspended and not was_suspended:
+        _set(status, "Suspended", "True", "JobSuspended", "Job suspended", now_s)
+        result.events.append(("Normal", "Suspended", "Job suspended"))
+    elif was_suspended and not is_suspended:
         _set(status, "Suspended", "False", "JobResumed", "Job resumed", now_s)
         result.events.append(("Normal", "Resumed", "Job resumed"))
+        # `activeDeadlineSeconds` count from `startTime`, so a resumed Job gets its full time again.
         status["startTime"] = timestamp(now_s)
+    if is_suspended and enabled("MutableSchedulingDirectivesForSuspendedJobs"):
+        # With this feature, a suspended Job counts as not started, as it does upstream.
+        status.pop("startTime", None)
 
 
 def _fill_counters(job: Object, status: Object, pods: JobPods, count: Count) -> None:
@@ -316,7 +323,11 @@ def _set(status: Object, kind: str, value: str, reason: str, message: str, now_s
     conditions = list(status.get("conditions") or ())
     # The condition replaces the one of its type at the same position, or else is appended.
     place = next((i for i, condition in enumerate(conditions) if condition["type"] == kind), len(conditions))
-    present = conditions[place] if place < len(conditions) else {}
-    if (present.get("status"), present.get("reason"), present.get("message")) != (value, reason, message):
-        conditions[place:] = [fresh, *conditions[place + 1 :]]
-        status["conditions"] = conditions
+    if place == len(conditions):
+        conditions.append(fresh)
+    else:
+        present = conditions[place]
+        if (present.get("status"), present.get("reason"), present.get("message")) == (value, reason, message):
+            return
+        conditions[place] = fresh
+    status["conditions"] = conditions

@@ -121,13 +121,13 @@ def _indexes(job: Object, countable: Sequence[Object]) -> tuple[frozenset[int], 
 
 
 def _fails_index(job: Object, pod: Object) -> bool:
-    """Whether the pod's failure is final for its index."""
+    """Whether the pod's failure is final for its index, by the rule FailIndex or by `backoffLimitPerIndex`."""
     if not has_failed(job, pod):
         return False
     action = match_failure_policy(job, pod).action
-    return action == FAIL_INDEX or (
-        action != IGNORE and index_failures_of(pod) >= int(job["spec"]["backoffLimitPerIndex"])
-    )
+    if action == FAIL_INDEX:
+        return True
+    return action != IGNORE and index_failures_of(pod) >= int(job["spec"]["backoffLimitPerIndex"])
 
 
 def _held(job: Object, pods: JobPods, countable: Sequence[Object], finished: frozenset[int]) -> dict[int, Object]:

@@ -62,7 +62,7 @@ class TaintedSince(NamedTuple):
 
     uid: str
     since_s: float
-    came: bool = False
+    arrived_after_taint: bool = False
     """Whether the taints were there first: the pod was then bound by its `nodeName`, not by a scheduler."""
     pod_toleration_s: float | None = None
     """How long the pod may stay, as first computed. A further taint that it tolerates for a time changes nothing."""
@@ -85,9 +85,11 @@ class Replacements:
         return REPLACED.delay_s(in_a_row + 1) if _replaces(pod, tainted, evicted_s) else 0.0
 
     def note(self, pod: Object, tainted: TaintedSince, now_s: float) -> None:
-        """Record the eviction of a pod."""
+        """Record the time of a pod's eviction, and count the pod if it was itself the replacement of an evicted one."""
         evicted_s, in_a_row = self._last(pod, now_s)
-        self._evictions[_node_and_owner(pod)] = (now_s, in_a_row + _replaces(pod, tainted, evicted_s))
+        if _replaces(pod, tainted, evicted_s):
+            in_a_row += 1
+        self._evictions[_node_and_owner(pod)] = (now_s, in_a_row)
 
     def _last(self, pod: Object, now_s: float) -> tuple[float, int]:
         """Return when the pod's owner last had a pod evicted from this node, and the number of replacements in a row.
@@ -100,7 +102,7 @@ class Replacements:
 
 def _replaces(pod: Object, tainted: TaintedSince, evicted_s: float) -> bool:
     """Whether the pod replaces one that was evicted at `evicted_s`: its owner put it on the tainted node since."""
-    return tainted.came and controller_of(pod) is not None and evicted_s <= tainted.since_s
+    return tainted.arrived_after_taint and controller_of(pod) is not None and evicted_s <= tainted.since_s
 
 
 def _node_and_owner(pod: Object) -> tuple[str, str]:
@@ -153,7 +155,9 @@ class TaintEvictionController(Controller):
             return
         node = self.nodes.get(ObjectKey("", node_name(pod)))
         if node is not None and pod_toleration_s(pod, no_execute(node)) is not None:
-            self._tainted_since[key_of(pod)] = TaintedSince(uid_of(pod), self.clock.monotonic(), came=True)
+            self._tainted_since[key_of(pod)] = TaintedSince(
+                uid_of(pod), self.clock.monotonic(), arrived_after_taint=True
+            )
 
     def _tainted(self, pod: Object) -> list[ObjectKey]:
         """Return the pod's key if its node has a NoExecute taint, or if its eviction is pending."""

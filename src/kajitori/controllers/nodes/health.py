@@ -111,6 +111,7 @@ def _keys(node: Object) -> list[str]:
 
 
 def _is_ours(taint: Object) -> bool:
+    """Whether this controller manages the taint, so that it removes it when the node's conditions change."""
     return (taint["effect"] == "NoSchedule" and taint["key"] in _NO_SCHEDULE) or (
         taint["effect"] == "NoExecute" and taint["key"] in _NO_EXECUTE
     )

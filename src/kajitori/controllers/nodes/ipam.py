@@ -30,12 +30,14 @@ class Ranges:
         self._taken.update(self._parts(cidr))
 
     def give_back(self, cidr: str) -> None:
+        """Release a node's network. A subnet becomes free when no other node's network overlaps it."""
         parts = self._parts(cidr)
         self._taken.subtract(parts)
         for part in parts:
             if self._taken[part] <= 0:
                 del self._taken[part]
-        self._lowest = min(self._lowest, parts.start) if parts else self._lowest
+        if parts:
+            self._lowest = min(self._lowest, parts.start)
 
     def free(self) -> str | None:
         """The lowest free network; None when all are taken."""
@@ -116,4 +118,7 @@ class NodeIpamController(Controller):
 
 
 def _cidrs(node: Object) -> list[str]:
-    return list(node["spec"].get("podCIDRs") or ([node["spec"]["podCIDR"]] if node["spec"].get("podCIDR") else []))
+    spec = node["spec"]
+    if spec.get("podCIDRs"):
+        return list(spec["podCIDRs"])
+    return [spec["podCIDR"]] if spec.get("podCIDR") else []

@@ -8,6 +8,7 @@ from kajitori.kit.exposition import Family, Sample
 
 def metrics(zones: Zones) -> Iterator[Family]:
     def each(value: Callable[[Zone], float]) -> Callable[[], list[Sample]]:
+        """Return a gauge's collector, which reads `value` from every zone at each scrape."""
         return lambda: [({"zone": name}, value(zone)) for name, zone in zones]
 
     yield Family("node_collector_zone_size", "gauge", "Nodes by zone.", each(lambda zone: zone.nodes))

@@ -40,11 +40,11 @@ class PodGarbageCollector(Controller):
         context.metrics.register(self._deleted.family)
 
     def attach(self) -> None:
-        self.pods.subscribe(self._end)
+        self.pods.subscribe(self._on_pod)
         self.context.informer(NAMESPACE).subscribe(self._forget_namespace)
         super().attach()
 
-    def _end(self, kind: WatchEventType, pod: Object, _old: Object | None) -> None:
+    def _on_pod(self, kind: WatchEventType, pod: Object, _old: Object | None) -> None:
         """Handle a pod's event: forget a missing node after its last pod, and schedule a count when a pod has ended."""
         if kind is WatchEventType.DELETED:
             self._forget_node(node_name(pod))
@@ -52,10 +52,12 @@ class PodGarbageCollector(Controller):
             self.queue.add_after(ENDED, COUNT_EVERY_S)
 
     def _forget_node(self, node: str) -> None:
+        """Forget since when a node has been missing, once no pod is bound to it any more."""
         if node in self._missing_since_s and not self.pods.by_index(BY_NODE, node):
             del self._missing_since_s[node]
 
     def _forget_namespace(self, kind: WatchEventType, namespace: Object, _old: Object | None) -> None:
+        """Remove a deleted namespace's series from the metric of deleted pods."""
         if kind is WatchEventType.DELETED:
             self._deleted.remove(namespace=name_of(namespace))
 
@@ -65,7 +67,7 @@ class PodGarbageCollector(Controller):
             mapped(
                 NODE,
                 lambda node: [key_of(p) for p in self.pods.by_index(BY_NODE, name_of(node))],
-                changed=_service_changed,
+                changed=_taints_or_readiness_changed,
             ),
         )
 
@@ -148,6 +150,7 @@ def _was_bound_or_is_deleted(new: Object, old: Object) -> bool:
 
 
 def _ended(pod: Object) -> list[str]:
+    """Return the single value of the index BY_END for a pod that has ended and is not being deleted."""
     return [BY_END] if is_terminal(pod) and not is_deleting(pod) else []
 
 
@@ -156,5 +159,5 @@ def _removal_order(pod: Object) -> tuple[bool, str, str]:
     return not is_evicted, pod["metadata"].get("creationTimestamp") or "", name_of(pod)
 
 
-def _service_changed(new: Object, old: Object) -> bool:
+def _taints_or_readiness_changed(new: Object, old: Object) -> bool:
     return taints_of(new) != taints_of(old) or condition_is(new, "Ready") != condition_is(old, "Ready")

@@ -45,7 +45,8 @@ class Zone:
 def zone_of(node: Object) -> str:
     """Return the node's region and zone, joined into one key as upstream does; "" if it has neither label."""
     labels = labels_of(node)
-    region, zone = (next((labels[key] for key in keys if key in labels), "") for keys in (_REGIONS, _ZONES))
+    region = next((labels[key] for key in _REGIONS if key in labels), "")
+    zone = next((labels[key] for key in _ZONES if key in labels), "")
     return f"{region}:\0:{zone}" if region or zone else ""
 
 
@@ -61,16 +62,20 @@ class Zones:
         return iter(self._zones.items())
 
     def observe(self, node: Object) -> None:
+        """Count a new or changed node in its zone, in place of its earlier state."""
         self.forget(name_of(node))
         if EXCLUDED not in labels_of(node):
-            counted = self._counted[name_of(node)] = (zone_of(node), is_ready(node))
-            self._count(*counted, 1)
+            zone, ready = zone_of(node), is_ready(node)
+            self._counted[name_of(node)] = (zone, ready)
+            self._count(zone, ready, by=1)
 
     def forget(self, name: str) -> None:
-        if (counted := self._counted.pop(name, None)) is not None:
-            self._count(*counted, -1)
+        if name in self._counted:
+            zone, ready = self._counted.pop(name)
+            self._count(zone, ready, by=-1)
 
     def _count(self, name: str, ready: bool, by: int) -> None:
+        """Add a node to the counts of the zone `name` if `by` is 1, or remove one if it is -1."""
         zone = self._zones.setdefault(name, Zone())
         zone.nodes += by
         zone.unready += 0 if ready else by

@@ -58,6 +58,7 @@ class SnapshotLoop(Controller):
         return None if obj is None else await self.sync(obj)
 
     async def protect(self, kind: Resource, obj: Object) -> Object:
+        """Add this controller's finalizer to the object, unless it has it. Returns the newest object."""
         present = finalizers_of(obj)
         return obj if FINALIZER in present else await self._set_finalizers(kind, obj, [*present, FINALIZER])
 

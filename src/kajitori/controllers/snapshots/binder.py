@@ -49,7 +49,9 @@ class SnapshotBinder(SnapshotLoop):
         return (mapped(PERSISTENT_VOLUME_CLAIM, self._of_claim),)
 
     def _of_claim(self, claim: Object) -> list[ObjectKey]:
-        return [*map(key_of, self.catalog.find(SNAPSHOT, _by_claim, str(key_of(claim)))), *restored_by(claim)]
+        """Return the snapshots that are taken of a claim, and the one from which it waits to be restored."""
+        taken = self.catalog.find(SNAPSHOT, _by_claim, str(key_of(claim)))
+        return [*map(key_of, taken), *restored_by(claim)]
 
     def affected(self, kind: str, obj: Object) -> Iterable[ObjectKey]:
         if kind == SNAPSHOT_CONTENT.kind:
@@ -213,6 +215,7 @@ class SnapshotBinder(SnapshotLoop):
 
 
 def _typed(kind: str, fields: Object, **more: object) -> Object:
+    """Return `fields` and `more` as one object, with the snapshot API's `apiVersion` and this `kind`."""
     return {"apiVersion": SNAPSHOT.api_version, "kind": kind, **fields, **more}
 
 
@@ -221,6 +224,7 @@ def _bound_name(snapshot: Object) -> str:
 
 
 def _by_claim(snapshot: Object) -> list[str]:
+    """Return the key of the claim of which the snapshot is taken, as an index value; none if it is imported."""
     name = snapshot["spec"]["source"].get("persistentVolumeClaimName")
     return [str(ObjectKey(namespace_of(snapshot), name))] if name else []
 

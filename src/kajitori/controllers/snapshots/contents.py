@@ -30,7 +30,7 @@ class SnapshotContents(SnapshotLoop):
         return (
             mapped(PERSISTENT_VOLUME, self._of_volume),
             mapped(PERSISTENT_VOLUME_CLAIM, lambda claim: self._of_snapshots(restored_by(claim))),
-            mapped(NODE, lambda _: self._find(_by_readiness, ["pending"]), changed=lambda _new, _old: False),
+            mapped(NODE, lambda _: self._unready_contents(), changed=lambda _new, _old: False),
         )
 
     def _of_volume(self, volume: Object) -> list[ObjectKey]:
@@ -42,16 +42,26 @@ class SnapshotContents(SnapshotLoop):
     def _of_snapshots(self, keys: Iterable[ObjectKey]) -> list[ObjectKey]:
         return self._find(_by_snapshot, map(str, keys))
 
+    def _unready_contents(self) -> list[ObjectKey]:
+        return self._find(_by_readiness, ["pending"])
+
     def _find(self, index: Index, values: Iterable[str]) -> list[ObjectKey]:
+        """Return the keys of the contents for which the function `index` returns one of these values."""
         return [key_of(each) for value in values for each in self.catalog.find(SNAPSHOT_CONTENT, index, value)]
 
     def affected(self, kind: str, obj: Object) -> Iterable[ObjectKey]:
+        """Return the contents to reconcile after a change of `obj`, which is a snapshot, class or content."""
         if kind == SNAPSHOT.kind:
             return self._of_snapshots([key_of(obj)])
         if kind == SNAPSHOT_CLASS.kind:
-            return self._find(_by_readiness, ["pending"])
-        # The index is empty during the initial list.
-        return [key_of(obj), *self._find(_by_volume, [data_name(obj)])] if kind == SNAPSHOT_CONTENT.kind else []
+            # A content that is not ready may be waiting for this class.
+            return self._unready_contents()
+        if kind == SNAPSHOT_CONTENT.kind:
+            # Contents can share one volume, whose deletion depends on all of them.
+            sharing = self._find(_by_volume, [data_name(obj)])
+            # `_find` returns nothing during the initial list, so the content's own key is always added.
+            return [key_of(obj), *sharing]
+        return []
 
     async def sync(self, obj: Object) -> float | None:
         """Create or delete the volume that holds a content's data, and report its state."""
@@ -144,8 +154,8 @@ class SnapshotContents(SnapshotLoop):
         """Whether the content still needs its data: it is not being deleted, or its snapshot is still needed."""
         key = snapshots.snapshot_key(content)
         snapshot = self.catalog.get(SNAPSHOT, key.name, key.namespace)
-        is_bound = snapshot is not None and snapshots.is_bound(snapshot, content) and self.catalog.is_needed(snapshot)
-        return is_bound or not is_deleting(content)
+        is_needed = snapshot is not None and snapshots.is_bound(snapshot, content) and self.catalog.is_needed(snapshot)
+        return is_needed or not is_deleting(content)
 
     async def _delete(self, content: Object, data: Object | None) -> None:
         """Finish the deletion of a content, and delete `data`, the volume with its copy, if nothing else needs that.
@@ -169,9 +179,13 @@ class SnapshotContents(SnapshotLoop):
 
 def _by_volume(content: Object) -> list[str]:
     """The volume with a content's data and, until the content is ready, its source."""
+    if content["spec"]["driver"] != local_path.PROVISIONER:
+        return []
+    names = [data_name(content)]
     source = content["spec"]["source"].get("volumeHandle")
-    names = [data_name(content), *([source] if source and not snapshots.is_ready(content) else [])]
-    return names if content["spec"]["driver"] == local_path.PROVISIONER else []
+    if source and not snapshots.is_ready(content):
+        names.append(source)
+    return names
 
 
 def _by_snapshot(content: Object) -> list[str]:

@@ -98,10 +98,11 @@ class StatefulSetController(Controller):
         """Create and delete the pods. `past` has the revisions by name. Returns the first error."""
         creations = [action for action in actions if isinstance(action, Create)]
         deletions = [action for action in actions if isinstance(action, Delete)]
-        _, failed = await in_growing_batches(
+        _, create_error = await in_growing_batches(
             len(creations), lambda i: self._create(statefulset, creations[i], template_of(past[creations[i].revision]))
         )
-        return await all_at_once([self._delete(statefulset, deletion) for deletion in deletions]) or failed
+        delete_error = await all_at_once([self._delete(statefulset, deletion) for deletion in deletions])
+        return delete_error or create_error
 
     async def _create(self, statefulset: Object, action: Create, template: Object) -> None:
         """Create a pod after its claims, and record an event."""

@@ -26,6 +26,7 @@ def ordinal_in(set_name: str, name: str) -> int | None:
 def possible_pod_names(claim: Object) -> list[str]:
     """The names of all pods whose claim this could be. A claim is named TEMPLATE-POD, and both may have hyphens."""
     parts = name_of(claim).split("-")
+    # TEMPLATE has at least one part, and POD two: "data-my-db-0" gives "my-db-0" and "db-0".
     return ["-".join(parts[start:]) for start in range(1, len(parts) - 1)]
 
 
@@ -115,10 +116,10 @@ def claim_owners(statefulset: Object, claim: Object, pod: Object | None, *, cond
     ours = {("apps", "StatefulSet", name_of(statefulset)): uid_of(statefulset)}
     if pod is not None:
         ours["", "Pod", name_of(pod)] = uid_of(pod)
-    has_earlier_owner = any(_named(o) in ours and ours[_named(o)] != o["uid"] for o in present)
+    has_earlier_owner = any(_group_kind_name(o) in ours and ours[_group_kind_name(o)] != o["uid"] for o in present)
     if has_earlier_owner:
         return present
-    owners = [o for o in present if _named(o) not in ours]
+    owners = [o for o in present if _group_kind_name(o) not in ours]
     if any(o.get("controller") for o in owners):
         return owners
     if policy.get("whenScaled") == "Delete" and condemned and pod is not None:
@@ -133,10 +134,10 @@ def belongs_to_earlier_pod(statefulset: Object, claim: Object, ordinal: int) -> 
     policy = statefulset["spec"].get("persistentVolumeClaimRetentionPolicy") or {}
     earlier = ("", "Pod", pod_name(statefulset, ordinal))
     owners = claim["metadata"].get("ownerReferences") or ()
-    return policy.get("whenScaled") == "Delete" and any(_named(owner) == earlier for owner in owners)
+    return policy.get("whenScaled") == "Delete" and any(_group_kind_name(owner) == earlier for owner in owners)
 
 
-def _named(owner: Object) -> tuple[str, str, str]:
+def _group_kind_name(owner: Object) -> tuple[str, str, str]:
     group = owner["apiVersion"].rpartition("/")[0]
     return group, owner["kind"], owner["name"]
 

@@ -78,7 +78,9 @@ def plan(statefulset: Object, members: Members, revisions: Revisions) -> list[Ac
 def _first_gap(members: Members) -> list[int]:
     """Return a list with the lowest wanted ordinal whose pod is missing or unhealthy; empty if there is none."""
     unhealthy = members.states.select(lambda pod: not pod.is_condemned and not pod.is_healthy)
-    return sorted([*islice(_missing(members), 1), *unhealthy])[:1]
+    lowest_missing = islice(_missing(members), 1)
+    gaps = [*lowest_missing, *unhealthy]
+    return [min(gaps)] if gaps else []
 
 
 def _all_gaps(members: Members) -> list[int]:
@@ -90,7 +92,7 @@ def _all_gaps(members: Members) -> list[int]:
 def _missing(members: Members) -> Iterable[int]:
     """The wanted ordinals that have no pod, the lowest first."""
     if members.states.count(lambda pod: not pod.is_condemned) == len(members.wanted):
-        return ()
+        return ()  # no pod is missing, which saves a scan of all ordinals
     return filterfalse(members.pods.__contains__, members.wanted)
 
 

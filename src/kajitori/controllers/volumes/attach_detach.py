@@ -70,27 +70,33 @@ class AttachDetachController(Controller):
                 changed=lambda new, old: _claims_of_scheduled(new) != _claims_of_scheduled(old),
                 only=WITH_CLAIMS,
             ),
-            mapped(PERSISTENT_VOLUME_CLAIM, lambda claim: self._of_name(claim["spec"].get("volumeName") or "")),
+            mapped(
+                PERSISTENT_VOLUME_CLAIM, lambda claim: self._of_persistent_volume(claim["spec"].get("volumeName") or "")
+            ),
             mapped(PERSISTENT_VOLUME, lambda volume: _keys([volume])),
             mapped(CSI_DRIVER, lambda driver: _keys(self.volumes.by_index(BY_DRIVER, name_of(driver)))),
-            mapped(VOLUME_ATTACHMENT, lambda attachment: self._of_name(_persistent_volume_of(attachment))),
+            mapped(VOLUME_ATTACHMENT, lambda attachment: self._of_persistent_volume(_persistent_volume_of(attachment))),
             mapped(NODE, self._of_node, changed=lambda new, old: _node_facts(new) != _node_facts(old)),
         )
 
-    def _of_name(self, name: str) -> list[ObjectKey]:
+    def _of_persistent_volume(self, name: str) -> list[ObjectKey]:
+        """Return the key of the CSI volume behind the PersistentVolume `name`; none if it has no CSI volume."""
         volume = self.volumes.get(ObjectKey("", name))
         return _keys([volume]) if volume else []
 
     def _of_pod(self, pod: Object) -> Iterator[ObjectKey]:
         for _, name in claims_of(pod):
             if claim := self.claims.get(ObjectKey(namespace_of(pod), name)):
-                yield from self._of_name(claim["spec"].get("volumeName") or "")
+                yield from self._of_persistent_volume(claim["spec"].get("volumeName") or "")
 
     def _of_node(self, node: Object) -> list[ObjectKey]:
-        listed = [ObjectKey("", name) for name in (*csi.attached_names(node), *csi.names_in_use(node))]
-        attachments = self.attachments.by_index(BY_NODE, name_of(node))
-        needed = (key for pod in self.pods.by_index(BY_NODE, name_of(node)) for key in self._of_pod(pod))
-        return [*listed, *needed, *(key for each in attachments for key in self._of_name(_persistent_volume_of(each)))]
+        """Return the CSI volumes that a node's status lists, that its pods need, or that have an attachment to it."""
+        keys = [ObjectKey("", name) for name in (*csi.attached_names(node), *csi.names_in_use(node))]
+        for pod in self.pods.by_index(BY_NODE, name_of(node)):
+            keys += self._of_pod(pod)
+        for attachment in self.attachments.by_index(BY_NODE, name_of(node)):
+            keys += self._of_persistent_volume(_persistent_volume_of(attachment))
+        return keys
 
     async def reconcile(self, key: ObjectKey) -> float | None:
         volume = csi.parse_unique_name(key.name)
@@ -188,6 +194,7 @@ class AttachDetachController(Controller):
 
 
 def _keys(volumes: Iterable[Object]) -> list[ObjectKey]:
+    """Return this controller's keys, the unique names of the CSI volumes, for these PersistentVolumes."""
     return [ObjectKey("", found.unique_name) for volume in volumes if (found := csi.volume_id(volume))]
 
 
@@ -199,8 +206,8 @@ def _claims_of_scheduled(pod: Object) -> list[str]:
     """The claims that the containers of a scheduled, unfinished pod use."""
     if not pod["spec"].get("nodeName") or not (claims := list(claims_of(pod))) or _is_terminated(pod):
         return []
-    # The names of the volumes that containers mount or use as devices.
-    used = set().union(*used_volumes(pod))
+    mounted, devices = used_volumes(pod)
+    used = mounted | devices
     return sorted({f"{namespace_of(pod)}/{name}" for entry, name in claims if entry["name"] in used})
 
 

@@ -36,7 +36,9 @@ class AttachEvents:
                         self._recorder.event(pod, *event)
         if current:
             self._reported[seen.volume] = current
-        waits = (self._left_s(each) for each in seen.attachments.values() if not each["status"].get("attached"))
+        waits = (
+            self._until_timeout_s(each) for each in seen.attachments.values() if not each["status"].get("attached")
+        )
         return min((left_s for left_s in waits if left_s > 0), default=None)
 
     def _progress(self, seen: Observed, node: str, name: str) -> tuple[str, str, str] | None:
@@ -46,12 +48,12 @@ class AttachEvents:
         if attachment["status"].get("attached"):
             return NORMAL, "SuccessfulAttachVolume", f'AttachVolume.Attach succeeded for volume "{name}" '
         why = (attachment["status"].get("attachError") or {}).get("message")
-        if not why and self._left_s(attachment) <= 0:
+        if not why and self._until_timeout_s(attachment) <= 0:
             driver, handle = seen.volume
             why = f"timed out waiting for external-attacher of {driver} CSI driver to attach volume {handle}"
         return (WARNING, FAILED, f'AttachVolume.Attach failed for volume "{name}" : {why}') if why else None
 
-    def _left_s(self, attachment: Object) -> float:
+    def _until_timeout_s(self, attachment: Object) -> float:
         return parse_timestamp(attachment["metadata"]["creationTimestamp"]) + ATTACH_TIMEOUT_S - self._clock.now()
 
 

@@ -58,7 +58,10 @@ def plan(seen: Observed) -> Plan:
     for name in sorted(seen.pods.keys() - seen.attachments.keys()):
         # Even an attachment that is being deleted, or is only planned, blocks an exclusive volume.
         is_taken = seen.is_exclusive and bool(seen.attachments or result.attach)
-        (result.blocked if is_taken else result.attach).append(name)
+        if is_taken:
+            result.blocked.append(name)
+        else:
+            result.attach.append(name)
     return result
 
 

@@ -79,7 +79,9 @@ class ClaimBinder(Controller):
 
     def _unbound_claims_of(self, storage_class: Object) -> list[ObjectKey]:
         """The claims that wait for the class; if it is the default, also those without a class."""
-        names = [name_of(storage_class), *([""] if is_default(storage_class, OF_STORAGE) else [])]
+        names = [name_of(storage_class)]
+        if is_default(storage_class, OF_STORAGE):
+            names.append("")
         return [key_of(claim) for name in names for claim in self.claims.by_index(BY_CLASS, name)]
 
     def attach(self) -> None:
@@ -132,7 +134,9 @@ class ClaimBinder(Controller):
         if volume is None:
             what = "its PersistentVolume" if name else "reference to PersistentVolume"
             await self._lose(claim, "ClaimLost", f"Bound claim has lost {what}. Data on the volume is lost!")
-        elif (volume["spec"].get("claimRef") or {"uid": uid_of(claim)}).get("uid") == uid_of(claim):
+            return
+        ref = volume["spec"].get("claimRef")
+        if not ref or ref.get("uid") == uid_of(claim):
             # The volume refers to this claim, or has lost its `claimRef`, which `_bind` restores.
             await self._bind(claim, volume)
         else:
@@ -239,7 +243,7 @@ class ClaimBinder(Controller):
             "accessModes": list(volume["spec"].get("accessModes") or ()),
         }
         # The capacity is copied only at binding: during an expansion, the resizer decides when the claim shows it.
-        if "capacity" not in status or status.get("phase") != status_of(claim).get("phase"):
+        if "capacity" not in status or status_of(claim).get("phase") != "Bound":
             status["capacity"] = dict(volume["spec"].get("capacity") or {})
         attributes = volume["spec"].get("volumeAttributesClassName")
         if attributes and status_of(claim).get("phase") in (None, "Pending"):

@@ -51,30 +51,35 @@ class LocalPathProvisioner(Controller):
         self.catalog.subscribe(self._snapshot_changed)
 
     def _snapshot_changed(self, kind: str, obj: Object) -> None:
-        key = snapshots.snapshot_key(obj) if kind == snapshots.SNAPSHOT_CONTENT.kind else key_of(obj)
-        for claim in self.catalog.restoring(key):
+        """Requeue the claims that wait for a changed snapshot or its content, and the volume that a content copies."""
+        is_content = kind == snapshots.SNAPSHOT_CONTENT.kind
+        snapshot = snapshots.snapshot_key(obj) if is_content else key_of(obj)
+        for claim in self.catalog.restoring(snapshot):
             self.queue.add(key_of(claim))
-        if kind == snapshots.SNAPSHOT_CONTENT.kind and (source := obj["spec"]["source"].get("volumeHandle")):
+        # A released volume is not deleted while a snapshot of it is unfinished, so it must be checked again.
+        if is_content and (source := obj["spec"]["source"].get("volumeHandle")):
             self.queue.add(ObjectKey(VOLUMES, source))
 
     def sources(self) -> Iterable[Source]:
         return (
             mapped(PERSISTENT_VOLUME_CLAIM, _claim_key),
-            mapped(STORAGE_CLASS, self._waiting),
+            mapped(STORAGE_CLASS, self._unbound_claims_of),
             mapped(PERSISTENT_VOLUME, _volume_key),
             # The directories of a node that left the cluster are unreachable, and so are claims that chose the node.
             mapped(NODE, self._on_node, changed=lambda new, old: labels_of(new) != labels_of(old)),
         )
 
-    def _waiting(self, storage_class: Object) -> list[ObjectKey]:
+    def _unbound_claims_of(self, storage_class: Object) -> list[ObjectKey]:
         return [key_of(claim) for claim in self.claims.by_index(BY_CLASS, name_of(storage_class))]
 
     def _on_node(self, node: Object) -> list[ObjectKey]:
-        kept = [ObjectKey(VOLUMES, name_of(v)) for v in self.volumes.by_index(BY_HOST, name_of(node))]
+        """Return the keys of the volumes on a changed node, and of all claims that wait for this provisioner."""
+        volumes = [ObjectKey(VOLUMES, name_of(v)) for v in self.volumes.by_index(BY_HOST, name_of(node))]
         classes = [c for c in self.classes.list() if c.get("provisioner") == local_path.PROVISIONER]
-        return kept + [key for storage_class in classes for key in self._waiting(storage_class)]
+        return volumes + [key for storage_class in classes for key in self._unbound_claims_of(storage_class)]
 
     async def reconcile(self, key: ObjectKey) -> float | None:
+        """Provision or expand the volume of a claim. A key in the namespace VOLUMES names a volume to reclaim."""
         if key.namespace == VOLUMES:
             volume = self.volumes.get(ObjectKey("", key.name))
             if volume is not None:
@@ -94,16 +99,25 @@ class LocalPathProvisioner(Controller):
         return None
 
     def _source(self, claim: Object) -> tuple[Object | None, str]:
-        """The volume to copy, and the reason why that is not possible now."""
+        """Return the volume that holds the data of the claim's `dataSource`, which is a claim or a snapshot.
+
+        The second value says why that volume cannot be copied now; it is empty if it can.
+        """
         name = source_of(claim)["name"]
         if not snapshots.names_snapshot(source_of(claim)):
             volume = self.catalog.volume_of(self.claims.get(ObjectKey(namespace_of(claim), name)))
             return volume, unfit_source(claim, volume)
         volume, why = self.catalog.data_for(claim)
-        return volume, f'claim.spec.dataSource "{name}" {why}' if why else unfit_source(claim, volume)
+        if why:
+            return volume, f'claim.spec.dataSource "{name}" {why}'
+        return volume, unfit_source(claim, volume)
 
     async def _expand(self, claim: Object, volume: Object) -> None:
-        """A plain directory only needs the new number. An image is grown by a node whose pods use it."""
+        """Expand a volume to the size that its claim requests.
+
+        A volume with an enforced size is a disk image: its node grows it, and then completes the claim's status. A
+        plain directory has no limit, so only the recorded capacities change.
+        """
         size = requested(claim)
         if local_path.is_sized(volume):
             size = await self._allocate(claim)
@@ -116,10 +130,16 @@ class LocalPathProvisioner(Controller):
         self.events.event(claim, "Normal", "VolumeResizeSuccessful", f"Resized volume {name_of(volume)} to {size}")
 
     async def _allocate(self, claim: Object) -> str:
-        """The size to expand to. Quotas count it, so it follows a lowered request only after the node has given up."""
-        size, allocated = requested(claim), (claim["status"].get("allocatedResources") or {}).get("storage") or "0"
-        order = compare(size, allocated)
-        if stage_of(claim) and (order == 0 or (order < 0 and stage_of(claim) != "NodeResizeInfeasible")):
+        """Return the size to which the node must expand the claim's volume, and record it in `allocatedResources`.
+
+        Quotas count that size, so a lowered request replaces it only after the node has given up the larger one.
+        """
+        size = requested(claim)
+        allocated = (claim["status"].get("allocatedResources") or {}).get("storage") or "0"
+        order, resize_status = compare(size, allocated), stage_of(claim)
+        is_unchanged = order == 0
+        is_lowered_too_early = order < 0 and resize_status != "NodeResizeInfeasible"
+        if resize_status and (is_unchanged or is_lowered_too_early):
             return allocated
         pending = with_stage(with_resize_pending(claim, self.clock.now()), "NodeResizePending")
         status = pending["status"] | {"allocatedResources": {"storage": size}}
@@ -130,10 +150,12 @@ class LocalPathProvisioner(Controller):
         """Create the volume for a claim of one of our classes, or record an event that says why that fails."""
         storage_class = self.classes.get(ObjectKey("", class_of(claim)))
         if storage_class is None and class_of(claim) == local_path.FORMER_CLASS:
+            # Claims of the first releases name this class, so it is created on demand. That requeues the claim.
             await self.writes.create(STORAGE_CLASS, local_path.storage_class(local_path.FORMER_CLASS, is_default=False))
             return None
         if storage_class is None or storage_class.get("provisioner") != local_path.PROVISIONER:
             return None
+        # `why` is the first reason against provisioning. Each further check runs only while it is empty.
         why = unsupported(claim, storage_class)
         node = self._node_for(claim, storage_class)
         must_choose_node = not waits_for_consumer(storage_class) and storage_class.get("allowedTopologies")
@@ -144,13 +166,14 @@ class LocalPathProvisioner(Controller):
             source, why = self._source(claim)
         first_machine = self.context.settings.node_names
         if not why and source and node and not share_machine(name_of(node), local_path.node_of(source), first_machine):
-            # The scheduler notices that the volume is not on its node, and places the pod again.
+            # A copy can be made only on the source's machine. The scheduler notices that the volume is not on the node
+            # that it chose, and places the pod again.
             node = self.nodes.get(ObjectKey("", local_path.node_of(source)))
             why = "" if node else f"node {local_path.node_of(source)}, which has the dataSource, is not in the cluster"
         if why:
             message = f'failed to provision volume with StorageClass "{name_of(storage_class)}": {why}'
             self.events.event(claim, "Warning", "ProvisioningFailed", message)
-            return REMINDED_S
+            return REMINDED_S  # repeats the event before the API server expires it
         if node is not None:
             await self._create(claim, storage_class, node, source)
         return None
@@ -159,7 +182,7 @@ class LocalPathProvisioner(Controller):
         settings, nodes = self.context.settings, self.nodes.list()
         volume = make_volume(claim, storage_class, node, settings.volumes_dir, nodes, source, settings.node_names)
         if self.volumes.get(key_of(volume)) is not None:
-            return
+            return  # an earlier reconciliation created it, and the claim is not bound to it yet
         await self.writes.create(PERSISTENT_VOLUME, volume)
         message = f"Successfully provisioned volume {name_of(volume)}"
         self.events.event(claim, "Normal", "ProvisioningSucceeded", message)
@@ -171,6 +194,10 @@ class LocalPathProvisioner(Controller):
             self.events.event(claim, "Warning", "VolumeTypeIgnored", message)
 
     def _node_for(self, claim: Object, storage_class: Object) -> Object | None:
+        """Return the node for the claim's volume: the one that the scheduler selected, or else the first allowed.
+
+        Returns None if there is no such node, or if the class waits for the scheduler's choice.
+        """
         chosen = selected_node(claim)
         if chosen:
             return self.nodes.get(ObjectKey("", chosen))
@@ -179,37 +206,53 @@ class LocalPathProvisioner(Controller):
         return min((node for node in self.nodes.list() if _is_allowed(node, storage_class)), key=name_of, default=None)
 
     async def _reclaim(self, volume: Object) -> None:
-        """Delete a released volume whose data is not kept, and let one go whose node can no longer clean up."""
+        """Delete a released volume with the policy Delete, or finish a deletion that no kubelet will finish."""
         if not local_path.is_local_path(volume):
             return
-        released = status_of(volume).get("phase") == "Released"
-        if released and not is_deleting(volume) and local_path.removes_data(volume):
-            if not self.catalog.is_being_copied(volume) and not self.catalog.awaits_snapshot(volume):
+        is_released = status_of(volume).get("phase") == "Released"
+        if is_released and not is_deleting(volume) and local_path.removes_data(volume):
+            is_data_needed = self.catalog.is_being_copied(volume) or self.catalog.awaits_snapshot(volume)
+            if not is_data_needed:
                 await self.writes.delete(PERSISTENT_VOLUME, volume)
-        elif local_path.awaits_cleanup(volume, local_path.node_of(volume)) and not self._has_agent(volume):
+            return
+        # The kubelet removes the directory and then the last finalizer. Without a kubelet, that would stay forever.
+        has_only_cleanup_finalizer = local_path.awaits_cleanup(volume, local_path.node_of(volume))
+        if has_only_cleanup_finalizer and not self._has_kubelet(volume):
             meta = {"finalizers": None, "resourceVersion": volume["metadata"]["resourceVersion"]}
             await self.writes.patch(PERSISTENT_VOLUME, volume, {"metadata": meta})
 
-    def _has_agent(self, volume: Object) -> bool:
-        """Whether a node will remove the volume's directory."""
+    def _has_kubelet(self, volume: Object) -> bool:
+        """Whether the volume's node exists and is not simulated, so that its kubelet can remove the directory."""
         node = self.nodes.get(ObjectKey("", local_path.node_of(volume)))
         return node is not None and SIMULATED not in labels_of(node)
 
 
 def _is_allowed(node: Object, storage_class: Object) -> bool:
-    """The scheduler checks the topologies itself for a class that waits for its consumer."""
-    terms = [term.get("matchLabelExpressions") or () for term in storage_class.get("allowedTopologies") or ()]
+    """Whether the node matches one of the class's `allowedTopologies`. A class without any allows every node."""
+    terms = storage_class.get("allowedTopologies")
+    if not terms:
+        return True
     labels = labels_of(node)
-    return not terms or any(term and all(labels.get(each["key"]) in each["values"] for each in term) for term in terms)
+    for term in terms:
+        requirements = term.get("matchLabelExpressions")
+        # A term without requirements matches no node.
+        if requirements and all(labels.get(each["key"]) in each["values"] for each in requirements):
+            return True
+    return False
 
 
 def _claim_key(claim: Object) -> list[ObjectKey]:
-    return [key_of(claim)] if not claim["spec"].get("volumeName") or any(ignored(claim)) or _is_expanding(claim) else []
+    """Return the claim's key if it may need a volume, a warning about ignored fields, or an expansion."""
+    is_unbound = not claim["spec"].get("volumeName")
+    return [key_of(claim)] if is_unbound or any(ignored(claim)) or _is_expanding(claim) else []
 
 
 def _is_expanding(claim: Object) -> bool:
-    size = (status_of(claim).get("capacity") or {}).get("storage")
-    return bool(size) and compare(requested(claim), size or "0") > 0
+    """Whether the claim requests more storage than the capacity in its status."""
+    capacity = (status_of(claim).get("capacity") or {}).get("storage")
+    if not capacity:
+        return False
+    return compare(requested(claim), capacity) > 0
 
 
 def _host_of(volume: Object) -> list[str]:
@@ -217,6 +260,9 @@ def _host_of(volume: Object) -> list[str]:
 
 
 def _volume_key(volume: Object) -> list[ObjectKey]:
-    """The volume itself, and the one that it is being cloned from, which is named like its directory."""
-    names = [name_of(volume), *(path.rpartition("/")[2] for path in local_path.being_cloned(volume))]
-    return [ObjectKey(VOLUMES, name) for name in names] if local_path.is_local_path(volume) else []
+    """Return the keys of a volume and, while it is being cloned, of its source, whose deletion waits for it."""
+    if not local_path.is_local_path(volume):
+        return []
+    # The last segment of a volume's path is the volume's name.
+    sources = [path.rpartition("/")[2] for path in local_path.being_cloned(volume)]
+    return [ObjectKey(VOLUMES, name) for name in (name_of(volume), *sources)]

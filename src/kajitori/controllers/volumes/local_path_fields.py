@@ -36,7 +36,8 @@ def unsupported(claim: Object, storage_class: Object | None = None) -> str:
         return "a directory cannot be a block device: use volumeMode Filesystem"
     source = source_of(claim)
     is_claim = not source.get("apiGroup") and source.get("kind") == "PersistentVolumeClaim"
-    if source and (not (is_claim or snapshots.names_snapshot(source)) or source.get("namespace")):
+    is_supported_source = (is_claim or snapshots.names_snapshot(source)) and not source.get("namespace")
+    if source and not is_supported_source:
         why = "use a PersistentVolumeClaim or VolumeSnapshot in the same namespace, or a class of a CSI driver"
         return f"claim.spec.dataSourceRef of kind {source['kind']} is not supported: {why}"
     for key, value in ((storage_class or {}).get("parameters") or {}).items():
@@ -61,7 +62,14 @@ def unfit_source(claim: Object, volume: Object | None) -> str:
 
 
 def _rejected(place: str, fields: Object, table: Mapping[str, str]) -> str:
-    return next((f"{place}{name} is not supported: {why}" for name, why in table.items() if fields.get(name)), "")
+    """Return a message about the first field of `table` that is set in `fields`; empty if none is.
+
+    `table` maps each unsupported field to its advice, and `place` precedes the field's name in the message.
+    """
+    for name, advice in table.items():
+        if fields.get(name):
+            return f"{place}{name} is not supported: {advice}"
+    return ""
 
 
 def ignored(claim: Object) -> Iterator[tuple[str, str]]:

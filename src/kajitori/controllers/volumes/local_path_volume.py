@@ -14,7 +14,11 @@ SIZED_MIN = "16Mi"
 
 
 def share_machine(one: str, other: str, chosen_names: Collection[str]) -> bool:
-    """Whether two nodes, by name, see the same directories. Only the first machine has several nodes."""
+    """Whether the nodes named `one` and `other` are on the same machine, and so see the same directories.
+
+    Only the cluster's first machine can have several nodes. `chosen_names` are the names that `up --node-name` gave to
+    them.
+    """
     return one == other or all(is_of_first_machine(name, chosen_names) for name in (one, other))
 
 
@@ -27,12 +31,19 @@ def make_volume(
     source: Object | None = None,
     chosen_names: Collection[str] = (),
 ) -> Object:
-    """`nodes` are all nodes of the cluster; `source` is the volume to clone."""
+    """Return the PersistentVolume for a claim: a directory on `node`, reserved for that claim.
+
+    The directory is in `volumes_dir`, unless the node names another place. `source` is the volume to clone, if any.
+    `nodes` are all nodes of the cluster and `chosen_names` those of `up --node-name`; they tell which other nodes share
+    the machine.
+    """
     name, size = f"pvc-{uid_of(claim)}", requested(claim)
     annotations = _annotations(node, source)
     if local_path.enforces_size(storage_class):
         annotations[local_path.SIZED_ANNOTATION] = "true"
         size = max(size, SIZED_MIN, key=quantity.value)
+    path = local_path.directory(_directory_of(node) or volumes_dir, name)
+    node_requirement = _node_requirement(claim, node, nodes, chosen_names)
     return {
         "apiVersion": "v1",
         "kind": "PersistentVolume",
@@ -47,10 +58,8 @@ def make_volume(
             "persistentVolumeReclaimPolicy": storage_class.get("reclaimPolicy") or "Delete",
             "storageClassName": name_of(storage_class),
             "volumeMode": "Filesystem",
-            **_source(storage_class, node, local_path.directory(_directory_of(node) or volumes_dir, name)),
-            "nodeAffinity": {
-                "required": {"nodeSelectorTerms": [{"matchExpressions": [_nodes(claim, node, nodes, chosen_names)]}]}
-            },
+            **_volume_source(storage_class, node, path),
+            "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [node_requirement]}]}},
             "claimRef": {
                 "apiVersion": "v1",
                 "kind": "PersistentVolumeClaim",
@@ -62,8 +71,12 @@ def make_volume(
     }
 
 
-def _source(storage_class: Object, node: Object, path: str) -> Object:
-    """The field that names the directory. Other kubelets do not know our annotations, and create only a hostPath."""
+def _volume_source(storage_class: Object, node: Object, path: str) -> Object:
+    """Return the field `local` or `hostPath` of the volume's spec, which points to the directory `path`.
+
+    A class can ask for `local`, but gets it only on Kajitori's nodes. Another kubelet would not create the directory,
+    except for a hostPath of the type DirectoryOrCreate.
+    """
     is_our_node = bool(_directory_of(node)) or SIMULATED in labels_of(node)
     if local_path.volume_type(storage_class) == local_path.LOCAL and is_our_node:
         return {local_path.LOCAL: {"path": path}}
@@ -71,7 +84,10 @@ def _source(storage_class: Object, node: Object, path: str) -> Object:
 
 
 def _directory_of(node: Object) -> str:
-    """Nodes of earlier releases name none."""
+    """Return the directory for volumes that the node names in an annotation.
+
+    The result is empty if the path is relative or contains "..", or if the node names none, as in earlier releases.
+    """
     path = annotations_of(node).get(VOLUMES_DIR, "")
     return path if path.startswith("/") and ".." not in path.split("/") else ""
 
@@ -79,6 +95,7 @@ def _directory_of(node: Object) -> str:
 def snapshot_volume(name: str, source: Object, node: Object, snapshot: ObjectKey, *, is_consistent: bool) -> Object:
     """The volume that holds a snapshot of `source`, as a plain directory beside it."""
     consistency = local_path.CONSISTENT if is_consistent else "unchecked"
+    volumes_dir = local_path.path_of(source).rpartition("/")[0]
     return {
         "apiVersion": "v1",
         "kind": "PersistentVolume",
@@ -91,30 +108,41 @@ def snapshot_volume(name: str, source: Object, node: Object, snapshot: ObjectKey
             "capacity": source["spec"]["capacity"],
             "accessModes": ["ReadOnlyMany"],
             "persistentVolumeReclaimPolicy": "Delete",
-            "hostPath": {"path": local_path.directory(local_path.path_of(source).rpartition("/")[0], name)},
+            "hostPath": {"path": local_path.directory(volumes_dir, name)},
             "nodeAffinity": source["spec"].get("nodeAffinity"),
+            # No claim can have a name with a colon, so none can bind this volume.
             "claimRef": {"namespace": snapshot.namespace, "name": f"snapshot:{snapshot.name}"},
         },
     }
 
 
 def _annotations(node: Object, source: Object | None) -> dict[str, str]:
-    """A simulated node has no directories to create."""
-    found = {local_path.PROVISIONED_BY_ANNOTATION: local_path.PROVISIONER, local_path.NODE_ANNOTATION: name_of(node)}
-    if SIMULATED not in labels_of(node):
-        found[local_path.NEW_ANNOTATION] = "true"
+    """Return the annotations that tell `node` to create a volume's directory, as a copy of `source` if given."""
+    annotations = {
+        local_path.PROVISIONED_BY_ANNOTATION: local_path.PROVISIONER,
+        local_path.NODE_ANNOTATION: name_of(node),
+    }
+    if SIMULATED not in labels_of(node):  # a simulated node creates no directories
+        annotations[local_path.NEW_ANNOTATION] = "true"
     if source is not None:
-        found[local_path.SOURCE_ANNOTATION] = local_path.path_of(source)
+        annotations[local_path.SOURCE_ANNOTATION] = local_path.path_of(source)
         if local_path.is_sized(source):
-            found[local_path.SIZED_SOURCE_ANNOTATION] = "true"
-    return found
+            annotations[local_path.SIZED_SOURCE_ANNOTATION] = "true"
+    return annotations
 
 
-def _nodes(claim: Object, node: Object, nodes: Iterable[Object], chosen_names: Collection[str]) -> Object:
-    """The requirement for the nodes that can use the volume. Simulated nodes count as one machine."""
+def _node_requirement(claim: Object, node: Object, nodes: Iterable[Object], chosen_names: Collection[str]) -> Object:
+    """Return the node affinity requirement that selects the nodes whose pods can use a volume on `node`.
+
+    That is `node` alone, unless the claim is ReadWriteMany or ReadOnlyMany. Then it is all `nodes` on the same machine,
+    because they see the same directory.
+    """
+    allowed = [node]
     is_shared = not local_path.SHARED_MODES.isdisjoint(modes_of(claim))
-    if is_shared and SIMULATED in labels_of(node):
-        return {"key": SIMULATED, "operator": "Exists"}
-    peers = [each for each in nodes if share_machine(name_of(each), name_of(node), chosen_names)] if is_shared else []
-    hostnames = {labels_of(each).get(LABEL_HOSTNAME, name_of(each)) for each in (node, *peers)}
+    if is_shared:
+        if SIMULATED in labels_of(node):
+            # All simulated nodes count as one machine.
+            return {"key": SIMULATED, "operator": "Exists"}
+        allowed += [each for each in nodes if share_machine(name_of(each), name_of(node), chosen_names)]
+    hostnames = {labels_of(each).get(LABEL_HOSTNAME, name_of(each)) for each in allowed}
     return {"key": LABEL_HOSTNAME, "operator": "In", "values": sorted(hostnames)}

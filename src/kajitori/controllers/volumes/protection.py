@@ -84,9 +84,10 @@ class ClaimProtection(Protection):
         )
 
     async def reconcile(self, key: ObjectKey) -> float | None:
-        claim = self.context.get(self.resource, key) if enabled("PersistentVolumeClaimUnusedSinceTime") else None
-        if claim is not None and not is_deleting(claim) and self.finalizer in claim["metadata"].get("finalizers", ()):
-            await self._report_use(claim)
+        if enabled("PersistentVolumeClaimUnusedSinceTime"):
+            claim = self.context.get(self.resource, key)
+            if claim and not is_deleting(claim) and self.finalizer in claim["metadata"].get("finalizers", ()):
+                await self._report_use(claim)
         return await super().reconcile(key)
 
     def in_use(self, obj: Object) -> bool:
@@ -98,6 +99,7 @@ class ClaimProtection(Protection):
         return [pod for pod in users if not is_terminal(pod)]
 
     async def _report_use(self, claim: Object) -> None:
+        """Set the claim's condition Unused, according to whether a pod that has not ended refers to it."""
         status = status_of(claim)
         conditions = [dict(each) for each in status.get("conditions") or ()]
         if set_condition(conditions, _USED if self._users(claim) else _UNUSED, timestamp(self.clock.now())):

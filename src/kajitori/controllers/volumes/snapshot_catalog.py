@@ -54,6 +54,10 @@ class SnapshotCatalog:
         return () if informer is None else list(informer.list())
 
     def find(self, kind: Resource, index: Index, value: str) -> Sequence[Object]:
+        """Return the objects of a kind for which the function `index` returns `value`; none before it is listed.
+
+        The index is added at its first use, because the kind's informer exists only once discovery has found the kind.
+        """
         informer = self._informer(kind)
         if informer is None:
             return ()
@@ -78,9 +82,11 @@ class SnapshotCatalog:
         return not is_deleting(snapshot) or (snapshots.is_ready(snapshot) and any(self.restoring(key_of(snapshot))))
 
     def is_being_copied(self, volume: Object) -> bool:
+        """Whether the volume's directory has yet to be copied into another volume, a clone or a snapshot."""
         return bool(self.volumes.by_index(BY_SOURCE, local_path.path_of(volume)))
 
     def awaits_snapshot(self, volume: Object) -> bool:
+        """Whether a VolumeSnapshotContent of this volume is not ready yet."""
         return bool(self.find(SNAPSHOT_CONTENT, _unfinished_source, name_of(volume)))
 
     def data_for(self, claim: Object) -> tuple[Object | None, str]:
@@ -113,6 +119,7 @@ def restored_by(claim: Object) -> list[ObjectKey]:
 
 
 def _unfinished_source(content: Object) -> list[str]:
+    """Return the name of the volume that a content copies, as an index value, until the content is ready."""
     source = content["spec"]["source"].get("volumeHandle")
     return [source] if source and not snapshots.is_ready(content) else []
 

@@ -188,6 +188,7 @@ class VolumeController(Controller):
 
 
 def _recycled(pod: Object) -> list[ObjectKey]:
+    """Return the key of the volume that a recycler pod wipes; none for any other pod."""
     is_ours = namespace_of(pod) == RECYCLER_NAMESPACE and name_of(pod).startswith(RECYCLER_PREFIX)
     return [ObjectKey("", name_of(pod).removeprefix(RECYCLER_PREFIX))] if is_ours else []
 
