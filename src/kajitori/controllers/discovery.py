@@ -66,7 +66,7 @@ class DiscoveryController(Controller):
         return RETRY.delay_s(self._incomplete) if self._incomplete else None
 
     def _is_any_missing(self, definitions: Iterable[Object]) -> bool:
-        """Whether one of these CRDs is established, but its kind is not in discovery."""
+        """Whether one of these CRDs is established and not being deleted, but its kind is not in discovery."""
         established = (each for each in definitions if condition_is(each, "Established") and not is_deleting(each))
         return not all(map(self._is_served, established))
 

@@ -171,7 +171,7 @@ class LoadBalancerController(Controller):
         self.config_maps = context.informer(CONFIG_MAP)
         self.events = context.recorder(self.name)
         self._control_plane_nodes = context.settings.control_plane_nodes
-        """The names of the nodes that run on the control plane's machine."""
+        """The name of the first node of the control plane's machine, which identifies that machine."""
         self._control_plane_ports = context.settings.machine_ports
         """Maps the ports that the cluster's own components use on that machine to the name of the component."""
         self._reported: dict[ObjectKey, str] = {}

@@ -50,7 +50,7 @@ class Settings:
     removes_host_paths: bool = False
     """Whether a released hand-made hostPath volume with the policy Delete loses its directory (below /tmp) here."""
     control_plane_nodes: tuple[str, ...] = ()
-    """The nodes on the control plane's own machine."""
+    """The name of the first node of the control plane's machine, which identifies that machine."""
     virtual_ip: str = field(default="", kw_only=True)
     node_names: tuple[str, ...] = field(default=(), kw_only=True)
     """The names that the user chose for the first machine's nodes."""
