@@ -234,7 +234,7 @@ class _Round:
     status: Object = field(init=False)
 
     def __post_init__(self) -> None:
-        """Begin the new status with the old counts, time and conditions, which stay if this reconciliation ends early."""
+        """Begin the new status with the old counts, time and conditions, which stay after an early return."""
         old = status_of(self.autoscaler)
         self.status = {key: old[key] for key in ("currentReplicas", "lastScaleTime") if key in old}
         self.status |= {
