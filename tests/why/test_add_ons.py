@@ -55,6 +55,20 @@ def test_another_watcher_comes_after_the_writer_if_it_is_not_ready():
     assert followed(objects) == ["operator", "admission"]
 
 
+@pytest.mark.parametrize(
+    ("condition", "causes"),
+    [
+        ({"type": "ComparisonError"}, ["its condition ComparisonError is True: no such path"]),
+        ({"type": "ComparisonError", "status": "False"}, []),
+        ({"type": "OrphanedResourceWarning"}, []),
+    ],
+)
+def test_a_condition_without_a_status_holds(condition, causes):
+    database = custom("Database.example.com", "main")
+    database["status"] = {"conditions": [condition | {"message": "no such path"}]}
+    assert [each.message for each in explain([database], "database/main").root_causes()] == causes
+
+
 def failing_api(group, name):
     spec = f"spec: {{group: {group}, version: v1, service: {{namespace: default, name: {name}, port: 80}}}}"
     api = doc("APIService", f"v1.{group}", spec) | {"status": conditions("Available=False=MissingEndpoints")}

@@ -179,6 +179,7 @@ async def test_the_owner_is_named_with_the_field_to_change():
         ({"labels": {"kustomize.toolkit.fluxcd.io/name": "a"}}, "Flux Kustomization n/a"),
         ({"annotations": {"argocd.argoproj.io/tracking-id": "a:apps/Deployment:n/web"}}, "Argo CD Application a"),
         ({"managedFields": [{"manager": "argocd-controller"}]}, "Argo CD Application"),
+        ({"managedFields": [{"manager": "argocd-application-controller", "fieldsV1": {"f:status": {}}}]}, ""),
         ({"ownerReferences": [{"kind": "Database", "name": "a", "controller": True}]}, "Database a"),
     ],
 )

@@ -96,6 +96,7 @@ def _of_condition(obj: Object, condition: Object, now_s: float, *, is_up: bool) 
     """With `is_up`, the object reports that it works, so another condition may be about an optional feature."""
     kind, value, reason = (str(condition.get(name) or "") for name in ("type", "status", "reason"))
     if _BAD.search(kind):
+        value = value or "True"  # some operators give a condition no status, and list it only while it holds
         is_bad = value == "True"
     else:
         is_unmet = _GOOD.search(kind) and value != "True"

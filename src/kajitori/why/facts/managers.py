@@ -23,7 +23,8 @@ def manager_of(obj: Object) -> str:
     for kind, prefix in _FLUX.items():
         if name := labels.get(f"{prefix}name"):
             return f"Flux {kind} {labels.get(f'{prefix}namespace', namespace_of(obj))}/{name}"
-    writers = {each.get("manager") for each in obj["metadata"].get("managedFields") or ()}
+    # A tool writes the status of its own objects, such as an Application, but does not revert their spec.
+    writers = {each.get("manager") for each in obj["metadata"].get("managedFields") or ()} - status_managers(obj)
     instance = labels.get(well_known.LABEL_APP_INSTANCE, "")
     tracked = annotations.get(well_known.ANNOTATION_ARGO_CD_TRACKING, "").partition(":")[0]
     if (application := tracked or labels.get(well_known.LABEL_ARGO_CD_INSTANCE)) or writers & _ARGO_CD:
@@ -36,3 +37,9 @@ def manager_of(obj: Object) -> str:
     if tool.lower() == "helm":
         return f"Helm release {instance}".rstrip()
     return next((name for writer, name in _FIELD_MANAGERS.items() if writer in writers), "")
+
+
+def status_managers(obj: Object) -> set[str]:
+    """The field managers of the status. By default, a client's field manager is the name of its program."""
+    writes = obj["metadata"].get("managedFields") or ()
+    return {each.get("manager", "") for each in writes if "f:status" in (each.get("fieldsV1") or ())}

@@ -8,6 +8,7 @@ from kajitori.api.kinds import apps
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.resource import Resource
 from kajitori.why.explanation import Ref
+from kajitori.why.facts.managers import status_managers
 from kajitori.why.facts.rbac import Request, mismatches, role_of, visible_bindings
 from kajitori.why.facts.status import summary_of
 from kajitori.why.repairs import template_of
@@ -28,7 +29,7 @@ async def operators_of(obj: Object, view: View) -> list[Object]:
                 workloads = await _workloads_of(namespace, account, view)
                 watchers += workloads
                 permitted += workloads if any(_writes_status(rule, resource) for rule in rules) else []
-    managers = _status_managers(obj)
+    managers = status_managers(obj)
     # The components of one project often share a ServiceAccount, so the name of the writer says more.
     writers = [each for each in permitted or watchers if managers & _program_names(each)] or permitted or watchers
     return [*writers, *(each for each in watchers if each not in writers and not _is_ready(each))]
@@ -68,12 +69,6 @@ def _watches(rule: Object, resource: Resource) -> bool:
 def _writes_status(rule: Object, resource: Resource) -> bool:
     requests = (Request("", verb, resource.group, f"{resource.plural}/status") for verb in ("update", "patch"))
     return any(not any(mismatches(rule, request)) for request in requests)
-
-
-def _status_managers(obj: Object) -> set[str]:
-    """The field managers of the status. By default, a client's field manager is the name of its program."""
-    writes = obj["metadata"].get("managedFields") or ()
-    return {each.get("manager", "") for each in writes if "f:status" in (each.get("fieldsV1") or ())}
 
 
 def _program_names(workload: Object) -> set[str]:
