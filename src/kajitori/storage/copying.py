@@ -70,7 +70,7 @@ async def copy_to_sqlite(source: Storage, path: Path) -> int:
             with connection:
                 async for page in _pages(source, revision):
                     # Each row of the history needs a revision of its own. They continue after the source's newest.
-                    rows = [(revision + count + n, record) for n, record in enumerate(page, 1)]
+                    rows = list(enumerate(page, start=revision + count + 1))
                     connection.executemany(
                         _HISTORY,
                         ((at, r.key, min(r.created, at), r.value, checksum(at, r.key, r.value)) for at, r in rows),

@@ -91,7 +91,7 @@ class EtcdStorage:
         begin = self._key(max(prefix, start) or _SLASH)
         response = await self._range(pb.RangeRequest(key=begin, range_end=self._end(prefix), limit=limit), at)
         records = tuple(self._record(kv) for kv in response.kvs)
-        revision = at or response.header.revision + await self.offset()
+        revision = at if at != LATEST else response.header.revision + await self.offset()
         return Page(records, revision, response.more, response.count - len(records))
 
     async def commit(self, change: Change, expect: Revision | None = None) -> Revision:
@@ -172,7 +172,9 @@ class EtcdStorage:
     async def _ask_revision(self) -> Revision:
         """Read the revision of our newest change from etcd."""
         response = await self._range(pb.RangeRequest(key=self._revision_key), LATEST, SOON_S)
-        return int(response.kvs[0].mod_revision if response.kvs else response.header.revision) + await self.offset()
+        # The revision key is missing in a new store, and after a deletion in a full etcd.
+        etcd_revision = response.kvs[0].mod_revision if response.kvs else response.header.revision
+        return int(etcd_revision) + await self.offset()
 
     def known_revision(self) -> None:
         """Return None: other servers write too, so only etcd knows the newest revision."""
@@ -202,7 +204,8 @@ class EtcdStorage:
         key = f"{self._prefix}.turn.{task}".encode()
         last_run = await self._range(pb.RangeRequest(key=key))
         last = last_run.kvs[0].mod_revision if last_run.kvs else ABSENT
-        if last and last + await self.offset() > since:
+        has_run_since = last != ABSENT and last + await self.offset() > since
+        if has_run_since:
             return False
         put = pb.RequestOp(request_put=pb.PutRequest(key=key))
         request = pb.TxnRequest(compare=[_is_at(key, last)], success=[put])
@@ -264,6 +267,7 @@ class EtcdStorage:
         return Record(self._name(kv), kv.value, kv.create_revision + offset, kv.mod_revision + offset)
 
     def _name(self, kv: pb.KeyValue) -> Key:
+        """The store's key for a key of etcd, which is the same without the store's prefix."""
         return kv.key.decode()[len(self._prefix) :]
 
     def _event(self, event: pb.WatchEvent) -> Event:
@@ -276,6 +280,7 @@ class EtcdStorage:
         deleted = event.type == pb.WatchEvent.DELETE
         previous = self._record(event.prev_kv) if event.HasField("prev_kv") else None
         is_creation = not deleted and kv.create_revision == kv.mod_revision
+        # etcd omits the previous record if it has been compacted.
         if previous is None and not is_creation:
             raise Compacted(revision - 1, revision)
         return Event(self._name(kv), revision, None if deleted else self._record(kv), previous)
@@ -324,11 +329,13 @@ class EtcdStorage:
                 for changes in transactions:
                     events = [self._event(each) for each in changes if each.kv.key.startswith(wanted_prefix)]
                     # A transaction of `commit` changes one object, and then writes the note to the revision key.
-                    if events and (last_write := changes[-1].kv).key == self._revision_key:
+                    last_write = changes[-1].kv
+                    if events and last_write.key == self._revision_key:
                         events[0].note = note_in(last_write.value)
                     yield _revision_of(changes[0]) + self._known_offset, events
                 if is_live and transactions and not response.fragment:
                     lag = self.calls.newest - _revision_of(transactions[0][0])
+                    # etcd puts several revisions into one message only for a watch that is catching up.
                     is_backlog = len(transactions) > 1
                     if lag > (LARGE_BACKLOG_REVISIONS if is_backlog else LAG_REVISIONS_MAX):
                         raise _FellBehind

@@ -100,9 +100,8 @@ class Calls:
         await self._wait_for_failover()
         if self.closed is not None:
             raise self.closed
-        reply = await self.translated(
-            self.members.call(f"/etcdserverpb.{method}", request, response, timeout_s), getattr(request, "revision", 0)
-        )
+        call = self.members.call(f"/etcdserverpb.{method}", request, response, timeout_s)
+        reply = await self.translated(call, at=getattr(request, "revision", LATEST))
         self.newest = max(self.newest, reply.header.revision)  # type: ignore[attr-defined]
         return reply
 
@@ -134,7 +133,8 @@ class Calls:
         """
         tries = 1
         while isinstance(last, OutcomeUnknown) or tries < len(self.members.all):
-            tries, timeout_s = tries + 1, 2 * timeout_s
+            tries += 1
+            timeout_s *= 2
             try:
                 return await self.send(method, request, response, timeout_s)
             except Unavailable as error:
@@ -191,13 +191,14 @@ class Calls:
 
     def unreachable(self, member: str, reason: str) -> Unavailable:
         """The error for a member that did not respond: OutcomeUnknown, unless the request was surely not applied."""
-        sent = not any(words in reason for words in _NOT_SENT)
+        may_be_applied = not any(words in reason for words in _NOT_SENT)
         remedy = "check that etcd has a quorum and is reachable"
         if "SSL" in reason.upper():
             remedy = "check its address and --etcd-cafile, --etcd-certfile and --etcd-keyfile"
         elif not self.members.secured:
             remedy += ", and whether they require TLS (--etcd-cafile)"
-        return (OutcomeUnknown if sent else Unavailable)(f"etcd {member}: {reason}: {remedy}")
+        message = f"etcd {member}: {reason}: {remedy}"
+        return OutcomeUnknown(message) if may_be_applied else Unavailable(message)
 
     # members
 
@@ -238,7 +239,10 @@ class Calls:
         self._move_streams(lost)
 
     def _move_streams(self, member: str) -> None:
-        """End the streams to a member, and begin to wait for the first member to respond again."""
+        """Cancel the watch streams to a lost member, so that their readers reconnect to the chosen one.
+
+        This also starts the task that switches back to the first (preferred) member once it responds.
+        """
         for stream, stream_member in tuple(self._streams.items()):
             if stream_member == member:
                 self._move(stream)
@@ -304,7 +308,7 @@ class Calls:
             call.cancel()
 
     async def _until_closed(self, step: Awaitable[T]) -> T:
-        """Await something that `close` may cancel."""
+        """Await one read or write of a watch stream, as a task that `close` can find and cancel."""
         wait = asyncio.ensure_future(step)
         self._waits.add(wait)
         try:

@@ -57,7 +57,8 @@ class EtcdAddress:
         rest, _, query = rest.partition("?")
         hosts, _, path = rest.partition("/")
         members = tuple(member for member in hosts.split(",") if member)
-        if scheme != "etcd" or not members or not all(m.rpartition(":")[2].isdigit() for m in members):
+        all_have_ports = all(member.rpartition(":")[2].isdigit() for member in members)
+        if scheme != "etcd" or not members or not all_have_ports:
             raise CannotOpen(f"store {url!r}: not an etcd address; use etcd://host:port,host:port")
         settings = {name: values[-1] for name, values in parse_qs(query).items()}
         if unknown := settings.keys() - {"ca", "cert", "key", "keepalive"}:
@@ -114,9 +115,13 @@ class Members:
         self._chosen = 0
 
     def know(self, members: Sequence[str]) -> None:
-        """Update the list of members. The first one stays first."""
+        """Replace the list of member addresses. The preferred member stays first in it.
+
+        Requests keep going to the chosen member if it is still listed, and otherwise to the preferred one.
+        """
         chosen = self.chosen
-        self.all = (self.all[0], *(member for member in members if member != self.all[0]))
+        preferred = self.all[0]
+        self.all = (preferred, *(member for member in members if member != preferred))
         self._chosen = self.all.index(chosen) if chosen in self.all else 0
 
     def renewed(self) -> tuple[grpc.aio.Channel, ...]:

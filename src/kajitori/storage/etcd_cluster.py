@@ -126,7 +126,7 @@ class EtcdCluster:
         return bool(full)
 
     async def _change(self, verb: str, request: Any) -> tuple[Member, ...]:
-        """Call `Member<verb>`, and return the members that the response lists."""
+        """Call the method `Member<verb>` of etcd's cluster API, such as MemberList, and return the members."""
         response = await self._calls.ask(f"Cluster/Member{verb}", request, _READ_MEMBERS)
         return tuple(map(_member, response.members))
 

@@ -41,7 +41,8 @@ async def find_member(members: Members, clock: Clock, lost: str) -> str:
         finally:
             for each in requests:
                 each.cancel()
-        is_hopeless = timeout_s >= LAST_S and not responses.keys() - {lost}
+        other_responders = responses.keys() - {lost}
+        is_hopeless = timeout_s >= LAST_S and not other_responders
         if is_hopeless or clock.monotonic() >= until_s:
             return ""
         timeout_s = min(2 * timeout_s, LAST_S)
@@ -56,16 +57,15 @@ def choose(responses: dict[str, pb.StatusResponse], count: int, lost: str) -> st
     """
     responding_ids = {status.header.member_id for status in responses.values()}
     leaders = [status.leader for status in responses.values()]
-    usable = (
-        member
-        for member, status in responses.items()
-        if member != lost and not status.isLearner
-        if status.leader in responding_ids and 2 * leaders.count(status.leader) >= count
-    )
-    return next(usable, "")
+    for member, status in responses.items():
+        has_working_leader = status.leader in responding_ids and 2 * leaders.count(status.leader) >= count
+        if has_working_leader and member != lost and not status.isLearner:
+            return member
+    return ""
 
 
 async def _ask(members: Members, member: str, timeout_s: float) -> tuple[str, pb.StatusResponse | None]:
+    """Request a member's status. Returns its address with the status, or with None if it does not respond."""
     method, read = "/etcdserverpb.Maintenance/Status", pb.StatusResponse.FromString
     try:
         return member, await members.call_to(member, method, pb.StatusRequest(), read, timeout_s)

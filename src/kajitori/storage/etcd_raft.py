@@ -51,6 +51,7 @@ class RaftState:
 
 
 def _address(member: pb.Member) -> str:
+    """The `HOST:PORT` of a member's first client URL; "" if the member has not started yet."""
     return next((url.partition("://")[2] for url in member.clientURLs), "")
 
 
@@ -71,9 +72,11 @@ def document(members: Sequence[pb.Member], statuses: Sequence[pb.StatusResponse 
         items.append({**item, "leader": names.get(status.leader, ""), "term": status.raftTerm, **indexes})
     voters = [each for each in items if each["votes"]]
     needed = len(voters) // 2 + 1
+    # A leader that is cut off from the others may still name itself, but in an older term.
+    leaders = (each["name"] for each in items if each["leader"] == each["name"] and each["term"] == term)
     return {
         "members": sorted(items, key=lambda each: each["name"]),
-        "leader": next((e["name"] for e in items if e["leader"] == e["name"] and e["term"] == term), ""),
+        "leader": next(leaders, ""),
         "term": term,
         "needed": needed,
         "quorum": sum(each["responds"] for each in voters) >= needed,

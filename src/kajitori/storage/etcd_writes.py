@@ -137,21 +137,25 @@ class Writes:
         return attempt.committed_at != ABSENT
 
     async def _find_mark(self, attempt: _Attempt) -> None:
-        """Search the revision key's history for the attempt's mark, and set `attempt.committed_at` if it is there.
+        """Find out whether an attempt was committed, and if so set `attempt.committed_at`.
 
-        This writes nothing, so it also works when etcd is full.
+        Every committed attempt has written its unique ID (its mark) to the revision key, so this searches that key's
+        history. It writes nothing, and so also works when etcd is full.
         """
         last = await self.calls.range(pb.RangeRequest(key=self._mark_key))
         revision, since = last.header.revision, attempt.since
-        while not last.kvs and revision > since + 1:  # a deletion has removed the mark
+        # A deletion in a full etcd removes the revision key, so step back to a revision at which the key existed.
+        while not last.kvs and revision > since + 1:
             revision -= 1
             last = await self.calls.range(pb.RangeRequest(key=self._mark_key, revision=revision))
-        # `kvs` has at most one item: the newest mark. If that is another write's, search the earlier ones.
-        for newest in last.kvs:
-            if newest.value == attempt.mark:
-                attempt.committed_at = newest.mod_revision
-            while not attempt.committed_at and since < newest.mod_revision:
-                since = await self._scan_markers({attempt.mark: attempt}, since, newest.mod_revision)
+        if not last.kvs:
+            return
+        newest = last.kvs[0]
+        if newest.value == attempt.mark:
+            attempt.committed_at = newest.mod_revision
+        # If the newest mark is another write's, search the earlier ones.
+        while not attempt.committed_at and since < newest.mod_revision:
+            since = await self._scan_markers({attempt.mark: attempt}, since, newest.mod_revision)
 
     async def _delete_when_full(
         self, condition: pb.Compare, change: pb.RequestOp, key: bytes
@@ -167,7 +171,8 @@ class Writes:
         response = await self.calls.send("KV/Txn", transaction, pb.TxnResponse.FromString)
         if response.succeeded:
             return int(response.header.revision), None
-        return ABSENT, next(iter(response.responses[0].response_range.kvs), None)
+        at_key = response.responses[0].response_range.kvs
+        return ABSENT, at_key[0] if at_key else None
 
     def _transaction(
         self, condition: pb.Compare | None, change: pb.RequestOp, key: bytes, attempt: _Attempt

@@ -46,7 +46,9 @@ class EventLog:
         self._bytes = 0
         self._bytes_max = bytes_max
         self._delivered_revision = newest
+        """The revision of the last event that a watcher has received."""
         self._notes: dict[Revision, bytes] = {}
+        """The notes of events that left the ring before a watcher received them."""
         self._waiters: set[_Waiter] = set()
         self._closed: Unavailable | None = None
 
@@ -63,9 +65,14 @@ class EventLog:
         self._wake(event)
 
     def skip_to(self, revision: Revision) -> None:
-        """Jump to a revision without its events. Watchers read those from the backend's history."""
+        """Make `revision` the newest one, although the events up to it were never appended.
+
+        The ring is emptied, so watchers read the skipped events from the backend's history.
+        """
         self.forget(self.newest)
-        self.newest, self._oldest = revision, revision + 1
+        self.newest = revision
+        self._oldest = revision + 1
+        # Any skipped event may concern a sleeping watcher, so wake each one at the position that it already had.
         for waiter in self._waiters:
             if not waiter.woken.done():
                 waiter.woken.set_result(waiter.after)
@@ -76,7 +83,7 @@ class EventLog:
             self._drop_oldest()
 
     async def watch(self, prefix: Key, after: Revision) -> AsyncIterator[Event]:
-        """Every event of the prefix after the revision, without end."""
+        """Yield every event of keys with `prefix` after the revision `after`, and wait for new ones without end."""
         position = max(after, FIRST)
         while True:
             if self._closed is not None:
@@ -86,6 +93,7 @@ class EventLog:
             if is_behind_ring:
                 events, position = await self._older(prefix, position)
                 for event in events:
+                    # The history does not store the note that the writer attached to its change.
                     event.note = self._note_of(event)
                     self._delivered_revision = max(self._delivered_revision, event.revision)
                     yield event
@@ -95,7 +103,8 @@ class EventLog:
                 # No event up to the newest concerns this prefix, so those need not be searched again.
                 position = await self._wait(prefix, max(position, self.newest))
             else:
-                position = self._delivered_revision = next_event.revision
+                position = next_event.revision
+                self._delivered_revision = position
                 yield next_event
 
     async def history(self, prefix: Key, after: Revision, until: Revision, limit: int) -> list[Event]:
@@ -153,10 +162,10 @@ class EventLog:
             self._waiters.discard(waiter)
 
     def _wake(self, event: Event) -> None:
-        """Wake only the watchers that the event concerns: a store has a watcher for each kind, and most events concern
-        one."""
+        """Wake the watchers that wait for this event: those whose prefix matches and whose position is before it."""
         for waiter in self._waiters:
             if event.revision > waiter.after and event.key.startswith(waiter.prefix) and not waiter.woken.done():
+                # The watcher continues after the position that it gets, so this event is its next one.
                 waiter.woken.set_result(event.revision - 1)
 
     def _drop_oldest(self) -> None:
@@ -173,5 +182,6 @@ class EventLog:
 
 
 def _size(event: Event) -> int:
+    """The bytes that an event holds: its new value and its previous one."""
     record, previous = event.record, event.previous
     return (0 if record is None else len(record.value)) + (0 if previous is None else len(previous.value))

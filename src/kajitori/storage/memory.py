@@ -49,7 +49,8 @@ class MemoryStorage:
 
     def copy(self) -> "MemoryStorage":
         """Return an independent store with the current records at the same revisions, but without their history."""
-        present = (record for kept in self._versions.values() if (record := kept[-1][1]) is not None)
+        newest_versions = (versions[-1] for versions in self._versions.values())
+        present = (record for _, record in newest_versions if record is not None)
         return MemoryStorage(self._history_revisions, present, self.known_revision())
 
     async def read(self, key: Key, at: Revision = LATEST) -> Record | None:

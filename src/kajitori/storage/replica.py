@@ -68,7 +68,8 @@ class ReplicaStorage:
         # All commits of this event loop iteration go to the host in one call. The first one schedules it.
         if not self._rows:
             self._loop.call_soon(self._send_commits)
-        self._rows.append((change.key, change.value if isinstance(change, Put) else None, change.note, expect))
+        value = change.value if isinstance(change, Put) else None  # the host reads None as a deletion
+        self._rows.append((change.key, value, change.note, expect))
         result: asyncio.Future[Revision] = self._loop.create_future()
         self._waiting.append(result)
         return await result
@@ -122,10 +123,15 @@ class ReplicaStorage:
             self._log.append(event_of(row))
 
     async def _older(self, prefix: Key, after: Revision) -> tuple[Sequence[Event], Revision]:
-        """Fetch events that are not in the ring from the host; see `event_log.Older`."""
+        """Fetch a batch of events that are no longer in memory from the host, the process that has the store.
+
+        Returns the events, and the revision after which the next batch begins.
+        """
         until = self._log.newest
         events = await self.history(prefix, after, until, REPLAY_EVENTS)
-        return events, until if len(events) < REPLAY_EVENTS else events[-1].revision
+        # A batch below the limit has all events up to `until`.
+        continue_after = until if len(events) < REPLAY_EVENTS else events[-1].revision
+        return events, continue_after
 
     async def _call(self, name: str, *arguments: Any) -> Any:
         """Call the host, and return its result or raise its error."""

@@ -70,6 +70,7 @@ class ReplicaHost:
         self._followers.discard(link)
 
     async def _follow(self, link: Link) -> None:
+        """Subscribe a replica to the store's events."""
         self._followers.add(link)
         self._send_position(link)
 
@@ -135,6 +136,10 @@ class ReplicaHost:
             self._publish()
 
     async def _read(self, key: Key, at: Revision) -> Row | None:
+        """Read a record for a replica.
+
+        The record's revision is published first, so that no replica then reports an older one as the store's newest.
+        """
         record = await self._storage.read(key, at)
         self._announce(record.modified if record is not None else 0)
         return record_row(record)
@@ -145,6 +150,10 @@ class ReplicaHost:
         return [record_row(record) for record in page.records], page.revision, page.more, page.remaining
 
     async def _commit(self, rows: Sequence[Row]) -> list[Revision | Row]:
+        """Write a replica's batch of changes, and return the new revision or the encoded error of each.
+
+        A row whose value is None is a deletion.
+        """
         commits = [
             Commit(Delete(key, note) if value is None else Put(key, value, note), expect)
             for key, value, note, expect in rows

@@ -59,6 +59,7 @@ class SqliteStorage:
         self._loop = asyncio.get_running_loop()
         self._lock = FileLock(path)
         try:
+            # A large file is checked in the background, unless the last run has left a marker that it is damaged.
             was_damaged = suspicion(path).exists()
             checks_all_now = was_damaged or _size_bytes(path) <= sqlite_check.AT_ONCE_BYTES
             writer = open_writer(path, whole=checks_all_now)
@@ -98,11 +99,13 @@ class SqliteStorage:
         return cls(path, history_revisions, mark)
 
     async def read(self, key: Key, at: Revision = LATEST) -> Record | None:
+        # Only current records may be read while the integrity check of a large file is still running.
         if at not in (LATEST, self._log.newest):
             await self._wait_for_check()
         return await self._read(lambda: self._reader.read(key, at))
 
     async def scan(self, prefix: Key, start: Key = "", limit: int = 0, at: Revision = LATEST) -> Page:
+        # Only current records may be read while the integrity check of a large file is still running.
         if at not in (LATEST, self._log.newest):
             await self._wait_for_check()
         return await self._read(lambda: self._reader.scan(prefix, start, limit, at))
@@ -179,7 +182,8 @@ class SqliteStorage:
         self._reading.shutdown(wait=False)
         stopped = self._submit(Stop())
         # A writer that still waited for the background check must run once, or Stop would never get its response.
-        if self._writer.ident is None:
+        writer_has_started = self._writer.ident is not None
+        if not writer_has_started:
             self._submit_gathered()
             self._writer.start()
         await stopped
@@ -214,10 +218,12 @@ class SqliteStorage:
         return await self._loop.run_in_executor(self._reading, self._translated, query)
 
     def _translated(self, query: Callable[[], T]) -> T:
+        """Run a query, and raise SQLite's errors as Unavailable."""
         with unavailable(self._path):
             return query()
 
     async def _older(self, prefix: Key, after: Revision) -> tuple[Sequence[Event], Revision]:
+        """Read a batch of events that are no longer in memory from the file, with the revision to continue after."""
         await self._wait_for_check()
         return await self._read(lambda: self._reader.events(prefix, after))
 

@@ -18,7 +18,8 @@ def fault(connection: apsw.Connection, table: str = "") -> str:
     """
     # A number in place of a table checks the whole file, and stops after that many errors.
     scope = f'"{table}"' if table else "1"
-    report = str(next(iter(connection.execute(f"PRAGMA integrity_check({scope})")))[0])
+    first_row = next(iter(connection.execute(f"PRAGMA integrity_check({scope})")))
+    report = str(first_row[0])
     return "" if report == "ok" else report.splitlines()[-1]
 
 

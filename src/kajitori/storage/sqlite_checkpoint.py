@@ -52,6 +52,7 @@ class Checkpoints:
             _checkpoint(self._writer)
 
     def _copy_log(self) -> None:
+        """Copy the write-ahead log into the file. A further pass copies what was written during the one before."""
         for _ in range(PASSES):
             _checkpoint(self._beside)
 

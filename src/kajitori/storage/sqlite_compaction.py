@@ -58,6 +58,7 @@ class Compaction:
             self._connection.execute("PRAGMA synchronous = FULL")
 
     def _step(self) -> None:
+        """Delete the next batch of compacted rows, then return some surplus free pages to the file system."""
         if self._swept < self.oldest:
             self._sweep(min(self.oldest, self._swept + STEP_REVISIONS))
         surplus = self._connection.pragma("freelist_count") - FREE_PAGES_KEPT

@@ -176,7 +176,9 @@ def _check_format(path: Path, connection: apsw.Connection) -> None:
 
 
 def _check_structure(path: Path, connection: apsw.Connection, *, whole: bool) -> None:
-    for table in ("",) if whole else ("meta", "current"):
+    """Raise CannotOpen if SQLite finds damage in the `whole` file, or else in the tables `meta` and `current`."""
+    tables = ("",) if whole else ("meta", "current")  # "" checks the whole file
+    for table in tables:
         if damage := fault(connection, table):
             raise CannotOpen(damaged(path, damage))
 
@@ -199,6 +201,7 @@ def suspicion(path: Path) -> Path:
 
 
 def checksum(revision: Revision, key: Key, value: bytes | None) -> int:
+    """The CRC-32 of a row's key and value, seeded with the low 32 bits of its revision."""
     return zlib.crc32(value or b"", zlib.crc32(key.encode(), revision & 0xFFFFFFFF))
 
 

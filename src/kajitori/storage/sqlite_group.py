@@ -41,7 +41,9 @@ class GroupStatements:
     def current(self, keys: Sequence[Key]) -> dict[Key, Record]:
         """The records that exist at these keys, by key."""
         rows = _padded_size(len(keys))
-        result = self._connection.execute(_select(rows), (*keys, *(None,) * (rows - len(keys))))
+        # The prepared statement has a fixed number of parameters. The unused ones are NULL, which matches no key.
+        padding = (None,) * (rows - len(keys))
+        result = self._connection.execute(_select(rows), (*keys, *padding))
         return {row[0]: record_of(*row) for row in result}
 
     def store(self, events: Sequence[Event]) -> None:
@@ -68,6 +70,7 @@ def _padded_size(count: int) -> int:
 
 @lru_cache(maxsize=16)
 def _select(rows: int) -> str:
+    """The SQL statement that reads the current records of `rows` keys."""
     return (
         "SELECT h.key, h.value, h.created, h.revision, h.checksum "
         f"FROM current c JOIN history h ON h.revision = c.revision WHERE c.key IN ({', '.join(['?'] * rows)})"
@@ -76,6 +79,8 @@ def _select(rows: int) -> str:
 
 @lru_cache(maxsize=16)
 def _insert(rows: int) -> str:
+    """The SQL statement that inserts `rows` changes. It skips the padding rows, whose revision is NULL."""
+    # SQLite names the columns of a VALUES clause column1, column2 and so on.
     columns = ", ".join(f"column{number}" for number in range(1, _COLUMNS + 1))
     row = f"({', '.join(['?'] * _COLUMNS)})"
     return f"INSERT INTO incoming SELECT {columns} FROM (VALUES {', '.join([row] * rows)}) WHERE column1 IS NOT NULL"

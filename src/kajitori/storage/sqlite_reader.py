@@ -77,7 +77,7 @@ class Reader:
             if not limit or len(records) <= limit:
                 return Page(tuple(records), revision)
             ((total,),) = self._connection.execute(_COUNT_NOW if is_newest else _COUNT_AT, values)
-            return Page(tuple(records[:limit]), revision, True, total - limit)
+            return Page(tuple(records[:limit]), revision, more=True, remaining=total - limit)
 
     def events(self, prefix: Key, after: Revision) -> tuple[Sequence[Event], Revision]:
         """Return up to `REPLAY_EVENTS` events of keys with `prefix` after a revision, and the revision to continue

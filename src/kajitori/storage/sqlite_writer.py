@@ -129,6 +129,7 @@ class Writer(threading.Thread):
         while True:
             began_s = time.monotonic()
             group = self._next_group()
+            # After an idle period, free SQLite's page cache: the kernel has the same pages.
             if time.monotonic() - began_s > IDLE_S:
                 self._connection.release_memory()
             commits = [request for request in group if isinstance(request, Commit)]
@@ -153,7 +154,7 @@ class Writer(threading.Thread):
             self._compact_step(len(commits), quiet=not group)
 
     def _advance_mark(self, lag_max: int) -> None:
-        """Update the revision mark if it is more than `lag_max` revisions behind."""
+        """Write the newest revision to the file that detects lost writes, if that is more than `lag_max` behind."""
         if self._mark is not None and self.newest - self._marked > lag_max:
             advance_mark(self._mark, self.newest)
             self._marked = self.newest
