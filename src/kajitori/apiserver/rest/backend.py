@@ -76,7 +76,8 @@ class Current:
 
     def decode(self, resource: Resource) -> Object:
         """Return the object in the API version of `resource`, as a copy that the caller may change."""
-        if self.shown is None and resource.shown is not None:  # the last write's response has cached the conversion
+        # `resource.shown` converts stored JSON to this version. The last write's response has cached its result.
+        if self.shown is None and resource.shown is not None:
             converted: Object = orjson.loads(resource.shown(self.body))
             return converted
         return in_version(resource, orjson.loads(self.shown or self.body))
@@ -103,13 +104,19 @@ def stored_bytes(resource: Resource, obj: Object) -> bytes:
 
 
 async def put(backend: Backend, key: Key, value: bytes, expect: Revision, origin: Origin | None) -> Revision:
-    """Store the bytes of an object. Returns the new revision. Raises storage's Conflict."""
+    """Store an object's bytes if the key is still at revision `expect`, and return the new revision.
+
+    `origin` says who made the write, for the journal. Raises storage's Conflict.
+    """
     note = backend.notes.of(origin) if backend.notes is not None else b""
     return await backend.storage.commit(Put(key, value, note), expect)
 
 
 async def remove(backend: Backend, key: Key, expect: Revision, origin: Origin | None) -> Revision:
-    """Delete a record. Returns the new revision. Raises storage's Conflict."""
+    """Delete a record if the key is still at revision `expect`, and return the new revision.
+
+    `origin` says who made the write, for the journal. Raises storage's Conflict.
+    """
     note = backend.notes.of(origin) if backend.notes is not None else b""
     return await backend.storage.commit(Delete(key, note), expect)
 
@@ -121,8 +128,9 @@ def shown_bytes(resource: Resource, value: bytes, revision: int, obj: Object) ->
     """
     if resource.stored_as is None:
         stored = with_revision(value, revision)
-        show = resource.shown_after_write or resource.shown
+        show = resource.shown_after_write or resource.shown  # None if the kind is served exactly as it is stored
         return stored if show is None else show(stored)
+    # The kind is stored in another API version, so the stored document is converted back.
     obj["metadata"]["resourceVersion"] = str(revision)
     return orjson.dumps(in_version(resource, orjson.loads(with_revision(value, revision))))
 

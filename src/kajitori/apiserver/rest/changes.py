@@ -24,11 +24,11 @@ class Facade:
     """Returns the Scale of the stored object, with its managedFields."""
 
     def show_sent(self, request: AdmissionRequest, old: Object) -> None:
-        """Put the document that was sent into the request, for mutating admission."""
+        """Let mutating admission see the Scale that the client sent, and the stored object's Scale as the old one."""
         request.document, request.object, request.old = self.kind, self.sent(), self.before(old)
 
     def show_result(self, request: AdmissionRequest, new: Object, old: Object) -> None:
-        """Put the document for the resulting object into the request, for validating admission."""
+        """Let validating admission see the Scales of the updated object and of the stored one."""
         request.object, request.old = self.show(new), self.show(old)
 
 

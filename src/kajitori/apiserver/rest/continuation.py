@@ -41,10 +41,12 @@ def decode_token(token: str) -> Position:
     """The position in a continue token. Raises BadRequest, with upstream's messages."""
     # Go's base64 decoder ignores line breaks.
     token = token.replace("\r", "").replace("\n", "")
-    if (wrong := _ALPHABET.match(token).end()) < len(token):  # type: ignore[union-attr]
-        raise _invalid(f"illegal base64 data at input byte {wrong}")
+    valid_length = _ALPHABET.match(token).end()  # type: ignore[union-attr]
+    if valid_length < len(token):
+        raise _invalid(f"illegal base64 data at input byte {valid_length}")
+    padding = "=" * (-len(token) % 4)  # a token has none, but Python's decoder requires it
     try:
-        text = base64.urlsafe_b64decode(token + "=" * (-len(token) % 4))
+        text = base64.urlsafe_b64decode(token + padding)
     except binascii.Error:
         raise _invalid(f"illegal base64 data at input byte {len(token)}") from None
     try:

@@ -43,9 +43,8 @@ async def shown_value(resource: Resource, value: bytes, revision: int) -> bytes:
 
 def same_document(value: bytes, current: Current) -> bool:
     """Whether `value` is the stored document, also if a webhook has written its fields in another order."""
-    return with_revision(value, current.revision) == current.body or bool(
-        orjson.loads(with_revision(value, current.revision)) == orjson.loads(current.body)
-    )
+    body = with_revision(value, current.revision)
+    return body == current.body or bool(orjson.loads(body) == orjson.loads(current.body))
 
 
 def by_index(selection: Selection) -> Selection:

@@ -40,12 +40,15 @@ def framed(event: CachedEvent, type: str) -> bytes:
     The format is a header line `<type> <length of the object> <previous revision>`, then the object, and for MODIFIED
     also its previous state.
     """
-    body, before = event.body(type), event.previous if type == MODIFIED else None
-    head = b"%b %d %d\n%b" % (type.encode(), len(body), before.revision if before is not None else 0, body)
-    return head + before.body if before is not None else head
+    body = event.body(type)
+    before_body, before_revision = b"", 0
+    if type == MODIFIED and event.previous is not None:
+        before_body, before_revision = event.previous.body, event.previous.revision
+    return b"%b %d %d\n%b%b" % (type.encode(), len(body), before_revision, body, before_body)
 
 
 def _parse(line: bytes) -> _Event:
+    """Decode an event that `framed` has encoded: a header line, the object, and perhaps its previous state."""
     head, _, rest = line.partition(b"\n")
     type, length, before_revision = head.split(b" ")
     size = int(length)
@@ -75,6 +78,7 @@ class ConvertingWatch(Sink):
         self._sink_writable = asyncio.Event()
 
     def over(self, inner: Source) -> "ConvertingWatch":
+        """Set the watch whose events this one converts, and return this one."""
         self._inner = inner
         return self
 
@@ -142,7 +146,10 @@ class ConvertingWatch(Sink):
                 sink.write(line)
 
     async def _converted(self, batch: list[bytes]) -> list[bytes]:
-        """The lines to send. Events of objects that the client's selector does not match are left out."""
+        """Convert a batch of events from the inner watch, and return the lines for the client.
+
+        Events of objects that the client's field selector does not match are left out.
+        """
         # Bookmarks and errors are plain JSON. All objects of the batch are converted in one call.
         parsed = [None if line.startswith(b"{") else _parse(line) for line in batch]
         needed = [body for event in parsed if event is not None for body in self._needed(event)]
@@ -160,7 +167,8 @@ class ConvertingWatch(Sink):
 
     def _needed(self, event: _Event) -> list[bytes]:
         """The objects to convert for an event: its own, and the earlier one if a field selector needs it."""
-        return [event.body] if self._fields.empty or not event.before else [event.body, event.before]
+        needs_previous_state = event.before and not self._fields.empty
+        return [event.body, event.before] if needs_previous_state else [event.body]
 
     def _line(self, event: _Event, bodies: list[bytes]) -> bytes | None:
         """Encode the watch event for the client, or return None if its field selector excludes the event.

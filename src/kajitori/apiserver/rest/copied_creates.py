@@ -37,7 +37,10 @@ def _learn_and_store(
 
 
 async def _create_copy(backend: Backend, resource: Resource, context: RequestContext, original: Original) -> bytes:
-    """Create a copy of `original` with a new name, uid and time, without decoding and validating again."""
+    """Store a copy of an earlier create's result with a new name, uid and time, and return the response's body.
+
+    The request is not decoded and validated again. Each admission plugin only repeats what it must do for every object.
+    """
     uid, now = new_uid(backend.rng), timestamp(backend.clock.now())
     namespace = context.namespace if resource.namespaced else ""
     base = original.object["metadata"]["generateName"]
@@ -50,7 +53,8 @@ async def _create_copy(backend: Backend, resource: Resource, context: RequestCon
         await plugin.repeat(request)
 
     async def store_copy(is_retry: bool) -> bytes:
-        attempt_name = copy["metadata"]["name"] = object_meta.generated_name(base, backend.rng) if is_retry else name
+        attempt_name = object_meta.generated_name(base, backend.rng) if is_retry else name
+        copy["metadata"]["name"] = attempt_name
         value = original.value(attempt_name, uid, now)
         revision = await commit(backend, resource, namespace, attempt_name, value, context.origin())
         return shown_bytes(resource, value, revision, copy)

@@ -59,7 +59,8 @@ class Original(NamedTuple):
         """Whether this user may get a copy: it is the same user, and no kind that admission read has changed."""
         if self.user is not user and self.user != user:
             return False
-        return max(map(_last_change, self.rests_on), default=0) <= self.since
+        newest_change = max(map(_last_change, self.rests_on), default=0)  # a revision, as `since` is
+        return newest_change <= self.since
 
     def value(self, name: str, uid: str, now: str) -> bytes:
         """The bytes to store for a copy."""
@@ -107,12 +108,13 @@ class Copies:
         created, resource = request.object, request.resource
         if created is None or resource.schema is not None or resource.stored_as is not None:
             return
-        # A copy is always stored, and could lack this request's warnings, so such requests cannot be its original.
+        # A copy is always stored and gets no warnings, so a dry run or a request with warnings must not be copied.
         if request.dry_run or context.warnings or (key := _key(context)) is None:
             return
         value = encode(resource, created)
         if len(value) > _BYTES_MAX or (template := _template(value, created["metadata"])) is None:
             return
+        # A single plugin that cannot repeat its decision for a copy rules copies out.
         plugins = tuple([plugin for plugin in admission if _can_repeat(plugin)])
         if len(plugins) != len(admission):
             return

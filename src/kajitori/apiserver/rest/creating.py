@@ -107,6 +107,7 @@ async def _apply_defaults(backend: Backend, resource: Resource, obj: Object, con
 async def _update_managed_fields(
     backend: Backend, resource: Resource, obj: Object, context: RequestContext, manager: str
 ) -> None:
+    """Remove duplicate ownerReferences, then record `manager` as the owner of the new object's fields."""
     deduplicate_owners(obj, context.warnings, admitted=False)
     await backend.offloader.run(
         len(context.body) + resource.weight_bytes, _record_manager, backend, resource, obj, manager
@@ -157,7 +158,7 @@ async def _validate_fields(backend: Backend, resource: Resource, obj: Object, co
 
 
 def _reject_resource_version(sent: str | None) -> None:
-    """Reject a new object that came with a resourceVersion. Zero, and text that is no number, count as none."""
+    """Reject a new object that came with a resourceVersion. As upstream, "0" and non-numeric text are ignored."""
     if sent and unsigned(sent):
         raise StatusError("resourceVersion should not be set on objects to be created")
 
@@ -177,6 +178,7 @@ def _record_manager(backend: Backend, resource: Resource, obj: Object, manager: 
     Fields that admission and the server add later have no owner.
     """
     obj["metadata"].pop("managedFields", None)
+    # A custom object whose values have the wrong types for its schema gets no managers.
     if not backend.tracks_fields or (resource.schema is not None and untyped(resource, obj)):
         return
     managed_fields.update(resource, obj, None, manager, timestamp(backend.clock.now()))
@@ -240,7 +242,11 @@ async def retry_generated_name(resource: Resource, obj: Object, attempt: Callabl
     if not _needs_name(obj):
         return await attempt(obj)
     unnamed = orjson.dumps(obj)
-    return await until_name_is_free(resource, lambda is_retry: attempt(orjson.loads(unnamed) if is_retry else obj))
+
+    def attempt_without_name(is_retry: bool) -> Awaitable[bytes]:
+        return attempt(orjson.loads(unnamed) if is_retry else obj)
+
+    return await until_name_is_free(resource, attempt_without_name)
 
 
 async def until_name_is_free(resource: Resource, attempt: Callable[[bool], Awaitable[bytes]]) -> bytes:
@@ -278,7 +284,10 @@ async def commit(
 
 
 async def store(backend: Backend, resource: Resource, obj: Object, write: WriteContext) -> bytes:
-    """Run the hooks and commit. Raises AlreadyExists."""
+    """Store a validated new object, with its kind's hooks before and after, and return the response's body.
+
+    A dry run stores nothing. Raises AlreadyExists.
+    """
     metadata = obj["metadata"]
     hooks = backend.hooks_of(resource)
     hooks_begun = 0

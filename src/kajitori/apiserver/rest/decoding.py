@@ -92,7 +92,8 @@ def check_kind(resource: Resource, document: Any, body: bytes = b"") -> Object:
         raise unrecognized(resource, f"Object 'Kind' is missing in '{body.decode(errors='replace')}'", body)
     if body and resource.schema is not None and not api_version:
         raise _another_kind(resource, document, kind, "")
-    kind, api_version = kind or resource.kind, api_version.removeprefix("/") or resource.api_version
+    kind = kind or resource.kind
+    api_version = api_version.removeprefix("/") or resource.api_version  # "/v1" is "v1" with an empty group
     if (kind, api_version) in _STILL_READ:
         api_version = _STILL_READ[kind, api_version]
     if (kind, api_version) != (resource.kind, resource.api_version):
@@ -114,29 +115,45 @@ def unrecognized(resource: Resource, why: str, body: bytes) -> BadRequest:
     """
     start = body[:_SUMMARY_BYTES_MAX]
     shown = start.decode(errors="replace") if body[:1] == b"{" else start.hex()
-    shown = f"{shown} ..." if len(body) > _SUMMARY_BYTES_MAX else shown or "<empty>"
+    if len(body) > _SUMMARY_BYTES_MAX:
+        shown += " ..."
+    elif not body:
+        shown = "<empty>"
     return BadRequest(f"the object provided is unrecognized (must be of type {resource.kind}): {why} ({shown})")
 
 
 def _another_kind(resource: Resource, document: Object, kind: str, api_version: str) -> StatusError:
-    """Return upstream's error for a document whose kind or apiVersion is not that of the endpoint.
+    """Return upstream's error for a document whose `kind` or `api_version` is not that of the endpoint's `resource`."""
+    is_custom = resource.schema is not None
+    if not is_custom:
+        return _another_builtin_kind(resource, kind, api_version)
+    if api_version != resource.api_version:
+        return _another_version(resource, api_version)
+    # Only the kind is wrong. For a custom resource, upstream reports that as an invalid field.
+    metadata = document.get("metadata")
+    name = metadata.get("name") if isinstance(metadata, dict) else ""
+    return Invalid.of(resource.group, kind, name or "", [invalid("kind", kind, f"must be {resource.kind}")])
 
-    A wrong kind of a custom resource is an invalid field. Everything else is a BadRequest.
+
+def _another_builtin_kind(resource: Resource, kind: str, api_version: str) -> BadRequest:
+    """Return upstream's error for a wrong `kind` or `api_version` at the endpoint of a built-in `resource`.
+
+    The message depends on what was sent: an unknown kind, another built-in kind, or the right kind in another version.
     """
-    if resource.schema is not None:
-        if api_version == resource.api_version:
-            metadata = document.get("metadata")
-            name = metadata.get("name") if isinstance(metadata, dict) else ""
-            return Invalid.of(resource.group, kind, name or "", [invalid("kind", kind, f"must be {resource.kind}")])
-    else:
-        prefix = f'{kind} in version "{api_version.rpartition("/")[2]}" cannot be handled as a {resource.kind}: '
-        item_kind = kind.removesuffix("List")
-        known = next((r for r in BUILTIN if r.kind in (kind, item_kind) and r.api_version == api_version), None)
-        if known is None:
-            return BadRequest(prefix + not_registered(kind, api_version))
-        if (kind, known.group) != (resource.kind, resource.group):
-            internal_name = f"{resource.group.partition('.')[0] or 'core'}.{resource.kind}"
-            return BadRequest(f"{prefix}converting ({known.version}.{kind}) to ({internal_name}): unknown conversion")
+    version = api_version.rpartition("/")[2]
+    prefix = f'{kind} in version "{version}" cannot be handled as a {resource.kind}: '
+    item_kind = kind.removesuffix("List")  # the list of a built-in kind, such as PodList, is a known kind too
+    sent = next((r for r in BUILTIN if r.kind in (kind, item_kind) and r.api_version == api_version), None)
+    if sent is None:
+        return BadRequest(prefix + not_registered(kind, api_version))
+    if kind == resource.kind and sent.group == resource.group:
+        return _another_version(resource, api_version)
+    go_package = resource.group.partition(".")[0] or "core"
+    conversion = f"converting ({sent.version}.{kind}) to ({go_package}.{resource.kind})"
+    return BadRequest(f"{prefix}{conversion}: unknown conversion")
+
+
+def _another_version(resource: Resource, api_version: str) -> BadRequest:
     return BadRequest(
         f"the API version in the data ({api_version}) does not match the expected API version ({resource.api_version})"
     )
@@ -183,7 +200,8 @@ def conform_object(
     messages = strict_messages(unknown, repeated.paths, repeated.body if resource.schema is None else b"")
     messages = [*repeated.of_patch, *messages]
     if validation == STRICT:
-        lines = ["\n  ".join(("yaml: unmarshal errors:", *repeated.lines))] if repeated.lines else []
-        raise strict_error(resource, lines + messages)
+        # An error lists all duplicate YAML keys in one message, whereas each gets a warning of its own.
+        yaml_errors = ["\n  ".join(("yaml: unmarshal errors:", *repeated.lines))] if repeated.lines else []
+        raise strict_error(resource, yaml_errors + messages)
     if validation == WARN:
         warnings.extend([*repeated.lines, *messages])

@@ -76,6 +76,7 @@ async def delete(backend: Backend, context: RequestContext, options: DeleteOptio
 
     async def admit(old: Object) -> None:
         options_document = options.document()
+        # For some kinds, upstream makes the stored uid a precondition, which admission then sees in the options.
         if resource.deletes.pins_uid:
             options_document["preconditions"] = {
                 "uid": old["metadata"]["uid"],
@@ -158,7 +159,7 @@ async def _attempt(backend: Backend, deletion: Deletion, current: Current) -> De
     if not stays:
         if write.dry_run:
             await confirm(backend, resource, deletion.namespace, deletion.name, current.revision)
-            return Deleted(orjson.dumps(marked), True)
+            return Deleted(orjson.dumps(marked), gone=True)
         return await _remove(backend, deletion, old, marked, current.revision)
     if converts:
         marked["metadata"] = {**marked["metadata"]}
@@ -168,8 +169,8 @@ async def _attempt(backend: Backend, deletion: Deletion, current: Current) -> De
 
     async def shown(revision: int) -> Deleted:
         if converts:
-            return Deleted(await conversion.shown_value(resource, value, revision), False)
-        return Deleted(shown_bytes(resource, value, revision, marked), False)
+            return Deleted(await conversion.shown_value(resource, value, revision), gone=False)
+        return Deleted(shown_bytes(resource, value, revision, marked), gone=False)
 
     # A repeated deletion that changes nothing is not written, and neither is a dry run.
     if with_revision(value, current.revision) == current.body or write.dry_run:
@@ -188,10 +189,10 @@ async def _remove(backend: Backend, deletion: Deletion, old: Object, marked: Obj
     `marked` is stored first, so that watchers see the timestamp even without a grace period.
     """
     resource, origin = deletion.resource, deletion.write.origin
-    key, hooks = key_in_store(resource, deletion.namespace, deletion.name), backend.hooks_of(resource)
-    sets_deletion_timestamp = marked["metadata"].get("deletionTimestamp") and not old["metadata"].get(
-        "deletionTimestamp"
-    )
+    key = key_in_store(resource, deletion.namespace, deletion.name)
+    hooks = backend.hooks_of(resource)
+    was_deleting = old["metadata"].get("deletionTimestamp")
+    sets_deletion_timestamp = marked["metadata"].get("deletionTimestamp") and not was_deleting
     if sets_deletion_timestamp:
         revision = await put(backend, key, stored_bytes(resource, marked), revision, origin)
         for hook in hooks:
@@ -210,7 +211,7 @@ async def _remove(backend: Backend, deletion: Deletion, old: Object, marked: Obj
         for hook in hooks:
             hook.after_delete(old)
     marked["metadata"]["resourceVersion"] = str(revision)
-    return Deleted(orjson.dumps(marked), True)
+    return Deleted(orjson.dumps(marked), gone=True)
 
 
 def check_preconditions(resource: Resource, metadata: Object, options: DeleteOptions) -> None:

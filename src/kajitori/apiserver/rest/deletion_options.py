@@ -104,11 +104,9 @@ def _decoded(body: bytes, content_type: str) -> Object:
     document = _of_this_kind(read, body)
     policy, preconditions = document.get("propagationPolicy"), document.get("preconditions")
     # Checking against the schema drops empty strings, so remember those that matter and restore them afterwards.
-    empty_preconditions = {
-        key: ""
-        for key in ("uid", "resourceVersion")
-        if isinstance(preconditions, dict) and preconditions.get(key) == ""
-    }
+    empty_preconditions = {}
+    if isinstance(preconditions, dict):
+        empty_preconditions = {key: "" for key in ("uid", "resourceVersion") if preconditions.get(key) == ""}
     try:
         conform_definition(_DEFINITION, document)
     except Undecodable as error:

@@ -26,20 +26,20 @@ def mark(resource: Resource, obj: Object, options: DeleteOptions, now_s: float) 
     marked = {**obj, "metadata": metadata}
     is_deleting = bool(metadata.get("deletionTimestamp"))
     if is_deleting and held_by_spec(resource, obj):
-        return Marked(marked, True)
+        return Marked(marked, stays=True)
     # Some kinds, such as Namespace, are only marked by the first request. A controller then removes their contents.
     if resource.begin_deletion is not None and not is_deleting:
         metadata["deletionTimestamp"] = now = timestamp(now_s)
         resource.begin_deletion(marked, now)
         if rules.spec_finalizers:
             _set_finalizers(metadata, _namespace_finalizers(metadata, options))
-        return Marked(marked, True)
+        return Marked(marked, stays=True)
     grace_s = None  # stays None if this request starts or shortens no grace period
     if rules.grace_period_s is not None:
         pending_s = metadata.get("deletionGracePeriodSeconds")
         if is_deleting and pending_s:
-            if options.grace_period_s is None or max(_requested_period_s(options.grace_period_s), 0) >= pending_s:
-                return Marked(obj, True)  # a later request can only shorten the period
+            if options.grace_period_s is None or _requested_period_s(options.grace_period_s) >= pending_s:
+                return Marked(obj, stays=True)  # a later request can only shorten the period
             grace_s = _shorten_grace_period(metadata, _requested_period_s(options.grace_period_s), now_s)
         elif not is_deleting:
             grace_s = rules.grace_period_s(obj, options.grace_period_s)
@@ -50,11 +50,11 @@ def mark(resource: Resource, obj: Object, options: DeleteOptions, now_s: float) 
         metadata["finalizers"] = finalizers
         if grace_s is None:
             _wait_only_for_finalizers(metadata, now_s)
-        return Marked(marked, True)
+        return Marked(marked, stays=True)
     if grace_s is None:
-        return Marked(obj, False)
-    metadata.pop("finalizers", None)
-    return Marked(marked, grace_s > 0)
+        return Marked(obj, stays=False)
+    metadata.pop("finalizers", None)  # the policy may have dropped the garbage collector's finalizers
+    return Marked(marked, stays=grace_s > 0)
 
 
 def held_by_spec(resource: Resource, obj: Object) -> bool:
@@ -94,7 +94,8 @@ def _shorten_grace_period(metadata: Object, grace_s: int, now_s: float) -> int:
 
     The period counts from the first delete request. If it would be over already, the deletion time becomes now.
     """
-    ends_s = parse_timestamp(metadata["deletionTimestamp"]) - metadata["deletionGracePeriodSeconds"] + grace_s
+    first_request_s = parse_timestamp(metadata["deletionTimestamp"]) - metadata["deletionGracePeriodSeconds"]
+    ends_s = first_request_s + grace_s
     if ends_s < now_s:
         # A positive period stays at one second, because 0 would turn this into a forced deletion.
         ends_s, grace_s = now_s, min(grace_s, 1)
@@ -149,10 +150,11 @@ def _finalizers(resource: Resource, metadata: Object, options: DeleteOptions) ->
         return others
     # Without a policy in the request, a finalizer that the object has already wins over the kind's default.
     if not policy:
-        if FOREGROUND in existing or ORPHAN in existing or not rules.orphans_by_default:
+        has_policy_finalizer = FOREGROUND in existing or ORPHAN in existing
+        if has_policy_finalizer or not rules.orphans_by_default:
             return existing
         policy = "Orphan"
     added = {"Orphan": ORPHAN, "Foreground": FOREGROUND}.get(policy)
-    if added is None:
+    if added is None:  # the policy Background needs no finalizer
         return others
     return existing if added in existing else [*others, added]

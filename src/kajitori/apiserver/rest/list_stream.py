@@ -42,13 +42,14 @@ def streamed_list(
     Empties `bodies` as it goes. Raises BadRequest.
     """
     rendered = JsonList(resource, metadata, accept, now_s, include)
-    piece_bytes = _COPIED_BYTES if accept.plain and resource.shown_as_stored else _DECODED_BYTES
+    is_sent_as_stored = accept.plain and resource.shown_as_stored  # copying is faster, so it gets larger pieces
+    piece_bytes = _COPIED_BYTES if is_sent_as_stored else _DECODED_BYTES
 
     async def pieces() -> AsyncIterator[bytes]:
         yield rendered.opening
         for number, batch in enumerate(_batches(bodies, piece_bytes)):
             size = bytes_to_render(resource, batch, accept)
-            yield await offloader.run(size, rendered.items, batch, is_first=not number)
+            yield await offloader.run(size, rendered.items, batch, is_first=number == 0)
             await asyncio.sleep(0)  # or a fast reader of a long list would hold up all other requests
         yield CLOSING
 

@@ -51,7 +51,7 @@ def fill_in(metadata: Object, namespace: str, uid: str, now: str) -> Object:
     filled["uid"] = uid
     filled["creationTimestamp"] = now
     for key, value in metadata.items():
-        if value or value == 0:
+        if value or value == 0:  # null and empty strings, lists and maps are dropped, but zero is a value
             filled[key] = value
     return filled
 

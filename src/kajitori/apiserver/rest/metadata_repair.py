@@ -42,13 +42,14 @@ def deduplicate_owners(obj: Object, warnings: list[str], *, admitted: bool) -> N
 
 
 def repair_managed_fields(request: AdmissionRequest, before: list[Object] | None) -> None:
-    """Put the former managedFields back when the new ones cannot be read."""
+    """Restore the managedFields from `before` admission, with a warning, if admission has left invalid ones."""
     assert request.object is not None
     metadata = request.object["metadata"]
     after = metadata.get("managedFields")
     if not after or after == before:
         return
-    problem = next((text for index, entry in enumerate(after) if (text := entry_problem(index, entry))), "")
+    problems = (entry_problem(index, entry) for index, entry in enumerate(after))
+    problem = next((text for text in problems if text), "")
     if not problem:
         return
     request.warnings.append(_FIELDS + problem)

@@ -31,6 +31,7 @@ class ObjectStore:
 
     @property
     def shared(self) -> bool:
+        """Whether other API servers may write to the same store. Only then is its newest revision unknown here."""
         return self._backend.storage.known_revision() is None
 
     @property
@@ -51,7 +52,10 @@ class ObjectStore:
         entry = self._backend.cache.kind(resource).get(key)
         if entry is None:
             return None
-        return entry.object if resource.stored_as is None else in_version(resource, entry.copy())
+        if resource.stored_as is None:
+            return entry.object
+        # Conversion to another version changes its argument, so it must not get the cache's shared object.
+        return in_version(resource, entry.copy())
 
     def cached_labels(self, resource: Resource, name: str) -> Mapping[str, str]:
         entry = self._backend.cache.kind(resource).get(name)

@@ -68,7 +68,13 @@ def _write_options(query: Query, kind: str, errors: list[FieldError]) -> WriteOp
         errors.append(not_supported("fieldValidation", validation, [*_VALIDATIONS, ""]))
     if errors:
         raise Invalid.of("meta.k8s.io", kind, "", errors)
-    return WriteOptions(bool(query.all("dryRun")), validation or WARN, manager, query.flag("force"), validation)
+    return WriteOptions(
+        dry_run=bool(query.all("dryRun")),
+        field_validation=validation or WARN,
+        manager=manager,
+        force=query.flag("force"),
+        validation_asked=validation,
+    )
 
 
 def dry_run_errors(values: list[str]) -> list[FieldError]:

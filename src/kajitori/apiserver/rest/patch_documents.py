@@ -59,6 +59,7 @@ def _untyped(document: Any, body: bytes) -> Any:
 
 
 def _floats(value: Any) -> Any:
+    """Return a JSON value in which every integer beyond 64 bits is replaced by a float."""
     if isinstance(value, dict):
         return {key: _floats(item) for key, item in value.items()}
     if isinstance(value, list):
@@ -67,6 +68,7 @@ def _floats(value: Any) -> Any:
 
 
 def _undecodable(media: str, why: str) -> BadRequest:
+    """The error for a patch that cannot be decoded. Upstream's has no prefix for a strategic merge patch."""
     return BadRequest(why if media == STRATEGIC_PATCH else f"error decoding patch: {why}")
 
 

@@ -53,9 +53,8 @@ async def patch(backend: Backend, context: RequestContext) -> tuple[int, bytes]:
     def edit(current: Object) -> Object:
         return patched(resource, media, current, document, options, context)
 
-    return 200, await change_object(
-        backend, resource, context, Change(edit, options, manager, subresource, copies=True)
-    )
+    change = Change(edit, options, manager, subresource, copies=True)
+    return 200, await change_object(backend, resource, context, change)
 
 
 def _report_repeated_keys(context: RequestContext, repeated: list[str], validation: str) -> None:
@@ -91,7 +90,8 @@ async def _apply_patch(
         _check_revision(obj["metadata"].pop("resourceVersion", None) or "0")
         return obj
 
-    change = Change(applied, options, None, subresource, copies=True)
+    # No manager is passed, because `applied` updates the managedFields itself.
+    change = Change(applied, options, manager=None, subresource=subresource, copies=True)
     # An apply to a subresource never creates the object.
     return await change_or_create(backend, resource, context, change, None if subresource else new)
 
@@ -134,7 +134,8 @@ def patched(
 ) -> Object:
     """Apply the patch to `current`, check the result against the schema and the object's uid, and return it."""
     wanted = result_of_patch(resource, media, current, document, options, context)
-    if _is_custom_status(resource, context):  # the endpoint takes the status alone
+    # A custom object's status endpoint ignores everything but the status, so a changed uid is no error there.
+    if _is_custom_status(resource, context):
         wanted["metadata"]["uid"] = current["metadata"]["uid"]
     _check_uid(resource, wanted["metadata"], current, context)
     return wanted
@@ -174,7 +175,8 @@ def result_of_patch(
     except Undecodable as error:
         if media == STRATEGIC_PATCH:
             raise rejections.bad_strategic_result(document, error.conversion) from None
-        # conforming has removed unknown fields from `wanted`, and from the parts that it shares with `document`
+        # The error quotes the whole result, so the patch is decoded and applied again: the schema check has removed
+        # unknown fields from `wanted`, and from the parts that it shares with `document`.
         whole = _apply(resource, media, current, decode_patch(media, context.body))
         raise rejections.bad_result(whole, error.why, ordered=resource.schema is not None) from None
     check_path(resource, wanted["metadata"], context)
@@ -182,7 +184,7 @@ def result_of_patch(
 
 
 def _require_kind_and_version(wanted: Object) -> None:
-    """Reject a custom object without kind and apiVersion: upstream has no type to read it by."""
+    """Reject a patched custom object whose kind or apiVersion is missing or not a string, with upstream's errors."""
     for field in ("apiVersion", "kind"):
         if (value := wanted.get(field)) is not None and not isinstance(value, str):
             why = f"json: cannot unmarshal {literal(value)} into Go struct field .{field} of type string"

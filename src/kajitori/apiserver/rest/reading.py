@@ -142,23 +142,27 @@ def selection_of(resource: Resource, context: RequestContext, options: ListOptio
     if not fields.empty:
         stored_names = resource.stored_field_names
         is_custom = resource.schema is not None
-        known = {
-            "metadata.name",
-            *(stored_names if stored_names or is_custom else stored_resource(resource).selectable_fields),
-        }
+        # A custom resource, or a version that renames fields, lists its own. Others have those of the stored version.
+        lists_own_fields = stored_names or is_custom
+        known = {"metadata.name", *(stored_names if lists_own_fields else stored_resource(resource).selectable_fields)}
+        # A built-in kind without selectable fields gets upstream's default rule, which allows the namespace too.
         has_only_name = not is_custom and known == {"metadata.name"}
         if resource.namespaced or has_only_name:
             known |= {"metadata.namespace"}
         fields.check(known, resource.selector_refusal or (REJECTION_BY_NAME if has_only_name else _REJECTION))
         fields = fields.renamed(stored_names)
     # A selector that requires one namespace narrows the request just as a namespace in the path does.
-    namespace = (context.namespace or fields.required("metadata.namespace") or "") if resource.namespaced else ""
+    namespace = ""
+    if resource.namespaced:
+        namespace = context.namespace or fields.required("metadata.namespace") or ""
     # A watch can name one object in its path. If the field selector names it too, the selector alone is enough.
     name = context.name if context.attributes.verb == "watch" else ""
     if name and options.field_selector:
-        if fields.required("metadata.name") not in (None, name):
+        selected_name = fields.required("metadata.name")
+        if selected_name == name:
+            name = ""
+        elif selected_name is not None:
             raise BadRequest("fieldSelector metadata.name doesn't match requested name")
-        name = "" if fields.required("metadata.name") else name
     return Selection(namespace, name, labels, fields)
 
 
@@ -180,7 +184,11 @@ class _UncachedBodies(list[bytes]):
 
 
 def _bytes_to_copy(backend: Backend, resource: Resource, options: ListOptions) -> int:
-    """Estimate the bytes of `_UncachedBodies` that a list needs, from the average size of the current objects."""
+    """Estimate the memory that a list needs for objects that it cannot share with the watch cache.
+
+    Those are objects that a webhook converts, or that are read from the datastore at an exact revision. The estimate
+    uses the average size of the kind's current objects.
+    """
     is_exact = options.resource_version_match == "Exact" or options.continue_token or _exact_by_limit(options)
     if resource.conversion is None and not is_exact:
         return 0
@@ -212,7 +220,9 @@ async def respond_with_list(
         else:
             response.retains = backend.cache.kind(resource).retention(size, len(bodies))
         return response
-    needed = size if accept.plain else size * (_YAML_MEMORY_FACTOR if accept.yaml else DECODED)
+    # Plain JSON is only copied. Any other form is decoded first, which takes several times the stored size.
+    memory_factor = _YAML_MEMORY_FACTOR if accept.yaml else DECODED
+    needed = size if accept.plain else size * memory_factor
     async with reserved(backend, context, needed if is_read else 0):
         work = bytes_to_render(resource, bodies, accept)
         return await backend.offloader.run(work, list_response, resource, bodies, metadata, accept, now_s, include)
@@ -222,7 +232,10 @@ def _is_needed_whole(context: RequestContext, size: int) -> bool:
     """Whether the response cannot be streamed: it is for a HEAD request, or will be indented or audited."""
     request = context.request
     is_logged = request.trail is not None and request.trail.shows_bodies
-    return context.method == "HEAD" or (size <= INDENTED_BYTES_MAX and (is_logged or read_by_people(request)))
+    if context.method == "HEAD":
+        return True
+    # A very large response is neither indented for a person nor written to the audit log.
+    return size <= INDENTED_BYTES_MAX and (is_logged or read_by_people(request))
 
 
 async def shown_bodies(
@@ -285,8 +298,11 @@ async def list_bodies(
 def _single_key(resource: Resource, selection: Selection) -> str:
     """The key of the only object that the selection can match; "" when there may be several."""
     name = selection.fields.required("metadata.name")
-    if not name or not resource.namespaced:
-        return name or ""
+    if not name:
+        return ""
+    if not resource.namespaced:
+        return name
+    # Without a namespace, the name may match one object in each.
     return f"{selection.namespace}/{name}" if selection.namespace else ""
 
 
@@ -301,7 +317,9 @@ def _exact_by_limit(options: ListOptions) -> bool:
 
 def _token(selection: Selection, revision: int, namespace: str, name: str) -> str:
     """The continue token for the page that begins after this object."""
-    key = name if selection.namespace or not namespace else f"{namespace}/{name}"
+    # The key in a token is relative to the list, so only a list across all namespaces needs the namespace in it.
+    spans_namespaces = namespace and not selection.namespace
+    key = f"{namespace}/{name}" if spans_namespaces else name
     return encode_token(Position.behind(key, revision))
 
 
@@ -332,6 +350,7 @@ async def _from_cache(
     revision, namespace = position.revision, selection.namespace
     metadata: Object = {"resourceVersion": str(revision)}
     bodies: list[bytes] = []
+    # In a list of one namespace, the position has only a name, whereas the cache's keys include the namespace.
     start = f"{namespace}/{position.start}" if position.start and namespace else position.start
     selects_all = not selection.has_selector
     label, values = selection.required_label()
@@ -400,6 +419,7 @@ async def _from_store(
 
 
 def _entry_of(stored: Resource, root: str, record: Record) -> Entry:
+    """Turn a record of the store into a cache entry that selectors can match. `root` is the kind's key prefix."""
     namespace, _, name = record.key[len(root) :].rpartition("/")
     entry = Entry(namespace, name, record.value, record.modified)
     entry.index(stored)
@@ -417,7 +437,7 @@ async def watch(backend: Backend, context: RequestContext) -> Response:
     if resource.conversion is not None:
         # The inner watch yields stored objects. The outer one converts them, and then applies the field selector.
         show = event_form(resource, accept, backend.clock.now, include)
-        bookmark = show if accept.form is not Form.OBJECT else bytes
+        bookmark = bytes if accept.form is Form.OBJECT else show  # `bytes` returns a bookmark's object unchanged
         converted = ConvertingWatch(resource, conversion.own_fields(selection), show, bookmark)
         inner = await open_watch(backend, resource, conversion.by_index(selection), options, framed)
         return _stream(backend, context, accept, inner, converted.over(inner))

@@ -47,7 +47,9 @@ def bytes_to_render(resource: Resource, bodies: Sequence[bytes], accept: Accepte
     size = sum(map(len, bodies))
     if not accept.plain:
         return size + resource.weight_bytes
-    return size // _COPY_SPEEDUP + _COPIED_ITEM * len(bodies) if resource.shown_as_stored else size
+    if not resource.shown_as_stored:
+        return size
+    return size // _COPY_SPEEDUP + _COPIED_ITEM * len(bodies)
 
 
 def object_response(
@@ -79,12 +81,14 @@ def list_response(
         raise NotAcceptable(f"{_ASKED}, but the requested object is a list (*{what})")
     if accept.plain:
         items = _items(resource, _in_version(resource, bodies))
-        return Response(200, b"".join((_opening(_list_header(resource, metadata), "items"), *items, CLOSING)))
+        opening = _opening(_list_header(resource, metadata), "items")
+        return Response(200, b"".join((opening, *items, CLOSING)))
     document = _list_document(resource, bodies, metadata, accept, now_s, include)
     return Response(200, encode_document(document, accept), accept.content_type)
 
 
 def _in_version(resource: Resource, bodies: Sequence[bytes]) -> Iterable[bytes]:
+    """Convert stored objects to the API version of `resource`, unless all of them are in that version already."""
     if resource.shown_as_stored and all(map(_starts(resource), bodies)):
         return bodies
     return (body_in_version(resource, body) for body in bodies)
@@ -126,6 +130,7 @@ class JsonList:
         self.opening = _opening(self._document(()), self._key)
 
     def items(self, bodies: Sequence[bytes], *, is_first: bool) -> bytes:
+        """Render a batch of objects as comma-separated list items. Every batch but the first begins with a comma."""
         comma = b"" if is_first else b","
         if self._is_plain:
             return b"".join((comma, *_items(self._resource, _in_version(self._resource, bodies))))
@@ -138,6 +143,7 @@ def _list_kind(resource: Resource) -> str:
 
 def _list_header(resource: Resource, metadata: Object) -> Object:
     """The fields of a list other than its items."""
+    # Upstream's list of custom objects always has the field `continue`, even if it is empty.
     list_metadata = {"continue": "", **metadata} if _custom(resource) else metadata
     return {"kind": _list_kind(resource), "apiVersion": resource.api_version, "metadata": list_metadata}
 
@@ -152,7 +158,10 @@ _ASKED = "you requested PartialObjectMetadata"
 
 
 def _internal(resource: Resource, kind: str, custom: str) -> str:
-    """Upstream's internal name of a kind: `core.ConfigMap`, `rbac.Role`."""
+    """Return upstream's Go type for a kind, for error messages: `core.ConfigMap`, `rbac.Role`.
+
+    All custom resources share one type, whose name is given as `custom`: `unstructured.Unstructured`.
+    """
     if _custom(resource):
         return f"unstructured.{custom}"
     return f"{stored_resource(resource).group.partition('.')[0] or 'core'}.{kind}"
@@ -191,6 +200,7 @@ def _items(resource: Resource, bodies: Iterable[bytes]) -> Iterator[bytes]:
 
 
 def _starts(resource: Resource) -> Callable[[bytes], bool]:
+    """Return a function that checks whether stored JSON begins with the kind and apiVersion of `resource`."""
     head = head_of(resource)
     return lambda body: body.startswith(head)
 
@@ -233,7 +243,9 @@ class _ObjectLine:
     resource: Resource
 
     def __call__(self, event: CachedEvent, type: str) -> bytes:
-        entry, resource = event.entry or event.previous, self.resource
+        resource = self.resource
+        entry = event.entry or event.previous
+        # An object that is stored in the requested version needs no conversion, so the event's shared line is used.
         if resource.shown_as_stored and entry is not None and entry.body.startswith(head_of(resource)):
             return event.line(type)
         return event_line(type, body_in_version(resource, event.body(type)))
@@ -261,4 +273,8 @@ def event_encoder(
     show = event_form(resource, accept, now, include)
     if accept.form is not Form.TABLE:
         return _MetadataLine(accept.version), show
-    return lambda event, type: event_line(type, show(event.body(type))), show
+
+    def table_line(event: CachedEvent, type: str) -> bytes:
+        return event_line(type, show(event.body(type)))
+
+    return table_line, show

@@ -107,7 +107,7 @@ async def get_scale(backend: Backend, context: RequestContext) -> Response:
 
 
 def _no_replicas(paths: ScalePaths, why: str) -> StatusError:
-    """Return the error for a custom object whose replicas field is missing, so that it has no Scale."""
+    """Return the error for a custom object without a replicas field: 400 for a write that sets none, 500 for a read."""
     message = f'the spec replicas field ".{paths.spec_replicas.strip(".")}" {why}'
     if why == _EMPTY:
         return BadRequest(message)
@@ -116,7 +116,8 @@ def _no_replicas(paths: ScalePaths, why: str) -> StatusError:
 
 def _shown(backend: Backend, context: RequestContext, scale: Object) -> Response:
     """Return the response with a Scale, in the format that the Accept header asks for."""
-    kind = SCALE if context.resource is None or context.resource.schema is None else _CUSTOM_SCALE
+    is_custom = context.resource is not None and context.resource.schema is not None
+    kind = _CUSTOM_SCALE if is_custom else SCALE
     accept = accepted(context.headers.get("accept", ""))
     include = context.query.get("includeObject", "Metadata")
     return object_response(kind, orjson.dumps(scale), accept, backend.clock.now(), include=include)
@@ -139,6 +140,7 @@ async def put_scale(backend: Backend, context: RequestContext) -> Response:
     options = write_options(context.query, "UpdateOptions")
     decode = decode_object if resource.schema is None else _decode_for_custom_object
     document = await backend.offloader.run(len(context.body), decode, SCALE, context, options.field_validation)
+    # Upstream's audit log shows a Scale with a status, even if the client sent none.
     record_audit_body(SCALE, context, {**document, "status": document.get("status") or {"replicas": 0}})
     check_path(SCALE, document["metadata"], context)
     manager = manager_of(context, options.manager)

@@ -26,6 +26,7 @@ def shares_spec(resource: Resource, subresource: str) -> bool:
 
 
 def _all_but_status(new: Object, old: Object) -> Object:
+    """Return the new object with the old one's status, which only the status subresource may change."""
     if "status" in old:
         new["status"] = old["status"]
     else:
@@ -34,6 +35,7 @@ def _all_but_status(new: Object, old: Object) -> Object:
 
 
 def _everything(new: Object, old: Object) -> Object:
+    """Return the new object unchanged: a kind without a status subresource accepts changes to all its fields."""
     return new
 
 

@@ -54,7 +54,9 @@ def table_of(
     api_version = f"meta.k8s.io/{version}"
     conditions = resource.row_conditions
     rows = []
-    for obj in items if resource.row_order is None else sorted(items, key=resource.row_order):
+    if resource.row_order is not None:
+        items = sorted(items, key=resource.row_order)
+    for obj in items:
         row: Object = {"cells": [_cell(column, obj, now_s) for column in columns]}
         if conditions is not None and (row_conditions := conditions(obj)):
             row["conditions"] = row_conditions

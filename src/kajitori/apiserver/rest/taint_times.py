@@ -18,6 +18,9 @@ class TaintRuleHooks(RestHooks):
 
     def prepare(self, obj: Object, old: Object | None) -> None:
         self.default(obj)  # admission may have removed the time
-        taint, before = obj["spec"]["taint"], (old or obj)["spec"]["taint"]
+        if not old:
+            return
+        taint, before = obj["spec"]["taint"], old["spec"]["taint"]
+        # A new effect counts from now, unless the client has set a new time itself.
         if taint.get("effect") != before.get("effect") and taint["timeAdded"] == before.get("timeAdded"):
             taint["timeAdded"] = timestamp(self._clock.now())

@@ -58,8 +58,8 @@ def read_posted(
             metadata.pop(field, None)
     if default is not None:
         default(document)
-    manager, part = manager_of(context, write_options(context.query).manager), context.attributes.subresource
-    managed_fields.update(resource, document, None, manager, timestamp(clock.now()), part)
+    manager = manager_of(context, write_options(context.query).manager)
+    managed_fields.update(resource, document, None, manager, timestamp(clock.now()), context.attributes.subresource)
     return document
 
 

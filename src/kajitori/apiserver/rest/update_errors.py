@@ -49,6 +49,7 @@ def check_update(
 
 def invalid_object(resource: Resource, name: str, errors: list[FieldError], context: RequestContext | None) -> Invalid:
     """The rejection of an object with these errors, in the words of the cluster's Kubernetes version."""
+    # Decoding drops empty lists and maps, so an error without a value may have to show one from the request's body.
     if context is not None and any(error.value is None for error in errors):
         errors = shown_as_sent(errors, context)
     if _is_1_34(resource):
@@ -80,16 +81,14 @@ def _errors(resource: Resource, new: Object, old: Object, subresource: str) -> l
             object_errors = without_ratcheted(object_errors, resource.validate(old))
     if (validate_update := resource.validate_update_of(subresource)) is not None:
         change_errors = validate_update(new, old)
-    if (
-        (object_errors or change_errors)
-        and not subresource
-        and _is_1_34(resource)
-        and resource.kind in v1_34.UPDATE_CHECKS
-    ):
+    if not object_errors and not change_errors:
+        return errors
+    # Kubernetes 1.34 reports the errors of some kinds differently.
+    if not subresource and _is_1_34(resource) and resource.kind in v1_34.UPDATE_CHECKS:
         return errors + v1_34.update_errors(resource, new, object_errors, change_errors)
-    return errors + (
-        [*change_errors, *object_errors] if resource.writes.changes_first else [*object_errors, *change_errors]
-    )
+    if resource.writes.changes_first:
+        return [*errors, *change_errors, *object_errors]
+    return [*errors, *object_errors, *change_errors]
 
 
 def _same_labels_and_annotations(new: Object, old: Object) -> bool:

@@ -80,6 +80,7 @@ async def update(backend: Backend, context: RequestContext) -> tuple[int, bytes]
         made["metadata"].pop("resourceVersion", None)
         return made
 
+    # A PUT replaces the object, so the edit ignores the current state.
     change = Change(lambda current: obj, options, manager, subresource, copies=True)
     return await change_or_create(backend, resource, context, change, new if creates else None, current)
 
@@ -120,7 +121,8 @@ async def change_object(
     The first attempt uses the cached state. If that proves stale, the next one uses the store's.
     """
     namespace = context.namespace if resource.namespaced else ""
-    current, is_from_store = current or cached(backend, resource, namespace, context.name), False
+    current = current or cached(backend, resource, namespace, context.name)
+    is_from_store = False
     for _ in range(PATCH_ATTEMPTS):
         if current is None:
             current, is_from_store = await newest(backend, resource, namespace, context.name), True
@@ -261,8 +263,9 @@ def _is_unchanged(value: bytes, new: Object, old: Object, current: Current) -> b
     body = with_revision(value, current.revision)
     if body == current.body:
         return True
+    # Reordering keys keeps the length. These two cheap checks find nearly every change without decoding.
     if len(body) != len(current.body) or any(new.get(name) != old.get(name) for name in ("status", "spec")):
-        return False  # nearly every change is found without decoding
+        return False
     return _sort_keys(body) == _sort_keys(current.body)
 
 

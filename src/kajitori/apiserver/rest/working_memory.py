@@ -35,14 +35,20 @@ def bytes_to_write(backend: Backend, context: RequestContext) -> int:
     resource, name = context.resource, context.attributes.name
     body = context.request.body
     stored = b""
+    # Only kinds that can be watched are in the watch cache.
     if name and resource is not None and "watch" in resource.verbs:
         entry = backend.cache.kind(resource).get(f"{context.namespace}/{name}" if resource.namespaced else name)
         stored = entry.body if entry is not None else b""
-    return _decoded_bytes(body) + _decoded_bytes(stored) if len(body) + len(stored) > SMALL_BYTES else 0
+    if len(body) + len(stored) <= SMALL_BYTES:
+        return 0
+    return _decoded_bytes(body) + _decoded_bytes(stored)
 
 
 def _decoded_bytes(document: bytes) -> int:
     """Estimate the memory that work on this document takes."""
-    if not document.startswith((b"{", b"[")):
+    is_json = document.startswith((b"{", b"["))
+    if not is_json:
         return _PER_OPAQUE_BYTE * len(document)
-    return DECODED * len(document) + _PER_VALUE * sum(map(document.count, (b",", b"{", b"[")))
+    # Each JSON value follows a comma or an opening bracket, so this counts them roughly without decoding.
+    value_count = document.count(b",") + document.count(b"{") + document.count(b"[")
+    return DECODED * len(document) + _PER_VALUE * value_count
