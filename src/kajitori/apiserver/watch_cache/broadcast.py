@@ -43,6 +43,7 @@ class _Deferred:
         self.type = type
 
     def __len__(self) -> int:
+        """The object's size, which stands in for the length of the line until that is encoded."""
         return self.event.size
 
 
@@ -139,6 +140,7 @@ class WatchGroup:
 
     @property
     def bytes_per_member(self) -> int:
+        """Each watch's share of the memory that the group's undelivered events take."""
         return self._bytes // max(len(self._members), 1)
 
     # Called by the cache
@@ -149,7 +151,7 @@ class WatchGroup:
 
     @property
     def held(self) -> int:
-        """The number of lines that some member had not received at the end of the last round."""
+        """The number of encoded events that the group keeps in memory, until all of its watches have received them."""
         return len(self._lines)
 
     def push(self, event: CachedEvent, type: str) -> None:
@@ -174,6 +176,7 @@ class WatchGroup:
             member.close()
 
     def _schedule(self) -> None:
+        """Queue the group for delivery. Large groups have their own queue, so that they do not delay small ones."""
         self._is_scheduled = True
         outbox = self._outboxes.small if len(self._members) <= SMALL_GROUP_MAX else self._outboxes.large
         outbox.add(self)
@@ -196,13 +199,21 @@ class WatchGroup:
 
     @property
     def has_single_line(self) -> bool:
-        """Whether the next member to be served is exactly one line behind, so that there is nothing to batch yet."""
+        """Whether the next watch to be served has exactly one event pending, so that a pause could batch more."""
         if self._round is None:
+            # Between delivery rounds, the pending events are those that arrived since the last round began.
             return self.end - self._round_until == 1
-        return bool(self._round) and self.end - self._round[-1].at == 1
+        if not self._round:
+            return False
+        next_member = self._round[-1]
+        return self.end - next_member.at == 1
 
     def send(self, limit: int) -> int:
-        """Write the pending lines to at most `limit` members of the current round; returns to how many."""
+        """Write the pending events to at most `limit` watches, and return how many were served.
+
+        A round serves every watch of the group once, and may take several calls. A result below `limit` means that it
+        is over.
+        """
         if self._round is None:
             self._round = list(self._members)
             self._round.reverse()  # members are taken from the end, in the order in which they joined
@@ -236,8 +247,9 @@ class WatchGroup:
         """Drop the lines that every member has received."""
         # Positions count all lines since the group began, so this is the position of `_lines[0]`.
         first_held = self.end - len(self._lines)
-        delivered_count = min((member.at for member in self._members), default=self.end) - first_held
+        slowest_at = min((member.at for member in self._members), default=self.end)
+        delivered_count = slowest_at - first_held
         if delivered_count > 0:
             self._bytes -= sum(map(len, self._lines[:delivered_count]))
             del self._lines[:delivered_count]
-            self._batch, self._batch_end = (), 0
+            self._batch, self._batch_end = (), 0  # the cached batch would keep the dropped lines in memory

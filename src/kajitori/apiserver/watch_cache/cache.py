@@ -85,7 +85,8 @@ class WatchCache:
         """Load all objects, and begin to follow the store. It reads in pages, so no object is in memory twice."""
         async for page in self._pages():
             self.revision = page.revision
-            self.kind(POD)  # declared before they are loaded, the most numerous objects are decoded only once
+            # Declaring a kind indexes its loaded objects again. Declaring Pod first spares the most numerous kind that.
+            self.kind(POD)
             for record in page.records:
                 self._of_key(record.key).load(record)
         self._follower = asyncio.create_task(self._follow(), name="watch cache")
@@ -106,6 +107,7 @@ class WatchCache:
             yield page
 
     async def _everything(self) -> tuple[list[Record], int]:
+        """Return all records of the store, and the revision at which they were read."""
         pages = [page async for page in self._pages()]
         return [record for page in pages for record in page.records], pages[0].revision
 
@@ -171,6 +173,7 @@ class WatchCache:
         """
         while self._budget.history > self._budget.history_max:
             largest = max(self._kinds.values(), key=attrgetter("history_bytes"))
+            # Drop a sixteenth at a time, because another history may then be the largest.
             largest.shrink_history(largest.history_bytes * 15 // 16)
 
     # Following the store
@@ -310,6 +313,7 @@ class WatchCache:
 
     def _wake(self) -> None:
         """Wake the reads whose revision the cache has reached."""
+        # `_waiting` is a heap of (revision, sequence, future), so its first item has the lowest revision.
         while self._waiting and self._waiting[0][0] <= self.revision:
             _, _, future = heapq.heappop(self._waiting)
             if not future.done():

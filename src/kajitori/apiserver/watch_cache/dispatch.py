@@ -66,6 +66,10 @@ class Outbox:
             asyncio.get_running_loop().call_soon(self._begin)
 
     def _begin(self) -> None:
+        """Start a round that serves all waiting senders.
+
+        It may pause to batch events only if it closely follows a round with many watchers.
+        """
         self._round.extend(self._waiting)
         self._waiting.clear()
         self._served = 0
@@ -97,6 +101,7 @@ class Outbox:
             asyncio.get_running_loop().call_soon(self._serve_batch)
 
     def _end_round(self) -> None:
+        """Note whether this round was large enough for the next one to pause, and start that one if senders wait."""
         if self._served > MANY and shortcuts.is_on("watch-pauses"):
             self._busy_until_s = self._clock.monotonic() + BUSY_S
         self._scheduled = bool(self._waiting)

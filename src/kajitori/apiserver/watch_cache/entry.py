@@ -24,6 +24,7 @@ def _mapping(keys: tuple[str, ...], values: tuple[str, ...]) -> Mapping[str, str
 
 @lru_cache(maxsize=256)
 def _positions(paths: tuple[str, ...]) -> Mapping[str, int]:
+    """Map each field path to its index. The result is cached, so that all entries of a kind share one dictionary."""
     return {path: position for position, path in enumerate(paths)}
 
 
@@ -113,7 +114,7 @@ class CachedEvent:
 
     @property
     def size(self) -> int:
-        """Bytes of the document that it keeps in memory."""
+        """The size in bytes of the event's object: its new state, or its last state if it was deleted."""
         shown = self.entry or self.previous
         return len(shown.body) if shown is not None else 0
 

@@ -39,16 +39,17 @@ class Expiry:
         self._due: list[tuple[float, str, int]] = []
         """A heap of (wall-clock time of expiry, key, revision of the write)."""
         self._written = asyncio.Event()
-        existing = [
-            (min(_written_s(entry.copy()), clock.now()) + kept_s, key_of(entry), entry.revision)
-            for entry in self._kind.range()
-        ]
-        self._due.extend(sorted(existing))
+        for entry in self._kind.range():
+            # A timestamp in the future counts as now, or the Event would be kept for too long.
+            written_s = min(_written_s(entry.copy()), clock.now())
+            self._due.append((written_s + kept_s, key_of(entry), entry.revision))
+        self._due.sort()  # a sorted list is a valid heap
         if self._due:
             self._written.set()
         self._kind.add_watcher(self)
 
     def push(self, event: CachedEvent, type: str) -> None:
+        """Schedule the deletion of an object that has just been written."""
         if type != DELETED and event.entry is not None:
             entry = event.entry
             heapq.heappush(self._due, (self._clock.now() + self._kept_s, key_of(entry), entry.revision))
@@ -77,6 +78,7 @@ class Expiry:
                 await self._forget(key, revision)
 
     async def _forget(self, key: str, revision: int) -> None:
+        """Delete an expired object from the store, unless it has been written after `revision`."""
         try:
             await self._storage.commit(Delete(self._prefix + key), expect=revision)
         except Conflict:

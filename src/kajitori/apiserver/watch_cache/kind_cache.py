@@ -60,13 +60,17 @@ class WatchEvents:
         self.bytes = 0
 
     def count(self, watchers: int, size: int) -> None:
+        """Record that an event whose object has `size` bytes was sent to this many watchers."""
         self.sizes[bisect_left(self.BUCKETS, size)] += watchers
         self.bytes += watchers * size
 
 
 def _bounds(namespace: str, start: str) -> tuple[str, str | None]:
     """The first key and the end of the range for one namespace, or for all. None means no end."""
-    return (max(start, f"{namespace}/"), f"{namespace}0") if namespace else (start, None)  # "0" follows "/"
+    if not namespace:
+        return start, None
+    # "0" is the character after "/", so `<namespace>0` is the first key after all of `<namespace>/...`.
+    return max(start, f"{namespace}/"), f"{namespace}0"
 
 
 _BySelection = dict[Selection, dict[Watcher, None]]
@@ -193,8 +197,11 @@ class KindCache:
         return entry, entry.index(self.resource)
 
     def apply(self, key: str, record: Record | None, revision: int, now_s: float) -> CachedEvent | None:
-        """Applies one change from the store; `record` None is a deletion. Subscribers are called at once, watchers by
-        `deliver`."""
+        """Apply one change from the store, and return its event. A `record` of None is a deletion.
+
+        Subscribers in this process are called at once; watchers get the event later, from `deliver`. Returns None for
+        the deletion of an object that the cache does not have.
+        """
         previous = self._entries.get(key)
         if record is None:
             if previous is None:
@@ -327,6 +334,7 @@ class KindCache:
         return group
 
     def add_watcher(self, watcher: Watcher) -> None:
+        """Start sending events to a watcher. One that selects a single name, node or namespace is indexed by that."""
         selection = watcher.selection
         trigger = selection.trigger()
         by_selection = self._broad if trigger is None else self._triggered.setdefault(trigger, {})
@@ -368,8 +376,11 @@ class KindCache:
         return lambda: subscribers.remove(changed)
 
     def subscribe(self, subscriber: Subscriber) -> Callable[[], None]:
-        """For components of this process: calls `subscriber` with ADDED for all existing objects, then with every
-        change. The decoded objects are shared."""
+        """Call `subscriber` with ADDED for every existing object, and then with every change.
+
+        Subscribers share the decoded objects, so they must not change them. Returns a function that ends the
+        subscription.
+        """
         for entry in list(self.range()):
             subscriber(ADDED, entry.copy())
         self._subscribers.append(subscriber)

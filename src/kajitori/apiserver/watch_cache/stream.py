@@ -59,6 +59,7 @@ class WatchStream:
         self._resource = resource
         self._clock = clock
         self._backlog = deque(backlog)
+        # An item is an existing object, or a pair of a past event and its type.
         self.backlog_bytes = sum(len(each.body) if isinstance(each, Entry) else each[0].size for each in self._backlog)
         self._retention = kind.retention(self.backlog_bytes, len(self._backlog))
         self._line = line
@@ -154,7 +155,7 @@ class WatchStream:
 
     def _bookmark_last(self) -> None:
         """Sends a last bookmark, so that a client which continues after this watch need not begin far in the past."""
-        self._cache.deliver()
+        self._cache.deliver()  # a bookmark promises that the watcher has received all earlier events
         self._bookmark()
         self._timer = self._clock.call_later(LAST_BOOKMARK_S, self._time_out)
 
@@ -188,7 +189,7 @@ class WatchStream:
         self._end()
 
     def _bookmark(self) -> None:
-        """Sends a bookmark. A watcher that is behind gets it in a later round."""
+        """Send a bookmark with the cache's revision. A watch that still has unsent events skips this one."""
         if self.is_live and self._sink is not None:
             self.catch_up()
             # A client resumes from a bookmark, so one that overtook an event would make it miss that event.
