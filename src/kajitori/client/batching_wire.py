@@ -45,6 +45,7 @@ class BatchingWire:
         self._gathered: dict[_Group, list[_Write]] = {}
         self._sending: dict[asyncio.Task[None], Sequence[_Write]] = {}
         self._no_batches_until_s = -math.inf if shortcuts.is_on("batched-writes") else math.inf
+        """Writes are sent one by one until this time. Infinity turns batching off altogether."""
 
     @property
     def address(self) -> object:
@@ -83,10 +84,12 @@ class BatchingWire:
         """Queue a write for the batch that is sent in the next event loop iteration, and return its response."""
         async with self._slots:
             loop = asyncio.get_running_loop()
+            # The first write of this iteration schedules the sending for all of them.
             if not self._gathered:
                 loop.call_soon(self._send_gathered)
             write = _Write(f"{method} {path} ".encode() + body, loop.create_future())
-            self._gathered.setdefault((collection, tuple(headers.items())), []).append(write)
+            group = (collection, tuple(headers.items()))  # a batch has one set of headers
+            self._gathered.setdefault(group, []).append(write)
             try:
                 response = await write.response
                 if response is None:  # it was alone in its group, or the server has rejected the batch
@@ -109,9 +112,10 @@ class BatchingWire:
         """Send the queued writes, in batches for each group. A write that is alone in its group is sent singly."""
         gathered, self._gathered = self._gathered, {}
         for (_, headers), writes in gathered.items():
-            waiting = [each for each in writes if not each.response.done()]
+            waiting = [each for each in writes if not each.response.done()]  # the others were cancelled
             if len(waiting) == 1:
-                waiting.pop().response.set_result(None)  # None makes `_write` send it as an ordinary request
+                waiting[0].response.set_result(None)  # None makes `_write` send it as an ordinary request
+                continue
             for start in range(0, len(waiting), WRITES_MAX):
                 batch = waiting[start : start + WRITES_MAX]
                 task = asyncio.create_task(self._send(batch, dict(headers)))
@@ -146,5 +150,7 @@ class BatchingWire:
         self._no_batches_until_s = self._clock.monotonic() + RETRY_S
         if response.status < 300:
             raise Disconnected(f"{self.address}: the response to a batch is malformed: is this an API server?")
-        # After a 5xx the writes may have been stored, so they are not sent again.
-        return [response if response.status >= 500 else None] * count
+        if response.status >= 500:
+            # The writes may have been stored, so each gets this error and is not sent again.
+            return [response] * count
+        return [None] * count

@@ -51,9 +51,10 @@ class BlockingClient:
         """Send any request. Return the decoded response, or its text if it is not JSON. Raises ApiFailure, or OSError
         if there is no response."""
         headers = {**self._headers, "Accept": accept or "application/json", "Content-Type": content_type}
-        response = self._transport.request(method, path, b"" if body is None else json.dumps(body).encode(), headers)
-        text, is_json = response.body, "json" in response.headers.get("content-type", "")
-        reply = json.loads(text) if is_json and text else text.decode(errors="replace")
+        encoded_body = b"" if body is None else json.dumps(body).encode()
+        response = self._transport.request(method, path, encoded_body, headers)
+        has_json = response.body and "json" in response.headers.get("content-type", "")
+        reply = json.loads(response.body) if has_json else response.body.decode(errors="replace")
         if response.status >= 400:
             raise ApiFailure(response.status, reply if isinstance(reply, dict) else {"message": reply})
         return reply
@@ -78,14 +79,16 @@ class BlockingClient:
         # The kind of a new CRD appears in discovery only after a moment, so discovery is read until the deadline.
         deadline = time.monotonic() + _KIND_SERVED_WITHIN_S
         while True:
-            if resource := named(name, (each for each in self._kinds if api_version in ("", each.api_version))):
+            candidates = (each for each in self._kinds if not api_version or each.api_version == api_version)
+            if resource := named(name, candidates):
                 return to_kind(resource)
             if time.monotonic() > deadline:
-                raise LookupError(f"the server has no kind {name}{f' in {api_version}' if api_version else ''}")
+                in_version = f" in {api_version}" if api_version else ""
+                raise LookupError(f"the server has no kind {name}{in_version}")
             # The first read of discovery needs no pause.
             if self._kinds:
                 time.sleep(_POLL_INTERVAL_S)
-            self.kinds()
+            self.kinds()  # reads discovery again, into `_kinds`
 
     # --- objects
 

@@ -58,7 +58,8 @@ class _Session:
             connection.putrequest(method, target, skip_accept_encoding=True)
             for name, values in {**headers, "Content-Length": str(len(body))}.items():
                 # A header with several values, such as Impersonate-Group, is repeated for each.
-                for value in (values,) if isinstance(values, str) else values:
+                listed = (values,) if isinstance(values, str) else values
+                for value in listed:
                     connection.putheader(name, value)
             connection.endheaders(body or None)
             response = connection.getresponse()
@@ -99,7 +100,11 @@ class BlockingTransport:
             session.connection.close()
 
     def _prepare_retry(self, method: str, response: WireResponse, used: Credential | None) -> bool:
-        """Whether to send the request again, after renewing the credential or waiting for `Retry-After`."""
+        """Return whether to send a request again, and first do what the retry needs.
+
+        After a 401, that is renewing the credential that the request `used`. For a GET that got `Retry-After`, it is
+        waiting.
+        """
         if used and (provider := self._access.provider):
             if response.status == http.client.UNAUTHORIZED:
                 return provider.renew(used, time.time())

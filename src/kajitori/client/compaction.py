@@ -56,9 +56,12 @@ class Compactor:
         # The model is the last object in this phase with the same owner, such as a pod of the same ReplicaSet, or else
         # with any owner.
         model = models.pop(same_owner, None) or models.get(any_owner) or {}
-        if earlier is not None:
-            model = {**earlier, "status": model.get("status")} if _is_new_phase(phase, earlier) else earlier
+        if earlier is not None and _is_new_phase(phase, earlier):
+            model = {**earlier, "status": model.get("status")}
+        elif earlier is not None:
+            model = earlier
         obj = _shared(obj, model)
+        # A status that is taken whole from the model has shared addresses already.
         if phase and kind == "Pod" and obj["status"] is not model.get("status"):
             _share_addresses(obj["status"])
         models[same_owner] = models[any_owner] = obj
@@ -74,9 +77,10 @@ def _is_new_phase(phase: str, earlier: Object) -> bool:
 
 
 def _shared(new: Object, model: Object) -> Object:
-    """A dictionary equal to `new` that reuses the equal values of `model`.
+    """Return a dictionary equal to `new` that saves memory by referring to `model`'s values wherever they are equal.
 
-    It is built again, because a decoded one is a third larger and has key strings of its own.
+    The dictionary itself is built again, because one from the JSON decoder is a third larger and has key strings of its
+    own.
     """
     # Start with the model's values, and replace those that differ.
     result = model.copy() if len(new) == len(model) else _fields(new, model)
@@ -112,8 +116,12 @@ def _shared_items(new: list[Any], model: list[Any]) -> list[Any]:
 
 def _share_addresses(status: Object) -> None:
     """Share the addresses in a pod's status: the host's among all pods of a node, and its own between two fields."""
-    if (host := status.get("hostIP")) and status.get("hostIPs") == (hosts := _addresses(host)):
-        status["hostIP"], status["hostIPs"] = hosts[0]["ip"], hosts
+    # These assignments change no value. Each replaces an object by an equal one that is in memory anyway.
+    if host_ip := status.get("hostIP"):
+        shared_host_ips = _addresses(host_ip)
+        if status.get("hostIPs") == shared_host_ips:
+            status["hostIPs"] = shared_host_ips
+            status["hostIP"] = shared_host_ips[0]["ip"]
     pod_ip, pod_ips = status.get("podIP"), status.get("podIPs")
     if pod_ips and pod_ip is not None and pod_ips[0].get("ip") == pod_ip:
         status["podIP"] = pod_ips[0]["ip"]
@@ -121,4 +129,5 @@ def _share_addresses(status: Object) -> None:
 
 @lru_cache(maxsize=8192)
 def _addresses(host: str) -> list[Object]:
+    """The `status.hostIPs` for a node's address. It is cached, so that all pods of the node share one list."""
     return [{"ip": host}]

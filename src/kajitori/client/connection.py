@@ -224,8 +224,10 @@ class Connection(asyncio.Protocol):
 
     def on_header(self, name: bytes, value: bytes) -> None:
         key, text = name.decode("latin-1").lower(), value.decode("latin-1")
+        # The values of a repeated header are joined, except for Content-Type, where the last one counts.
         if (before := self._headers.get(key)) is not None and key != "content-type":
-            text = before + ("\n" if key == "set-cookie" else ", ") + text
+            separator = "\n" if key == "set-cookie" else ", "  # a cookie may contain commas
+            text = before + separator + text
         self._headers[key] = text
 
     def on_headers_complete(self) -> None:
@@ -246,7 +248,7 @@ class Connection(asyncio.Protocol):
             self._transport.pause_reading()
 
     def on_message_complete(self) -> None:
-        if self._headers_complete:
+        if self._headers_complete:  # otherwise only an interim (1xx) response has ended
             self._complete = True
 
     # inside
@@ -275,6 +277,7 @@ class Connection(asyncio.Protocol):
             self._waiter.set_result(None)
 
     def _fail(self, reason: str) -> None:
+        """Record why the connection has failed, for its next reader. The first reason is kept."""
         if self._error is None:
             self._error = Disconnected(f"{self._address}: {reason}")
 
@@ -294,5 +297,6 @@ def encode_lines(headers: Mapping[str, str | tuple[str, ...]]) -> bytes:
     """Encode headers as lines. A header with several values gets a line for each."""
     lines: list[str] = []
     for name, value in headers.items():
-        lines += [f"{name}: {each}\r\n" for each in ((value,) if isinstance(value, str) else value)]
+        values = (value,) if isinstance(value, str) else value
+        lines += [f"{name}: {each}\r\n" for each in values]
     return "".join(lines).encode("latin-1")

@@ -29,7 +29,8 @@ class Authorization:
     def current(self) -> str:
         """The header's value; empty if there is neither a token nor a name. Raises Disconnected."""
         now_s = self._clock.monotonic()
-        if self._file is not None and (not self._token or now_s - self._read_at_s >= TOKEN_FILE_AGE_S_MAX):
+        needs_reading = not self._token or now_s - self._read_at_s >= TOKEN_FILE_AGE_S_MAX
+        if self._file is not None and needs_reading:
             try:
                 # If the file is empty or unreadable for a moment, the last token stays in use.
                 self._token = self._file.read_text().strip() or self._token

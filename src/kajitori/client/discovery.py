@@ -67,6 +67,7 @@ async def _discover_each(client: Client, groups: Iterable[Object], core_paths: d
     """Read each version of these groups in a request of its own, the preferred version first."""
     paths = dict(core_paths)
     for group in groups:
+        # The preferred version is in `versions` too. `paths` keeps it once, in the first position.
         for version in filter(None, (group.get("preferredVersion"), *group["versions"])):
             paths[version["groupVersion"]] = f"/apis/{version['groupVersion']}"
     documents = await asyncio.gather(*(_read(client, path) for path in paths.values()), return_exceptions=True)

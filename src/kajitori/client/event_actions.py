@@ -45,8 +45,10 @@ class Actions:
 
         Only the first two occurrences are written at once. `due` reports the later ones.
         """
-        series = Series(event.message, event.at_s, event.at_s, namespace=event.namespace)
-        known = self._known.use_or_make(_key(event), lambda: _Repeated(event, series, 0, event.at_s))
+        new_series = Series(event.message, first_s=event.at_s, last_s=event.at_s, namespace=event.namespace)
+        known = self._known.use_or_make(
+            _key(event), lambda: _Repeated(event, new_series, reported=0, reported_s=event.at_s)
+        )
         known.series.count += 1
         known.series.last_s = event.at_s
         return self._updated_series(known, event.at_s) if known.series.count <= 2 else None
@@ -64,12 +66,14 @@ class Actions:
 
     @staticmethod
     def _updated_series(known: _Repeated, now_s: float) -> Series:
+        """Record that a series is being written now with its current count, and return the series."""
         known.reported, known.reported_s = known.series.count, now_s
         return known.series
 
 
 def _key(event: Occurrence) -> tuple[str, ...]:
     """The values that the occurrences of one series have in common. The message is not among them."""
+    # The empty string separates the fields of the two object references.
     return event.type, event.reason, event.action, *_reference(event.involved), "", *_reference(event.related or {})
 
 

@@ -76,7 +76,8 @@ class Correlator:
     def take(self, event: Occurrence) -> Series | None:
         """Count an occurrence, and return its series to be written; None if the rate limit drops the event."""
         # The rate limit applies to each object and event type, whatever the reason.
-        subject = (*(event.involved.get(k, "") for k in ("kind", "namespace", "name", "uid", "apiVersion")), event.type)
+        involved = [event.involved.get(field, "") for field in ("kind", "namespace", "name", "uid", "apiVersion")]
+        subject = (*involved, event.type)
         key, message = self._combine((*subject, event.reason), event)
         series = self._series.use_or_make(
             key, lambda: Series(message, event.at_s, event.at_s, namespace=event.namespace)
@@ -98,11 +99,13 @@ class Correlator:
         similar.since_s = event.at_s
         similar.messages.add(event.message)
         if len(similar.messages) < SIMILAR_MAX:
-            return (*similarity_key, event.message, event.involved.get("fieldPath", "")), event.message
+            own_key = (*similarity_key, event.message, event.involved.get("fieldPath", ""))
+            return own_key, event.message
         similar.messages.pop()  # keeps the set bounded
         return similarity_key, f"(combined from similar events): {event.message}"
 
     def _take_token(self, subject: tuple[str, ...], at_s: float) -> bool:
+        """Whether the rate limit (a token bucket) allows another event for `subject`: an object and an event type."""
         return self._buckets.use_or_make(subject, lambda: TokenBucket(REFILL_PER_S, BURST, at_s)).take(at_s)
 
 

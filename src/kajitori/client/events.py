@@ -120,7 +120,9 @@ class EventRecorder:
             self._sender = asyncio.get_running_loop().create_task(self._send_all(), name=f"events of {self._component}")
 
     def _log_drops(self) -> None:
-        self._logged, self._silent_until_s = self._dropped, self._clock.monotonic() + WARN_EVERY_S
+        """Warn of the events that a full queue has dropped, and hold back the next such warning for `WARN_EVERY_S`."""
+        self._logged = self._dropped
+        self._silent_until_s = self._clock.monotonic() + WARN_EVERY_S
         logger.warning("%s: more than %d events were queued; dropped: %d", self._component, QUEUE_MAX, self._dropped)
 
     async def flush(self) -> None:
@@ -145,7 +147,8 @@ class EventRecorder:
                 continue
             is_busy, began_s = self._busy(), self._clock.monotonic()
             await asyncio.gather(*(self._send(series, event) for series, event in batch))
-            # A batch costs half as much per event, and takes about twice as long as a single request.
+            # A busy component sends about one event per round trip. A batch takes about two round trips, so it pauses
+            # for the batch's duration once for every two events.
             pause_s = (self._clock.monotonic() - began_s) * (len(batch) // 2)
             if is_busy and pause_s > 0 and self._queue:
                 await self._clock.sleep(min(pause_s, PAUSE_MAX_S))
@@ -172,7 +175,9 @@ class EventRecorder:
                 if attempt > 1 and not had_name_collision:  # an earlier try stored it, and its response got lost
                     series.name = name
                     return
-                name, had_name_collision = self._new_name(event), True  # another component used it in the same instant
+                # Another component has used this name in the same instant, so try again with a new one.
+                name = self._new_name(event)
+                had_name_collision = True
             except _TEMPORARY as error:
                 if attempt == TRIES:
                     DROPPED.add(self._component, "api_unavailable")

@@ -35,7 +35,9 @@ def run_plugin(plugin: Section, cluster: Object) -> Credential:
     interactive = mode != "Never" and sys.stdin is not None and sys.stdin.isatty()
     if mode == "Always" and not interactive:
         raise plugin.error("interactiveMode", f"{command} needs a terminal: run this in one")
-    spec = {"interactive": interactive, **({"cluster": cluster} if plugin.flag("provideClusterInfo") else {})}
+    spec: Object = {"interactive": interactive}
+    if plugin.flag("provideClusterInfo"):
+        spec["cluster"] = cluster
     request = {"apiVersion": plugin.text("apiVersion", required=True), "kind": "ExecCredential", "spec": spec}
     environment = {each.text("name", required=True): each.text("value") for each in plugin.sections("env")}
     try:

@@ -92,7 +92,7 @@ def _prepare(request: Fetch) -> tuple[Address, bytes]:
     """Where to connect, and the head to send. Raises ValueError."""
     scheme, host, port = origin_of(request.url)
     url = urlsplit(request.url)
-    host_header = url.netloc.rpartition("@")[2]
+    host_header = url.netloc.rpartition("@")[2]  # without `user:password@`
     target = target_of(request.url)
     headers = {"host": host_header, "user-agent": "kajitori", "accept-encoding": "gzip", "connection": "close"}
     if url.username:
@@ -117,5 +117,6 @@ def _prepare(request: Fetch) -> tuple[Address, bytes]:
 
 
 def _shown(url: str) -> str:
+    """The URL for an error message: without its fragment, and without a user name and password."""
     parts = urlsplit(urldefrag(url).url)
     return parts._replace(netloc=parts.netloc.rpartition("@")[2]).geturl()

@@ -12,9 +12,12 @@ from kajitori.kit.clock import Clock
 
 
 class HttpClient(WireClient):
-    """An asynchronous client with a small connection pool and no timers. `families` are its metrics. With `acts`,
-    requests are sent as the service account in `ACTING`. With `batches`, not only bindings are batched.
-    `needs_managers` is a released argument without effect: objects always have their `managedFields`."""
+    """An asynchronous client with a small connection pool and no timers. `families` yields its metrics.
+
+    With `acts`, each request is sent as the service account that the context variable `ACTING` names. Pod bindings are
+    always sent in batches; with `batches`, other small writes are too. `needs_managers` has no effect, and is accepted
+    only for compatibility: objects always have their `managedFields`.
+    """
 
     _transport_type: type[Transport] = UserTransport
 
@@ -35,9 +38,10 @@ class HttpClient(WireClient):
             plain = self._transport_type(identity, clock, user_agent, settings)
             return BatchingWire(plain, clock, settings, all_writes=all_writes)
 
-        transport = wire_for(access, batches and not acts)
+        transport = wire_for(access, all_writes=batches and not acts)
         if acts:
-            nobody = ClusterAccess(
+            # Requests as a service account carry its token, so their connections must not have the client's identity.
+            anonymous = ClusterAccess(
                 server=access.server,
                 certificate_authority=access.certificate_authority,
                 tls_server_name=access.tls_server_name,
@@ -47,7 +51,7 @@ class HttpClient(WireClient):
                 origin=access.origin,
             )
             tokens = AccountTokens(WireClient(transport), clock)
-            transport = ActingWire(transport, wire_for(nobody, batches), tokens)
+            transport = ActingWire(transport, wire_for(anonymous, all_writes=batches), tokens)
         wire = MeasuredWire(transport, clock)
         super().__init__(wire)
         self.families = wire.families

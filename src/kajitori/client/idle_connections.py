@@ -36,9 +36,8 @@ class IdleConnections:
             except Disconnected:
                 was_closed_while_idle = connection.requests > 1 and not connection.responded
                 connection.close()
-                if (
-                    not was_closed_while_idle
-                ):  # an idle connection that the server had closed does not count as a failure
+                # An idle connection that the server had closed does not count as a failure.
+                if not was_closed_while_idle:
                     failures += 1
                 if not again or failures > 1:
                     raise
@@ -71,13 +70,16 @@ class IdleConnections:
 
         The server is least likely to have closed that one.
         """
-        while True:
-            for connection in reversed(self._kept):
-                if (where := self._kept[connection]) is address or where == address:
-                    break
-            else:
-                return None
+        while (connection := self._newest(address)) is not None:
             del self._kept[connection]
             if connection.reusable and self._clock.monotonic() - connection.idle_since_s < IDLE_S_MAX:
                 return connection
             connection.close()
+        return None
+
+    def _newest(self, address: Address) -> Connection | None:
+        """The most recently used idle connection to this address, which may no longer be usable; or None."""
+        for connection, kept_address in reversed(self._kept.items()):
+            if kept_address is address or kept_address == address:  # `is` saves comparing all fields
+                return connection
+        return None

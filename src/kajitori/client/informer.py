@@ -169,6 +169,7 @@ class Informer:
         return lambda: self._set_handlers(tuple(each for each in self._handlers if each is not entry))
 
     def _set_handlers(self, handlers: tuple[tuple[Handler, Trait | None], ...]) -> None:
+        """Replace the handlers, collect the distinct functions of their `only` filters, and clear cached matches."""
         self._handlers = handlers
         self._traits = tuple(dict.fromkeys(trait[0] for _, trait in handlers if trait is not None))
         self._handlers_by_traits.clear()
@@ -260,6 +261,7 @@ class Informer:
 
     def _kept(self, listed: Object, cached: Object | None) -> Object:
         """The object to cache: the cached one if it is unchanged, so that a relist does not double the memory."""
+        # The same uid and resourceVersion mean the same state of the same object.
         if cached is not None and all(cached["metadata"].get(f) == listed["metadata"].get(f) for f in _VERSION):
             return cached
         return self._trim(listed) if self._trim else listed
@@ -334,15 +336,16 @@ class Informer:
         These are the handlers without an `only` filter, and those whose filter matches either state. The result is
         cached by the values that the filters' functions return.
         """
+        states = (obj, old) if old else (obj,)
         try:
-            values = tuple([function(each) for each in (obj, old) if each for function in self._traits])
+            values = tuple([function(state) for state in states for function in self._traits])
             matching = self._handlers_by_traits.get(values)
         except Exception:
             logger.exception("a trait of %s failed; calling all handlers", key_of(obj))
             return [handler for handler, _ in self._handlers]
         if matching is None:
-            # `values` has one value per function for `obj`, and the same again for `old` if there is one.
-            traits = list(zip(self._traits * 2, values, strict=False))
+            # Pair each value with the function that returned it, which is the form of an `only` filter.
+            traits = list(zip(self._traits * len(states), values, strict=True))
             matching = [handler for handler, only in self._handlers if only is None or only in traits]
             self._handlers_by_traits[values] = matching
         return matching

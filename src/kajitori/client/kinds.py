@@ -29,7 +29,7 @@ class Kind:
 
     def path(self, namespace: str = "", name: str = "") -> str:
         """The URL path of the collection, or of one object."""
-        root = "/api/" if "/" not in self.api_version else "/apis/"
+        root = "/apis/" if "/" in self.api_version else "/api/"  # the core group's apiVersion is just `v1`
         within = f"/namespaces/{quote(namespace)}" if self.namespaced and namespace else ""
         return f"{root}{self.api_version}{within}/{self.plural}" + (f"/{quote(name)}" if name else "")
 
@@ -57,6 +57,7 @@ def _names_of(resource: Resource) -> frozenset[str]:
 
 
 def _matches(word: str, names: Container[str], api_version: str) -> bool:
+    """Whether a word such as `deploy`, `deploy.apps` or `deploy.v1.apps` names a kind with these `names`."""
     name, _, qualifier = word.lower().partition(".")
     group, _, version = api_version.rpartition("/")
     if name not in names:

@@ -152,6 +152,7 @@ def _read_top_level(path: Path) -> Section:
 
 
 def _current(tops: Sequence[Section]) -> str:
+    """The first `current-context` in these kubeconfig files; "" if none has one."""
     return next(filter(None, (top.text("current-context") for top in tops)), "")
 
 
@@ -161,6 +162,7 @@ def _read(paths: Sequence[Path], context: str, overrides: Overrides, *, is_stati
     As in kubectl, unknown fields only cause a warning, null counts as absent, and other values need the right type.
     """
     try:
+        # Without any file, an empty kubeconfig stands in, because flags such as --server can be enough.
         tops = [_read_top_level(path) for path in paths] or [Section(Path("kubeconfig"), "", {})]
         for top in tops:
             if (kind := top.text("kind", "Config")) != "Config":
@@ -178,11 +180,13 @@ def _read(paths: Sequence[Path], context: str, overrides: Overrides, *, is_stati
             _read_cluster(cluster),
             namespace=overrides.namespace or context_entry.text("namespace") or "default",
             timeout_s=overrides.request_timeout_s,
-            origin=Origin(
-                (path, *_files(cluster, "certificate-authority"), *_files(user, *_CERTIFICATE)), context_name
-            ),
         )
-        return replace(access, **_static_identity(user, name)) if is_static else _add_user(access, cluster, user, name)
+        # A running client reloads its certificates when one of these files changes.
+        files = (path, *_files(cluster, "certificate-authority"), *_files(user, *_CERTIFICATE))
+        access = replace(access, origin=Origin(files, context_name))
+        if is_static:  # credential plugins are not allowed
+            return replace(access, **_static_identity(user, name))
+        return _add_user(access, cluster, user, name)
     except BadConfiguration as error:
         raise KubeconfigError(str(error)) from error
 
@@ -220,10 +224,10 @@ def _add_user(access: ClusterAccess, cluster: Section, user: Section, name: str)
         return replace(access, server=server, impersonated=_impersonated(user, name))
     access = replace(access, **_identity(user, name))
     _reject_conflicts(access, cluster, user)
-    has_header = access.token or access.token_file or access.username
-    if user.has("exec") and not (has_header or access.client_certificate):
+    has_token_or_login = access.token or access.token_file or access.username
+    if user.has("exec") and not (has_token_or_login or access.client_certificate):
         fetch = partial(run_plugin, user.section("exec"), _cluster_info(access, cluster))
-    elif user.has("auth-provider") and not has_header:
+    elif user.has("auth-provider") and not has_token_or_login:
         from kajitori.client.oidc import get_id_token
 
         if (provider := user.section("auth-provider")).text("name") != "oidc":
@@ -271,9 +275,8 @@ _CERTIFICATE = ("client-certificate", "client-key")
 
 def _files(entry: Section, *names: str) -> list[Path]:
     """Return the files that these fields name, except those whose content is embedded as `<name>-data`."""
-    return [
-        Path(_resolve_path(entry.file, entry.text(n))) for n in names if entry.text(n) and not entry.has(f"{n}-data")
-    ]
+    in_files = (name for name in names if entry.text(name) and not entry.has(f"{name}-data"))
+    return [Path(_resolve_path(entry.file, entry.text(name))) for name in in_files]
 
 
 def read_users(path: Path) -> tuple[Mapping[str, ClusterAccess], str]:
@@ -287,7 +290,8 @@ def read_users(path: Path) -> tuple[Mapping[str, ClusterAccess], str]:
         }
         current = top.text("current-context")
         contexts = [each.section("context") for each in top.sections("contexts") if each.text("name") == current]
-        return users, contexts[0].text("user") if current and contexts else ""
+        current_user = contexts[0].text("user") if current and contexts else ""
+        return users, current_user
     except BadConfiguration as error:
         raise KubeconfigError(str(error)) from error
 
@@ -328,7 +332,8 @@ def _impersonated(user: Section, name: str) -> Impersonation | None:
     )
     if any(_CONTROL.search(text) for text in header_values):
         raise KubeconfigError(f"{user.file}: user {name!r} impersonates a name with a line break: remove that")
-    if not impersonation.user and impersonation != Impersonation(""):
+    has_other_as_fields = impersonation.uid or impersonation.groups or impersonation.extra
+    if has_other_as_fields and not impersonation.user:
         raise KubeconfigError(
             f"{user.file}: user {name!r} impersonates nobody: add `as`, or remove the fields that begin with as-"
         )
@@ -377,17 +382,18 @@ def _named(tops: Sequence[Section], kind: str, name: str, *, required: bool = Tr
     warning and gives an empty entry.
     """
     section = f"{kind}s"
-    for top in tops if name else ():
+    if not name:
+        return Section(tops[0].file, "", {})
+    for top in tops:
         entries = [entry.section(kind) for entry in top.sections(section) if entry.text("name") == name]
         if len(entries) > 1:
             raise top.error(section, f"{name!r} occurs {len(entries)} times: names must be unique")
         if entries:
             return entries[0]
     missing = f"{tops[0].file}: there is no {kind} named {name!r}"
-    if name and required:
+    if required:
         raise KubeconfigError(missing)
-    if name:
-        log.warning("%s", missing)
+    log.warning("%s", missing)
     return Section(tops[0].file, "", {})
 
 
@@ -395,7 +401,9 @@ def _bytes(entry: Section, name: str) -> bytes:
     """The content of the field `<name>-data`, or else of the file in `<name>`, as in kubectl."""
     if data := entry.binary(f"{name}-data"):
         return data
-    return read_file(Path(_resolve_path(entry.file, file))) if (file := entry.text(name)) else b""
+    if file := entry.text(name):
+        return read_file(Path(_resolve_path(entry.file, file)))
+    return b""
 
 
 def _resolve_path(path: Path, file: str) -> str:

@@ -64,10 +64,14 @@ def editing(path: Path, *, adds_credentials: bool) -> Iterator[Document]:
 
 
 def _write(target: Path, content: bytes, *, private: bool) -> None:
+    """Replace a kubeconfig atomically, and keep its owner and mode. With `private`, other users lose access."""
     old_stat = target.stat() if target.exists() else None
     replace_file(target, content, durable=True)
-    if old_stat is not None and (mode := copy_access(old_stat, target, private=private)) is not None:
-        warn(f"changed the mode of {target} to {mode:04o}, because it now contains the administrator's key")
+    if old_stat is None:
+        return
+    changed_mode = copy_access(old_stat, target, private=private)  # None if the mode is the same as before
+    if changed_mode is not None:
+        warn(f"changed the mode of {target} to {changed_mode:04o}, because it now contains the administrator's key")
 
 
 @contextmanager

@@ -225,8 +225,9 @@ class LeaderElection:
         if self._observed is None or self._observed["spec"].get("holderIdentity") != self._identity:
             return
         now = micro_timestamp(self._clock.now())
-        spec = {**self._observed["spec"], "holderIdentity": "", "leaseDurationSeconds": 1, "renewTime": now}
+        # A released lease has no holder and lasts one second, as in client-go.
+        released = {"holderIdentity": "", "leaseDurationSeconds": 1, "renewTime": now, "acquireTime": now}
         try:
-            await self._client.update(LEASE, {**self._observed, "spec": {**spec, "acquireTime": now}})
+            await self._client.update(LEASE, {**self._observed, "spec": {**self._observed["spec"], **released}})
         except (StatusError, Disconnected) as error:
             logger.info("cannot release lease %s/%s: %s", self._namespace, self._name, error)

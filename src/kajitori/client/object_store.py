@@ -33,9 +33,11 @@ class ObjectStore:
         return self._objects.get(key)
 
     def list(self, namespace: str | None = None) -> Objects:
-        return list((self._objects if namespace is None else self._by_namespace.get(namespace, {})).values())
+        objects = self._objects if namespace is None else self._by_namespace.get(namespace, {})
+        return list(objects.values())
 
     def has_namespace_of(self, obj: Object) -> bool:
+        """Whether the store has any object in the same namespace as `obj`, which may be of another kind."""
         return obj["metadata"].get("namespace", "") in self._by_namespace
 
     def count(self, namespace: str) -> int:
@@ -76,6 +78,7 @@ class ObjectStore:
             self._unindex(key, old)
         self._objects[key] = obj
         _enter(self._by_namespace, (key.namespace,), key, obj)
+        # Indexes are grouped by a quick test (`only`), so that one call can skip all those that ignore this object.
         for only, indexes in self._by_condition.items():
             if only is None or only(obj):
                 for function, index in indexes:
@@ -99,11 +102,13 @@ class ObjectStore:
 
 
 def _enter(index: dict[str, _ByKey], values: Iterable[str], key: ObjectKey, obj: Object) -> None:
+    """Add an object to an index, under each of these values."""
     for value in values:
         index.setdefault(value, {})[key] = obj
 
 
 def _leave(index: dict[str, _ByKey], values: Iterable[str], key: ObjectKey) -> None:
+    """Remove an object from an index, under each of these values. A value without objects is dropped."""
     for value in values:
         entries = index.get(value)
         if entries is not None:

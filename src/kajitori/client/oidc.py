@@ -54,9 +54,10 @@ def _parse_token(config: Section) -> Credential:
     try:
         if not token.isprintable():  # it is sent in a header
             raise ValueError("not a JWT")
-        _, claims, _ = token.split(".")
+        _, encoded_claims, _ = token.split(".")
         # A JWT omits the base64 padding. Python needs it, and ignores any excess.
-        return Credential(token, expires_s=orjson.loads(base64.urlsafe_b64decode(claims + "=="))["exp"] - EARLY_S)
+        claims = orjson.loads(base64.urlsafe_b64decode(encoded_claims + "=="))
+        return Credential(token, expires_s=claims["exp"] - EARLY_S)
     except _ERRORS:
         raise config.error("id-token", "is not a JWT with an expiry: log in again") from None
 
@@ -69,7 +70,7 @@ def _refresh(config: Section) -> dict[str, str]:
     endpoint = _request(config, f"{issuer}/.well-known/openid-configuration", {}, {})["token_endpoint"]
     form = {"grant_type": "refresh_token", "refresh_token": refresh_token}
     client = {"client_id": config.text("client-id", required=True), "client_secret": config.text("client-secret")}
-    login = basic_authorization(*map(quote_plus, client.values()))
+    login = basic_authorization(quote_plus(client["client_id"]), quote_plus(client["client_secret"]))
     try:
         tokens = _request(config, endpoint, form, {"Authorization": login})
     except ErrorStatus:  # some issuers take the client's secret only in the form
@@ -80,6 +81,7 @@ def _refresh(config: Section) -> dict[str, str]:
 
 
 def _request(config: Section, url: str, form: dict[str, str], headers: dict[str, str]) -> Object:
+    """Send a request to the OIDC issuer, and return its JSON response. With a `form` it is a POST, otherwise a GET."""
     file = config.text("idp-certificate-authority")
     cas = config.binary("idp-certificate-authority-data") or (read_file(Path(file)) if file else b"")
     if form:

@@ -109,7 +109,7 @@ class Proxy:
         lines = [f"CONNECT {with_port(host, port)} HTTP/1.1", f"Host: {with_port(host, port)}"]
         if self.authorization:
             lines.append(f"Proxy-Authorization: {self.authorization}")
-        return "\r\n".join((*lines, "", "")).encode()
+        return ("\r\n".join(lines) + "\r\n\r\n").encode()
 
     def _socks_arguments(self) -> dict[str, Any]:
         from python_socks import ProxyType
@@ -125,6 +125,7 @@ class Proxy:
 
     @contextmanager
     def _naming_errors(self) -> Iterator[None]:
+        """Turn a failure within the block into an OSError whose message names this proxy."""
         from python_socks import ProxyConnectionError, ProxyError, ProxyTimeoutError
 
         try:
@@ -175,12 +176,15 @@ def _matches(entry: str, host: str, port: int) -> bool:
     # Remove the port if it is the wanted one. An entry with another port keeps it, and so matches nothing below.
     if entry.count(":") == 1 or entry.startswith("["):
         entry = entry.removesuffix(f":{port}").strip("[]")
-    if entry in ("", "*"):
-        return bool(entry)
+    if not entry:
+        return False
+    if entry == "*":
+        return True
     try:
         address = ip_address(host)
-    except ValueError:
-        return host == entry or host.endswith("." + entry.removeprefix("*.").removeprefix("."))
+    except ValueError:  # the host is a name, so the entry is compared as a domain
+        domain = entry.removeprefix("*.").removeprefix(".")
+        return host == entry or host.endswith(f".{domain}")
     with suppress(ValueError):
         return address in ip_network(entry, strict=False)
     return False

@@ -40,9 +40,12 @@ class RenewedAddress:
 
 
 def _secured(address: Address, access: ClusterAccess) -> Address:
-    """The address with a TLS context, and with a greeting if it has a Unix socket and a client certificate."""
+    """Return the address with a TLS context for these credentials.
+
+    A Unix socket has no TLS handshake, so there the client certificate is sent in a first request, the "greeting".
+    """
     greets = address.socket and access.client_certificate
-    # A connection to an address of this machine comes from that address, so the greeting names the server's.
+    # The greeting names the client's IP address. That is the server's own, as it would be for TCP on this machine.
     greeting = Greeting(address.host, access.client_certificate, access.client_key).encode() if greets else b""
     return replace(address, tls=tls_context(access), greeting=greeting)
 

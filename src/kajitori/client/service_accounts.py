@@ -47,7 +47,8 @@ class AccountTokens:
         if (known := self._valid(account)) is None:
             async with self._locks.setdefault(account, asyncio.Lock()):
                 # Check again: another request may have got a token while this one waited for the lock.
-                known = self._known[account] = self._valid(account) or await self._request_token(account)
+                known = self._valid(account) or await self._request_token(account)
+                self._known[account] = known
         return known.text
 
     def _valid(self, account: str) -> _Token | None:

@@ -49,8 +49,9 @@ class Transport:
         )
         self._server = RenewedAddress(address, access if secure else None, clock)
         self._prefix = url.path.rstrip("/")
+        host_and_port = str(address)
         self._headers: dict[str, str | tuple[str, ...]] = {
-            "Host": str(address) if url.port else str(address).rpartition(":")[0],
+            "Host": host_and_port if url.port else host_and_port.rpartition(":")[0],  # a port only if the URL has one
             "User-Agent": user_agent,
             "Accept": "application/json",
             **impersonation_headers(access),
@@ -148,7 +149,9 @@ class Transport:
         if authorization := self._authorization.current():
             all_headers["Authorization"] = authorization
         lines = encode_lines(all_headers)
-        first = f"{method} {self._prefix + target or '/'} HTTP/1.1\r\n".encode("latin-1")
+        path = (self._prefix + target) or "/"
+        first = f"{method} {path} HTTP/1.1\r\n".encode("latin-1")
+        # A write states its length even if it has no body.
         if body or method not in SAFE_METHODS:
             return b"%b%bContent-Length: %d\r\n\r\n" % (first, lines, len(body))
         return b"%b%b\r\n" % (first, lines)

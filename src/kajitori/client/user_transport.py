@@ -75,14 +75,20 @@ class UserTransport(Transport):
         return await super().upgrade(target, headers)
 
     async def _prepare_retry(self, status: int, headers: Mapping[str, str], used: Credential) -> bool:
-        """Returns whether to send the request again, after a renewal or the wait that the server has asked for."""
+        """Return whether to send a request again, and first do what the retry needs.
+
+        After a 401, that is renewing the credential that the request `used`. After `Retry-After`, it is waiting.
+        """
         if (provider := self.access.provider) is not None:
             if status == HTTPStatus.UNAUTHORIZED:
                 return await asyncio.to_thread(provider.renew, used, self._clock.now())
             provider.note_accepted(used)
-        if delay_s := retry_delay_s(status, headers.get("retry-after", "")):
+        delay_s = retry_delay_s(status, headers.get("retry-after", ""))
+        if delay_s is None:
+            return False
+        if delay_s > 0:
             await self._clock.sleep(delay_s)
-        return delay_s is not None
+        return True
 
     async def _update_credential(self) -> Credential:
         """Renew the provider's credential if it has expired, switch to the current one, and return it."""

@@ -108,15 +108,15 @@ class WireClient(Client):
         force: bool = False,
         minimal: bool = False,
     ) -> Object:
+        path = _path(resource, namespace, name, subresource)
+        query = None
+        if field_manager or force:
+            query = {"fieldManager": field_manager, "force": "true" if force else ""}
+        body = patch if isinstance(patch, bytes) else orjson.dumps(patch)
         headers = {"Content-Type": patch_type.value}
-        return await self._call(
-            "PATCH",
-            _path(resource, namespace, name, subresource),
-            {"fieldManager": field_manager, "force": "true" if force else ""} if field_manager or force else None,
-            patch if isinstance(patch, bytes) else orjson.dumps(patch),
-            {**headers, "Prefer": "return=minimal"} if minimal else headers,
-            ignore_body=minimal,
-        )
+        if minimal:
+            headers["Prefer"] = "return=minimal"
+        return await self._call("PATCH", path, query, body, headers, ignore_body=minimal)
 
     async def delete(
         self,
@@ -206,11 +206,13 @@ class WireClient(Client):
 
 
 def _path(resource: Resource, namespace: str | None, name: str | None = None, subresource: str | None = None) -> str:
+    """The percent-encoded URL path of a collection or an object. Most paths need no encoding, and skip it."""
     path = served(resource).path(namespace, name, subresource)
     return path if _PLAIN(path) else quote(path, safe="/:")
 
 
 def _target(path: str, query: dict[str, Any]) -> str:
+    """The path with its query string. Parameters whose value is "" are left out."""
     given = {name: value for name, value in query.items() if value != ""}
     return f"{path}?{urlencode(given)}" if given else path
 

@@ -20,7 +20,8 @@ class WireResponse:
 
 def warnings_in(headers: Mapping[str, str]) -> list[str]:
     """The texts of a response's Warning headers."""
-    return [re.sub(r"\\(.)", r"\1", text) for text in _WARNING.findall(headers.get("warning", ""))]
+    quoted_texts = _WARNING.findall(headers.get("warning", ""))
+    return [re.sub(r"\\(.)", r"\1", text) for text in quoted_texts]  # removes the backslash of each escape
 
 
 class Wire(Protocol):

@@ -62,9 +62,10 @@ def verify_server(
         leaf, *intermediates = (_parse(each) for each in sent)
         _check_validity(leaf, now)
         _check_key(leaf)
-        if not (accepts_common_name and names.is_only_common_name(leaf, host)):
+        matches_by_common_name = accepts_common_name and names.is_only_common_name(leaf, host)
+        if not matches_by_common_name:
             names.check_host(leaf, host)
-        if leaf in trusted:  # it is pinned
+        if leaf in trusted:  # the server's own certificate is in the CA bundle, so it needs no chain
             _check_usage(leaf)
         else:
             _Search(trusted, Pool(intermediates), now).complete((leaf,))
@@ -104,7 +105,10 @@ class _Search:
             except Untrusted as reason:
                 reasons.append(reason)
         # A wrong signature usually means only that the candidate is a namesake of the real issuer.
-        raise min(reasons, key=lambda each: _WRONG_SIGNATURE in str(each), default=Untrusted(_UNKNOWN_CA))
+        informative = [reason for reason in reasons if _WRONG_SIGNATURE not in str(reason)]
+        if informative:
+            raise informative[0]
+        raise reasons[0] if reasons else Untrusted(_UNKNOWN_CA)
 
     def _continue_with(self, issuer: x509.Certificate, path: Path) -> None:
         """Check that `issuer` has signed the last certificate of `path`, and complete the chain from there."""
@@ -146,6 +150,7 @@ def _check_validity(certificate: x509.Certificate, now: datetime) -> None:
 
 
 def _is_known_constraint(value: x509.ExtensionType) -> bool:
+    """Whether an extension is a name constraint with only those kinds of names that this package can check."""
     if not isinstance(value, x509.NameConstraints):
         return False
     subtrees = (*(value.permitted_subtrees or ()), *(value.excluded_subtrees or ()))
@@ -166,9 +171,11 @@ def _check_key(certificate: x509.Certificate) -> None:
 
 
 def _check_may_sign(issuer: x509.Certificate, *, is_trusted: bool) -> None:
+    """Raise Untrusted unless `issuer` is a CA whose key usage, if it has one, allows signing certificates."""
     constraints, usage = extension(issuer, x509.BasicConstraints), extension(issuer, x509.KeyUsage)
     # Version 1 has no extensions, so such a certificate is a CA only by being in the bundle.
-    is_ca = constraints.ca if constraints else is_trusted and issuer.version is x509.Version.v1
+    is_trusted_version_1 = is_trusted and issuer.version is x509.Version.v1
+    is_ca = constraints.ca if constraints else is_trusted_version_1
     if not is_ca or (usage is not None and not usage.key_cert_sign):
         raise Untrusted("invalid signature: parent certificate cannot sign this kind of certificate")
 

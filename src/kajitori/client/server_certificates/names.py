@@ -77,10 +77,15 @@ def _is_comparable(name: x509.GeneralName) -> bool:
     """
     if isinstance(name, x509.UniformResourceIdentifier):
         host = urlsplit(name.value).hostname or ""
-        return all(host.split(".")) and _parse_address(host) is None
+        return not _has_empty_label(host) and _parse_address(host) is None
     if isinstance(name, x509.IPAddress):
         return getattr(name.value, "ipv4_mapped", None) is None
-    return all(name.value.rpartition("@")[2].split("."))
+    domain = name.value.rpartition("@")[2]  # a DNS name, or the part of an email address after the @
+    return not _has_empty_label(domain)
+
+
+def _has_empty_label(domain: str) -> bool:
+    return "" in domain.split(".")
 
 
 def _is_within(name: x509.GeneralName, subtree: x509.GeneralName) -> bool:
@@ -102,7 +107,7 @@ def _is_within(name: x509.GeneralName, subtree: x509.GeneralName) -> bool:
 
 
 def _is_wildcard_for(name: x509.GeneralName, subtree: x509.GeneralName) -> bool:
-    """Whether the name is a wildcard that would be valid for the constraint's domain."""
+    """Whether a wildcard name covers the constraint's domain, as `*.example.com` covers `a.example.com`."""
     if not isinstance(name, x509.DNSName) or not name.value.startswith("*"):
         return False
     parent = name.value.lower().partition(".")[2]
@@ -112,12 +117,17 @@ def _is_wildcard_for(name: x509.GeneralName, subtree: x509.GeneralName) -> bool:
 def _matches(pattern: str, host: str) -> bool:
     """Whether a DNS name of a certificate is for the host. `*` stands for the whole first label."""
     pattern, host = pattern.lower(), host.lower()
+    without_final_dot = host.removesuffix(".")
     if pattern.startswith("*.") and _HOST_NAME.fullmatch(host):
-        return pattern[2:] == host.removesuffix(".").partition(".")[2]
-    return bool(pattern.strip(".")) and pattern in (host, host.removesuffix("."))
+        parent_domain = without_final_dot.partition(".")[2]
+        return pattern.removeprefix("*.") == parent_domain
+    if not pattern.strip("."):  # an empty name matches no host
+        return False
+    return pattern in (host, without_final_dot)
 
 
 def _parse_address(host: str) -> IPv4Address | IPv6Address | None:
+    """The IP address that `host` spells, or None for a name. An IPv4-mapped IPv6 address gives its IPv4 address."""
     try:
         address = ip_address(host.strip("[]"))
     except ValueError:
