@@ -35,9 +35,10 @@ class Binder:
         self._extenders = extenders
 
     async def carry_out(self, attempt: Attempt, lap: Callable[[str], None] = lambda _: None) -> None:
-        """Run all steps. Raises NotPermitted, NotPrepared, and whatever the plugin that binds raises.
+        """Run the binding cycle for a pod that has been assigned a node: Permit, PreBind, and Bind.
 
-        `lap` is called with the name of each extension point when it is done.
+        `lap` is called with the name of each extension point when it is done. Raises NotPermitted, NotPrepared, and
+        whatever the Bind plugin raises.
         """
         pod, node, profile, handle = attempt.pod, attempt.node, attempt.profile, self._handle
         for permit in profile.of(Permit):
@@ -45,6 +46,7 @@ class Binder:
                 try:
                     await permit.permit(pod, node, handle)
                 except Unschedulable as why:
+                    # The message is "0/1 nodes are available: 1 <why>", because only the chosen node was checked.
                     raise NotPermitted(availability(1, {str(why): 1})) from None
                 except Exception as error:
                     raise NotPrepared(f'running Permit plugin "{permit.name}": {error}') from error
@@ -56,6 +58,7 @@ class Binder:
                 except Exception as error:
                     raise NotPrepared(f'running PreBind plugin "{preparing.name}": {error}') from error
         lap("PreBind")
+        # `binder` is set before each try. It shows that the pod may be bound from now on, and names who failed.
         attempt.binder = "extender"
         if not await self._bound_by_extender(pod, node):
             for plugin in profile.of(Bind):
@@ -65,6 +68,7 @@ class Binder:
         lap("Bind")
 
     async def _bound_by_extender(self, pod: PodView, node: str) -> bool:
+        """Let the first extender that binds such pods do so, and return whether one did. Raises NotPrepared."""
         for extender in self._extenders:
             if extender.settings.bind_verb and extender.concerns(pod):
                 try:
@@ -77,7 +81,10 @@ class Binder:
         return False
 
     async def node_of(self, pod: PodView) -> str:
-        """The pod's node on the server, retried until it responds: the response to a binding may have been lost."""
+        """Ask the API server which node the pod has; "" if it has none or is gone. This retries until it responds.
+
+        Use it after a failed binding, which may have been written although its response was lost.
+        """
         failures = 0
         while True:
             try:

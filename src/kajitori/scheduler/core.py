@@ -91,11 +91,12 @@ class SchedulingCore(SchedulerState):
         members = self.cluster.tracker(PodGroups).members[key]
         if group is None:
             return [self.fail(first, f'the PodGroup "{key.name}" no longer exists')]
-        pending = [uid for uid in members if not self.cluster.nodes.pod(uid)]
+        pending = [uid for uid in members if not self.cluster.nodes.pod(uid)]  # neither bound nor assumed
         # `first` has left the queue already. `take` returns None for a gated pod, which is then left out.
         taken = (first if uid == first.uid else self.queue.take(uid) for uid in pending)
         pods = sorted(filter(None, taken), key=lambda pod: -pod.priority)
-        if len(schedulers := sorted({pod.scheduler for pod in pods})) > 1:
+        schedulers = sorted({pod.scheduler for pod in pods})
+        if len(schedulers) > 1:
             error = f"all pods of a pod group must have the same spec.schedulerName, got: {', '.join(schedulers)}"
             return [self.fail(pod, error) for pod in pods]
         already_placed = len(members) - len(pending)
@@ -168,7 +169,7 @@ class SchedulingCore(SchedulerState):
                 lap("Reserve")
             else:
                 attempt.remedy = profile.remedy(pod, decision, cluster, rng)
-                # Record whether preemption had any pods to consider; see `holds_for_all` in `schedule`.
+                # Count the nodes with pods that this one could preempt. Without any, similar pods would fail too.
                 attempt.searched = less_important_on(decision.preemptible, pod, cluster)
                 lap("PostFilter")
         except Exception as error:  # a bug in a plugin must not block the other pods
@@ -198,7 +199,7 @@ class SchedulingCore(SchedulerState):
                 # The node is reserved for this pod now, so less important pods may lose their nominations there.
                 attempt.displaced = self.placements.displace(pod, nominated)
                 self.placements.nominate(pod, nominated, attempt.remedy.victims)
-            elif nominated is not None:
+            elif nominated == "":
                 self.placements.vacate(pod.uid)
         # A pod that was deleted meanwhile is no longer in the queue, and gets no record.
         if self._recording and pod.uid in self.queue:
@@ -207,7 +208,11 @@ class SchedulingCore(SchedulerState):
     def record_of(self, attempt: Attempt) -> DecisionRecord:
         """Return the record of an attempt that `kajitori why` and the decision log show."""
         pod, decision, remedy = attempt.pod, attempt.decision, attempt.remedy
-        result: Result = "error" if attempt.error else "scheduled" if decision.node else "unschedulable"
+        result: Result = "unschedulable"
+        if attempt.error:
+            result = "error"
+        elif decision.node:
+            result = "scheduled"
         return DecisionRecord(
             self.clock.now(),
             pod.namespace,

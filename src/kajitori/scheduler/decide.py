@@ -102,18 +102,18 @@ class Profile:
         return Profile(filters, scores, self._weights, steps, self.tie_break)
 
     def without(self, *names: str, filters: bool = True, scores: bool = True) -> "Profile":
-        """The same profile without the plugins of these names, or without their part as filters or as scores."""
+        """Return the same profile without the plugins of these names.
+
+        With `filters=False` they stay as filters, and with `scores=False` as score plugins. In both cases they also
+        stay at the other extension points.
+        """
         self._check(names)
         steps = self._steps
         if filters and scores:
             steps = {step: [p for p in plugins if p.name not in names] for step, plugins in steps.items()}
-        return Profile(
-            [plugin for plugin in self.filters if not filters or plugin.name not in names],
-            [plugin for plugin in self.scores if not scores or plugin.name not in names],
-            self._weights,
-            steps,
-            self.tie_break,
-        )
+        kept_filters = [p for p in self.filters if p.name not in names] if filters else self.filters
+        kept_scores = [p for p in self.scores if p.name not in names] if scores else self.scores
+        return Profile(kept_filters, kept_scores, self._weights, steps, self.tie_break)
 
     def only(self, filters: Sequence[Filter], scores: Sequence[Score]) -> "Profile":
         """The same profile with only these filter and score plugins."""
@@ -129,6 +129,7 @@ class Profile:
         return Profile(self.filters, self.scores, self._weights, self._steps, tie_break)
 
     def _check(self, names: Sequence[str] | Mapping[str, int]) -> None:
+        """Raise ValueError if the profile has no plugin with one of these names."""
         if unknown := sorted(set(names) - self._names()):
             known = ", ".join(sorted(self._names()))
             raise ValueError(f"no such scheduler plugin: {', '.join(unknown)}; available plugins: {known}")
@@ -195,7 +196,8 @@ class Profile:
             if feasible > 1:
                 raise
             # A single node is scored only for the record; upstream does not score it, and so cannot fail here.
-            return Ranking((cluster.nodes.names[int(verdict.feasible.argmax())],), (), array("f"), 1)
+            only_node = cluster.nodes.names[int(verdict.feasible.argmax())]
+            return Ranking((only_node,), (), array("f"), 1)  # without any plugins' scores
 
     def best_node(self, pod: PodView, cluster: Cluster, among: Mask | None = None) -> str:
         """The node that `decide` chooses for a pod without a nomination; empty if none fits. Raises PluginError."""
@@ -205,7 +207,9 @@ class Profile:
             return ""
         if among is not None:
             feasible &= among
-        return cluster.nodes.names[self._scorer.winner(pod, cluster, feasible)] if np.count_nonzero(feasible) else ""
+        if not np.count_nonzero(feasible):
+            return ""
+        return cluster.nodes.names[self._scorer.winner(pod, cluster, feasible)]
 
     def totals(self, pod: PodView, cluster: Cluster) -> tuple[list[float], list[str]]:
         """Each node's score, or minus infinity where the pod does not fit; and the plugins that gave scores.
@@ -222,7 +226,7 @@ class Profile:
 
     def run_filters(self, pod: PodView, cluster: Cluster, *, prefers_nominated: bool = False) -> Verdict:
         """Begin an attempt: apply every filter to every node. Raises Rejected and PluginError."""
-        pod.state = {}
+        pod.state = {}  # what plugins keep during one attempt, like upstream's CycleState
         return self.filtering.run(pod, cluster, prefers_nominated=prefers_nominated)
 
     judge = run_filters
@@ -245,11 +249,14 @@ class Profile:
         return next((reasons for _, reasons in self.filtering.rejecting(pod, row, cluster)), Counter())
 
     def remedy(self, pod: PodView, refusal: Decision, cluster: Cluster, rng: random.Random) -> Remedy:
-        """A way to free capacity for a pod that the decision rejected."""
+        """Run the PostFilter plugins for a pod that fits no node, and return the first remedy, such as a preemption.
+
+        `refusal` is the decision that rejected the pod. If no plugin can help, the result has the messages of all.
+        """
         if not len(cluster.nodes):
             return Remedy(node="")
         messages: list[str] = []
-        node: str | None = None
+        node: str | None = None  # None keeps the pod's nomination, and "" ends it
         for plugin in self.of(PostFilter):
             try:
                 found = plugin.remedy(pod, refusal, cluster, self, rng)
@@ -257,7 +264,8 @@ class Profile:
                 raise PluginError("PostFilter", plugin, error) from error
             if found.node or found.final or found.action:
                 return found
-            node = node if found.node is None else found.node
+            if found.node is not None:
+                node = found.node
             messages.append(found.message)
         return Remedy(", ".join(filter(None, messages)), node)
 

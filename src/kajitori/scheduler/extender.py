@@ -77,6 +77,7 @@ class Extender:
         self._wire = Transport(settings.access, clock, "kajitori-scheduler", timeout)
 
     def concerns(self, pod: PodView) -> bool:
+        """Whether the extender is asked about this pod: it manages one of the pod's resources, or lists none."""
         managed = self.settings.managed_resources
         return not managed or not pod.resources_named.isdisjoint(managed)
 
@@ -98,14 +99,21 @@ class Extender:
         opinions.hopeless |= response.get("failedandunresolvablenodes") or {}
 
     async def prioritize(self, pod: PodView, nodes: Sequence[str], handle: Handle) -> dict[str, float]:
-        """Weighted scores on the scale of the plugins. Raises ExtenderFailed."""
+        """Ask the extender to score these nodes, and return the weighted scores by node. Raises ExtenderFailed.
+
+        Extenders score from 0 to 10, so their scores are scaled to the plugins' 0 to 100.
+        """
         response = await self._send(self.settings.prioritize_verb, self._about_nodes(pod, nodes, handle))
         scores = (_lower(each) for each in response or ())
         factor = self.settings.weight * SCORE_MAX / EXTENDER_SCORE_MAX
         return {each["host"]: each["score"] * factor for each in scores}
 
     async def preempt(self, pod: PodView, victims: Proposals) -> dict[str, tuple[list[str], int]]:
-        """Maps a node to the uids of the pods to evict and to the number of broken budgets. Raises ExtenderFailed."""
+        """Send the proposed victims of a preemption to the extender, and return those that it selects.
+
+        The result maps each node to the uids of the pods to evict and the number of PodDisruptionBudgets that this
+        violates. Raises ExtenderFailed.
+        """
         question: Object = {"Pod": pod.document}
         if self.settings.knows_nodes:
             question["NodeNameToMetaVictims"] = {
@@ -129,13 +137,14 @@ class Extender:
         return found
 
     async def bind(self, pod: PodView, node: str) -> None:
-        """Raises ExtenderFailed."""
+        """Ask the extender to bind the pod to the node. Raises ExtenderFailed."""
         question = {"PodName": pod.name, "PodNamespace": pod.namespace, "PodUID": pod.uid, "Node": node}
         response = await self._ask(self.settings.bind_verb, question)
         if response.get("error"):
             raise ExtenderFailed(str(response["error"]))
 
     def _about_nodes(self, pod: PodView, names: Sequence[str], handle: Handle) -> Object:
+        """Build the body of a filter or prioritize request, with the nodes' names or their whole objects."""
         if self.settings.knows_nodes:
             return {"Pod": pod.document, "Nodes": None, "NodeNames": list(names)}
         informer = handle.cache.informer(core.NODE)
@@ -143,6 +152,7 @@ class Extender:
         return {"Pod": pod.document, "Nodes": {"metadata": {}, "items": nodes}, "NodeNames": None}
 
     async def _ask(self, verb: str, question: Object) -> Object:
+        """Send a request, and return the response as an object whose field names are in lower case."""
         response = await self._send(verb, question)
         return _lower(response) if isinstance(response, dict) else {}
 
@@ -161,7 +171,7 @@ class Extender:
 
 
 def _lower(document: Mapping[str, Any]) -> dict[str, Any]:
-    """Extenders in other languages write field names in any case, and upstream accepts that."""
+    """Return the object with its field names in lower case. Like upstream, we accept them in any case."""
     return {name.lower(): value for name, value in document.items()}
 
 
@@ -192,8 +202,14 @@ async def consult(extenders: Sequence[Extender], pod: PodView, nodes: list[str],
 
 
 async def review(extenders: Sequence[Extender], pod: PodView, proposals: Proposals) -> dict[str, tuple[list[str], int]]:
-    """The proposals that the extenders leave. Raises ExtenderFailed for an extender that cannot be ignored."""
-    left, found = dict(proposals), {n: ([pod.uid for pod in pods], broken) for n, (pods, broken) in proposals.items()}
+    """Pass the proposed preemptions through each extender in turn, and return those that remain.
+
+    The result maps each node to its victims' uids and the number of violated PodDisruptionBudgets. Raises
+    ExtenderFailed for an extender that cannot be ignored.
+    """
+    # An extender is sent pods, and responds with uids. So `left` and `found` hold the same victims in these two forms.
+    left = dict(proposals)
+    found = {node: ([victim.uid for victim in victims], violated) for node, (victims, violated) in proposals.items()}
     for extender in extenders:
         if extender.settings.preempt_verb and left:
             try:
@@ -203,5 +219,7 @@ async def review(extenders: Sequence[Extender], pod: PodView, proposals: Proposa
                     raise
                 continue
             by_uid = {victim.uid: victim for pods, _ in left.values() for victim in pods}
-            left = {n: ([by_uid[u] for u in uids if u in by_uid], broken) for n, (uids, broken) in found.items()}
+            left = {}
+            for node, (uids, violated) in found.items():
+                left[node] = [by_uid[uid] for uid in uids if uid in by_uid], violated
     return found

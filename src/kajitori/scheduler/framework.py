@@ -146,6 +146,7 @@ class Filter(Plugin):
     def reasons(self, pod: PodView, refused: Mask, cluster: Cluster) -> Counter[str]:
         """How many of the rejected nodes were rejected for each reason."""
         rows = np.flatnonzero(refused)
+        # Unless the plugin overrides `reason`, all nodes have the same one.
         if type(self).reason is Filter.reason:
             return Counter({self.refusal: len(rows)})
         return Counter(reason for row in rows.tolist() for reason in self.reason(pod, row, cluster))
@@ -210,7 +211,7 @@ def first_reasons(rejected: Mask, allowed: Iterable[tuple[str, Mask]], otherwise
         found[reason] += int(np.count_nonzero(left & ~mask))
         left = left & mask
     found[otherwise] += int(np.count_nonzero(left))
-    return +found
+    return +found  # the unary plus drops the reasons with a count of zero
 
 
 def scaled(raw: Scores, feasible: Mask, *, reverse: bool = False) -> Scores:
@@ -219,7 +220,8 @@ def scaled(raw: Scores, feasible: Mask, *, reverse: bool = False) -> Scores:
     Nothing is rounded, so nodes with different numbers get different scores.
     """
     least, most = float(raw[feasible].min(initial=0)), float(raw[feasible].max(initial=0))
-    result = (raw - least) / (most - least or 1.0) * SCORE_MAX
+    span = (most - least) or 1.0  # all numbers may be zero
+    result = (raw - least) / span * SCORE_MAX
     return SCORE_MAX - result if reverse else result
 
 

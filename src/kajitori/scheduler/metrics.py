@@ -13,6 +13,7 @@ ATTEMPTS_SHOWN_MAX = 15
 
 
 def _doubling(first: float, count: int) -> tuple[float, ...]:
+    """Histogram buckets: `count` bounds that begin at `first`, and double each time."""
     return tuple(first * 2**exponent for exponent in range(count))
 
 
@@ -115,12 +116,14 @@ class SchedulerMetrics:
         return [({"queue": queue}, count) for queue, count in self._queue.pending().items()]
 
     def _rejected(self) -> list[Sample]:
-        return [({"plugin": n, "profile": profile}, c) for (n, profile), c in self._queue.rejecting().items()]
+        counts = self._queue.rejecting()
+        return [({"plugin": plugin, "profile": profile}, count) for (plugin, profile), count in counts.items()]
 
     def _incoming(self) -> list[Sample]:
         return [({"queue": queue, "event": event}, count) for (queue, event), count in self._queue.incoming.items()]
 
     def _known(self) -> list[Sample]:
+        """The samples of `scheduler_cache_size`. The pods include those whose node is unknown (`orphans`)."""
         nodes = self._cluster.nodes
         pods = sum(len(there) for there in (*nodes.pods, *nodes.orphans.values()))
         return [({"type": "nodes"}, len(nodes)), ({"type": "pods"}, pods), ({"type": "assumed_pods"}, self._binding())]

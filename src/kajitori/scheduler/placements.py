@@ -75,13 +75,15 @@ class Placements:
         """The attempts that hold reservations, until their binding ends."""
 
     def assume(self, attempt: Attempt) -> None:
-        """Count the pod on the chosen node and run the Reserve plugins. If one rejects it, the decision is replaced.
+        """Count the pod on its chosen node, run the Reserve plugins, and note whether its binding may have to wait.
 
-        Raises PluginError, with everything undone.
+        If a plugin rejects the pod, this is undone, and `attempt.decision` becomes that rejection. Raises PluginError,
+        also with everything undone.
         """
         pod, node, profile, cluster = attempt.pod, attempt.node, attempt.profile, self._cluster
         cluster.nodes.put_pod(pod, node)
-        self.assumed[pod.uid], self.in_flight[pod.uid] = pod.document, attempt
+        self.assumed[pod.uid] = pod.document
+        self.in_flight[pod.uid] = attempt
         plugin: Reserve | Permit | PreBind
         try:
             for plugin in profile.of(Reserve):
@@ -102,9 +104,14 @@ class Placements:
             raise PluginError("Reserve", plugin, error) from error
 
     def undo(self, attempt: Attempt) -> None:
-        """Take back an assumption that no other decision has seen, and whose end therefore helps no waiting pod."""
+        """Take back an assumed pod within the same scheduling cycle, without requeueing any unschedulable pod.
+
+        No other decision has seen the pod on its node, so its removal frees nothing for them.
+        """
         uid, cluster = attempt.pod.uid, self._cluster
-        wake, cluster.wake = cluster.wake, lambda _: None
+        # Plugins call `cluster.wake` when they release something, so it is turned off for this block.
+        wake = cluster.wake
+        cluster.wake = lambda _: None
         try:
             self._unreserve(uid)
             self.assumed.pop(uid, None)
@@ -114,7 +121,7 @@ class Placements:
             cluster.wake = wake
 
     def finish(self, uid: str) -> None:
-        """The binding was written: the reservations are final, and the PostBind plugins run."""
+        """Complete an attempt whose binding was written: keep its reservations, and run the PostBind plugins."""
         if attempt := self.in_flight.pop(uid, None):
             for plugin in attempt.profile.of(PostBind):
                 with errors_logged(plugin, attempt.pod):
@@ -122,7 +129,10 @@ class Placements:
             attempt.pod.state = {}
 
     def forget(self, uid: str) -> bool:
-        """The binding failed: release the node and retry the pod after its backoff. Returns whether it was assumed."""
+        """Release the node of a pod whose binding has failed, and retry the pod after its backoff.
+
+        Returns whether the pod was still assumed.
+        """
         self._cancel(uid)
         latest = self.assumed.pop(uid, None)
         if latest is None:
@@ -137,22 +147,27 @@ class Placements:
         return True
 
     def bound(self, uid: str) -> None:
-        """The pod has its node on the server."""
+        """Stop treating a pod as pending, assumed or nominated, because the API server shows it on a node."""
         self._queue.remove(uid)
         self.assumed.pop(uid, None)
         self.end_nomination(uid)
 
     def remove(self, uid: str) -> None:
-        """The pod finished or was deleted."""
+        """Drop a pod that has finished or was deleted, and release its node and its reservations."""
         self._queue.remove(uid)
         self.assumed.pop(uid, None)
         self._cancel(uid)
         self.vacate(uid)
 
     def nominate(self, pod: PodView, node: str, victims: Sequence[PodView] = ()) -> None:
-        """Reserve capacity on the node for the pod. Without `victims`, those of its nomination there remain."""
+        """Nominate the pod for a node, which reserves capacity there while the `victims` are being preempted.
+
+        Without `victims`, those of the pod's earlier nomination for the same node are kept.
+        """
         before = self._cluster.nominated.of(pod.uid)
-        uids = tuple(each.uid for each in victims) or (before.victims if before and before.node == node else ())
+        uids = tuple(each.uid for each in victims)
+        if not uids and before and before.node == node:
+            uids = before.victims
         self._cluster.nominated[pod.uid] = Nomination(pod, node, uids)
         self._queue.separate_from_group(pod.uid)
 
@@ -165,7 +180,7 @@ class Placements:
         return others
 
     def end_nomination(self, uid: str) -> None:
-        """The pod got a node, so its nomination frees nothing."""
+        """End the nomination of a pod that has got a node. That frees no capacity, so no other pod is requeued."""
         self._cluster.nominated.take(uid)
 
     @contextmanager
@@ -180,32 +195,37 @@ class Placements:
 
     @contextmanager
     def pretending(self, pod: PodView, node: str, victims: Sequence[PodView]) -> Iterator[None]:
-        """Within this context the pod counts on the node instead of its victims."""
+        """Within this context, simulate a finished preemption: the pod is on the node, and its victims are gone."""
         with self.nomination_hidden(pod.uid), away(victims, node, self._cluster), placed([pod], node, self._cluster):
             yield
 
     def vacate(self, uid: str) -> None:
-        """Stop counting a pod on the node that it had or was nominated for."""
+        """Stop counting a pod on the node that it had or was nominated for, and requeue the pods that this may help."""
         nodes = self._cluster.nodes
-        left, nomination = nodes.pod(uid), self._cluster.nominated.take(uid)
-        if left:
-            nomination = Nomination(left, nodes.node_of_pod(uid))
+        placed_pod = nodes.pod(uid)
+        nomination = self._cluster.nominated.take(uid)
+        if placed_pod:
+            pod, node = placed_pod, nodes.node_of_pod(uid)
             nodes.remove_pod(uid)
             self._cluster.pod_released(uid)
-        if nomination:
-            node = nomination.node
-            elsewhere: Container[Hashable] = ()
-            if left and is_preempted(left):
-                # A victim's capacity goes to its preemptor. Pods that wait for their own victims need no new attempt.
-                elsewhere = self._cluster.nominated.elsewhere(node)
-            self._queue.something_changed(Event(Change.POD_LEFT, "AssignedPodDelete", node, nomination.pod), elsewhere)
+        elif nomination:
+            pod, node = nomination.pod, nomination.node
+        else:
+            return
+        left_waiting: Container[Hashable] = ()
+        if placed_pod and is_preempted(placed_pod):
+            # A victim's capacity goes to its preemptor. Pods that wait for their own victims need no new attempt.
+            left_waiting = self._cluster.nominated.elsewhere(node)
+        self._queue.something_changed(Event(Change.POD_LEFT, "AssignedPodDelete", node, pod), left_waiting)
 
     def _cancel(self, uid: str) -> None:
+        """Undo a pod's reservations. If it has claims, that may free storage, so the pods that wait for it retry."""
         attempt = self._unreserve(uid)
         if attempt and attempt.pod.claims:
             self._queue.something_changed(Event(Change.STORAGE, "StorageUpdate"))
 
     def _unreserve(self, uid: str) -> Attempt | None:
+        """Call `unreserve` of the Reserve plugins in reverse order. Returns the pod's attempt; None if it had none."""
         attempt = self.in_flight.pop(uid, None)
         if attempt:
             for plugin in reversed(attempt.profile.of(Reserve)):

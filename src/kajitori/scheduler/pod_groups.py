@@ -24,15 +24,18 @@ def try_gang(
     placements: Placements,
     cluster: Cluster,
 ) -> tuple[list[Attempt], str]:
-    """The attempts of the pods, and why the gang does not start; empty if it does.
+    """Try to place the pending pods of a gang, and return their attempts and a failure message ("" for success).
 
-    `needed` is the number of pods that the gang still lacks. If it does not start, no pod stays assumed.
+    `needed` is the number of pods that the gang still lacks for its `minCount`. After a failure, no pod stays assumed.
+    If the gang would fit after preemption, its pods are nominated for their nodes instead.
     """
     attempts: list[Attempt] = []
     preempting: list[Attempt] = []
+    # Each pod is tried as if the earlier ones had their nodes already, even those that must preempt first.
     with ExitStack() as trial:
         for pod in pods:
-            attempts.append(attempt := try_pod(pod))
+            attempt = try_pod(pod)
+            attempts.append(attempt)
             if attempt.error:
                 break
             if attempt.node:
@@ -40,8 +43,9 @@ def try_gang(
             elif node := _preempts_on(attempt, cluster):
                 preempting.append(attempt)
                 trial.enter_context(placements.pretending(pod, node, attempt.remedy.victims))
-    fitting, error = [each for each in attempts if each.node], attempts[-1].error
-    enough = len(fitting) + len(preempting) >= needed and bool(fitting or preempting)
+    fitting = [each for each in attempts if each.node]
+    error = attempts[-1].error  # the loop ends at the first error
+    enough = len(fitting) + len(preempting) >= max(needed, 1)
     if enough and not preempting and not error:
         return attempts, ""
     for attempt in reversed(fitting):
@@ -50,17 +54,30 @@ def try_gang(
         error = f"failed to schedule other pod from a pod group: {error}"
         others = [replace(attempts[-1], pod=pod, error=error) for pod in pods if pod is not attempts[-1].pod]
         return [attempts[-1], *others], error
+    if enough:
+        # The pods that fit are nominated for their nodes, and wait there until the others' victims have left.
+        for attempt in fitting:
+            attempt.remedy = Remedy(node=attempt.node)
+            _hold_for_gang(attempt, _PREEMPTING)
+        return attempts, _PREEMPTING
+    # Even preemption would not make the gang fit, so nothing is evicted, and all nominations end.
     failed = [each for each in attempts if not each.node]
-    for attempt in fitting if enough else (*fitting, *preempting):
-        attempt.remedy = Remedy(node=attempt.node if enough else "")
-        attempt.decision = replace(attempt.decision, node="", message=_PREEMPTING if enough else _TOO_FEW, ranking=None)
-        if attempt not in preempting:
-            attempt.decision = replace(
-                attempt.decision, plugins=frozenset({GangScheduling.name}), wakes_on=Change.OTHER
-            )
-    if not enough:
-        _wake_one(failed, pods)
-    return attempts, _PREEMPTING if enough else UNSCHEDULABLE
+    for attempt in fitting:
+        attempt.remedy = Remedy(node="")
+        _hold_for_gang(attempt, _TOO_FEW)
+    for attempt in preempting:
+        attempt.remedy = Remedy(node="")
+        attempt.decision = replace(attempt.decision, message=_TOO_FEW, ranking=None)
+    _wake_one(failed, pods)
+    return attempts, UNSCHEDULABLE
+
+
+def _hold_for_gang(attempt: Attempt, message: str) -> None:
+    """Turn the decision for a pod that fits a node into a rejection, because the rest of its gang does not fit yet."""
+    plugins = frozenset({GangScheduling.name})
+    attempt.decision = replace(
+        attempt.decision, node="", message=message, ranking=None, plugins=plugins, wakes_on=Change.OTHER
+    )
 
 
 def _preempts_on(attempt: Attempt, cluster: Cluster) -> str:
@@ -71,7 +88,10 @@ def _preempts_on(attempt: Attempt, cluster: Cluster) -> str:
 
 
 def _wake_one(failed: Sequence[Attempt], pods: Sequence[PodView]) -> None:
-    """One pod waits for events on behalf of the gang, because its attempt takes the others along."""
+    """Let only the first failed pod of a gang wait for the changes of nodes and pods that may help any of them.
+
+    Retrying one pod is enough, because its attempt takes the whole gang from the queue.
+    """
     if not failed:
         return
     first, wakes_on = failed[0], Change.OTHER
@@ -79,8 +99,8 @@ def _wake_one(failed: Sequence[Attempt], pods: Sequence[PodView]) -> None:
         wakes_on |= attempt.decision.wakes_on
         if attempt is not first:
             attempt.decision = replace(attempt.decision, wakes_on=Change.OTHER)
-    # If the pods differ, an event that helps another one may free the node that this one needs.
-    uniform = len({(pod.requests_key, pod.node_rules, pod.tolerations_key) for pod in pods}) == 1
-    first.decision = replace(
-        first.decision, wakes_on=wakes_on, rejected_by=first.decision.rejected_by if uniform else ()
-    )
+    # The rejecting plugins are asked whether an event helps this very pod. If the pods differ, an event that helps
+    # another one may free the node that this one needs, so no plugin is asked.
+    are_alike = len({(pod.requests_key, pod.node_rules, pod.tolerations_key) for pod in pods}) == 1
+    rejected_by = first.decision.rejected_by if are_alike else ()
+    first.decision = replace(first.decision, wakes_on=wakes_on, rejected_by=rejected_by)

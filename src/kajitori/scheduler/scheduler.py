@@ -163,7 +163,7 @@ class Scheduler:
                 task.cancel()
 
     async def _consult(self, pod: PodView, extenders: Sequence[Extender]) -> None:
-        """Decide with extenders, one pod after the other as upstream does: each takes as long as the extenders take."""
+        """Schedule a pod with the help of extenders. As upstream, the next pod waits until they have responded."""
         profile = self.core.profiles[pod.scheduler]
         if self.core.is_in_gang(pod):
             self._carry_out(self.core.fail(pod, "gang scheduling does not support pods that an extender manages"))
@@ -171,6 +171,7 @@ class Scheduler:
         try:
             nodes = profile.feasible_nodes(pod, self._cluster)
             opinions = await consult(extenders, pod, nodes, self._handle)
+            # If no node is left, the extenders also get a say in which pods are preempted.
             if not opinions.kept and any(extender.settings.preempt_verb for extender in extenders):
                 rng = profile.tie_break.generator(pod)
                 rejection = profile.decide(pod, self._cluster, rng, opinions)
@@ -180,14 +181,15 @@ class Scheduler:
             logger.info("failed to schedule pod %s/%s: %s", pod.namespace, pod.name, error)
             self._carry_out(self.core.fail(pod, str(error)))
             return
-        if pod.uid in self._queue:
+        if pod.uid in self._queue:  # it may have been deleted or bound while the extenders were asked
             self._schedule(pod, opinions)
 
     def _schedule(self, pod: PodView, opinions: ExtenderResults | None = None) -> None:
         """Decide about a pod from the queue, and start the writes that follow."""
         log = self._score_log(pod) if scores_log.isEnabledFor(logging.DEBUG) else None
         for attempt in self.core.schedule(pod, opinions, self._metrics.stopwatch(pod.scheduler), log):
-            # Many nodes, and a search for victims, take as long as several plain decisions.
+            # `run` yields to other tasks after a certain effort. Many nodes, and a search for victims, take as long as
+            # several plain decisions.
             self._effort += 1 + len(self._cluster.nodes) // 2500 + attempt.searched // 8
             self._carry_out(attempt)
 
@@ -216,7 +218,7 @@ class Scheduler:
         def log(plugin: str, scores: Scores) -> None:
             if plugin:
                 what = f'Plugin scored node for pod {who} plugin="{plugin}"'
-            else:
+            else:  # the totals of all plugins
                 what = f"Calculated node's final score for pod {who}"
             for row in np.flatnonzero(np.isfinite(scores)).tolist():
                 scores_log.debug('%s node="%s" score=%d', what, names[row], scores[row])
@@ -224,7 +226,10 @@ class Scheduler:
         return log
 
     def _start(self, work: Coroutine[Any, Any, None], *, counts: bool = True) -> asyncio.Task[None]:
-        """Run the work as a task that ends with the scheduler. One that `counts` takes one of the WRITES_AT_ONCE."""
+        """Run `work` as a task that is cancelled when the scheduler stops.
+
+        With `counts`, it is one of the writes in progress; at `WRITES_AT_ONCE` of them, scheduling pauses.
+        """
         task = asyncio.create_task(work)
         self._tasks.add(task)
         if counts:
@@ -260,7 +265,7 @@ class Scheduler:
             # The pod keeps its place until it is certain that the server gave it no node.
             if await self._binder.node_of(pod) == attempt.node:
                 self._bound(attempt)
-            elif isinstance(error, NotFound | Conflict):
+            elif isinstance(error, NotFound | Conflict):  # the pod was deleted or has another node: nothing to report
                 self._forget(attempt)
             else:
                 await self._not_bound(attempt, f'running Bind plugin "{attempt.binder}": {error}', SCHEDULER_ERROR)
@@ -277,6 +282,7 @@ class Scheduler:
         self._metrics.bound(attempt.tries.count_so_far, attempt.tries.waited_s)
 
     async def _not_bound(self, attempt: Attempt, message: str, reason: str) -> None:
+        """Release the pod's node after a failed binding, and report the failure unless the pod is gone already."""
         if self._forget(attempt, message):
             await self._report(attempt.pod, message, reason)
 
@@ -308,11 +314,15 @@ class Scheduler:
             await self._reporters[pod.scheduler].preempted(self._take_back(attempt), pod, remedy.node or "")
         except Exception as error:  # the action is a plugin's code
             logger.warning("preemption for pod %s/%s failed: %s", pod.namespace, pod.name, error)
+            # A later attempt may have found a node meanwhile. Otherwise the pod is retried after its backoff.
             if pod.uid not in self.core.placements.assumed and not self._cluster.nodes.pod(pod.uid):
                 self.core.fail(pod, f"preemption failed: {error}")
 
     def _take_back(self, attempt: Attempt) -> list[PodView]:
-        """Return the victims that must be deleted. The others, whose binding has not begun, return to the queue."""
+        """Return the victims of a preemption that must be deleted through the API.
+
+        A victim that is only assumed, and whose binding has not been sent, is put back into the queue instead.
+        """
         pod = attempt.pod
         deleted = []
         for victim in attempt.remedy.victims:
@@ -328,7 +338,11 @@ class Scheduler:
 
     async def _report_group(self, attempt: Attempt, key: ObjectKey, why: str) -> None:
         """Write an attempt's result into the PodGroup's status. `why` is empty after a success."""
-        reason = SCHEDULER_ERROR if attempt.error else UNSCHEDULABLE if why else "Scheduled"
+        reason = "Scheduled"
+        if attempt.error:
+            reason = SCHEDULER_ERROR
+        elif why:
+            reason = UNSCHEDULABLE
         try:
             async with self._group_status:
                 if group := self._cluster.objects(POD_GROUP).get(key):

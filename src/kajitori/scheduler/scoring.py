@@ -19,10 +19,11 @@ ScoreLog = Callable[[str, Scores], None]
 
 
 class Scorer:
-    """A plugin's weight is its own unless `weights` gives another."""
+    """Runs the Score plugins and ranks the nodes. `weights` overrides the plugins' own weights, by name."""
 
     def __init__(self, plugins: Sequence[Score], weights: Mapping[str, int], tie_break: TieBreak) -> None:
         self._plugins = [(p, weights.get(p.name, p.weight), type(p) not in PLUGINS) for p in plugins]
+        """Each plugin with its weight, and whether it is a user's own and not built in."""
         self._tie_break = tie_break
 
     def rank(
@@ -34,7 +35,10 @@ class Scorer:
         extenders: Mapping[str, float],
         log: ScoreLog | None,
     ) -> Ranking:
-        """`extenders` has their scores by node. Raises PluginError."""
+        """Score the feasible nodes, and return the best few with each plugin's score. The first is the chosen one.
+
+        `extenders` has the extenders' scores by node name. Raises PluginError.
+        """
         parts = self.weighted(pod, cluster, feasible)
         if log:
             for name, scores in parts.items():
@@ -48,25 +52,30 @@ class Scorer:
         if log:
             log("", total)
         rows, ties = self._best(total, rng)
-        kept = array("f", [scores.item(row) for scores in parts.values() for row in rows])
-        return Ranking(tuple([cluster.nodes.names[row] for row in rows]), _shared(tuple(parts)), kept, ties)
+        best_nodes = tuple([cluster.nodes.names[row] for row in rows])
+        # A flat array saves memory in the decision records: one plugin's scores of these nodes, then the next one's.
+        best_scores = array("f", [scores.item(row) for scores in parts.values() for row in rows])
+        return Ranking(best_nodes, _shared(tuple(parts)), best_scores, ties)
 
     def winner(self, pod: PodView, cluster: Cluster, feasible: Mask) -> int:
         """The row that `rank` puts first, without a record of the others. Raises PluginError."""
         rows = feasible.nonzero()[0]
         if len(rows) > 1 and (parts := self.weighted(pod, cluster, feasible)):
             total = reduce(np.add, parts.values())[rows]
-            rows = rows[total == total[total.argmax()]]
+            best_score = total[total.argmax()]
+            rows = rows[total == best_score]
         if len(rows) == 1 or self._tie_break.rule == "first":
             return rows.item(0)
         return rows.item(self._tie_break.choose(len(rows), self._tie_break.generator(pod)))
 
     def weighted(self, pod: PodView, cluster: Cluster, feasible: Mask) -> dict[str, Scores]:
+        """Run every Score plugin, and return its scores times its weight, by the plugin's name. Raises PluginError."""
         parts: dict[str, Scores] = {}
-        for plugin, weight, foreign in self._plugins:
+        for plugin, weight, is_custom in self._plugins:
             try:
-                scores = plugin.score(pod, cluster, read_only(feasible) if foreign else feasible)
-                if scores is not None and foreign:
+                # A user's own plugin must not change the mask, and its result is validated.
+                scores = plugin.score(pod, cluster, read_only(feasible) if is_custom else feasible)
+                if scores is not None and is_custom:
                     scores = _checked(plugin, scores, feasible)
             except Exception as error:
                 raise PluginError("Score", plugin, error) from error
@@ -76,11 +85,17 @@ class Scorer:
         return parts
 
     def _best(self, total: Scores, rng: random.Random) -> tuple[list[int], int]:
-        """The rows of the winner and the runners-up, and the number of ties. Overwrites `total`."""
-        tied = (total == total[total.argmax()]).nonzero()[0]
+        """Return the indexes of the `RANKED_MAX` best nodes, the chosen one first, and how many share the top score.
+
+        This overwrites `total`, which has each node's score, and minus infinity for nodes that are not feasible.
+        """
+        best_score = total[total.argmax()]
+        tied = (total == best_score).nonzero()[0]
         winner = tied.item(self._tie_break.choose(len(tied), rng))
-        rows = [winner, *(row for row in tied[:RANKED_MAX].tolist() if row != winner)][:RANKED_MAX]
+        other_tied = [row for row in tied[:RANKED_MAX].tolist() if row != winner]
+        rows = [winner, *other_tied][:RANKED_MAX]
         if len(rows) < RANKED_MAX:
+            # Fill up with the next best nodes. Each one that is taken gets minus infinity, so `argmax` finds the next.
             total[tied] = -np.inf
             while len(rows) < RANKED_MAX and total[row := int(total.argmax())] > -np.inf:
                 rows.append(row)
@@ -90,12 +105,12 @@ class Scorer:
 
 @lru_cache(maxsize=256)
 def _shared(names: tuple[str, ...]) -> tuple[str, ...]:
-    """One tuple for all records that list the same plugins."""
+    """Return an equal tuple from the cache, so that all decision records with the same plugins share one."""
     return names
 
 
 def _checked(plugin: Score, scores: Scores, feasible: Mask) -> Scores:
-    """The scores of a user's plugin, with 0 for the nodes that are not feasible."""
+    """Return a custom plugin's scores with 0 for infeasible nodes. Raises ValueError for a wrong shape or range."""
     if np.shape(scores) != feasible.shape:
         raise ValueError(f"score() returned shape {np.shape(scores)}: return {feasible.shape}, one score per row")
     scores = np.where(feasible, scores, 0.0)

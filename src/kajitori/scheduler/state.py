@@ -24,12 +24,12 @@ from kajitori.scheduler.results.records import DecisionRecords
 
 
 class SchedulerState:
-    """`profiles` maps scheduler names to profiles; pending pods of other schedulers are ignored.
+    """Keeps the scheduler's view of the cluster and its queue up to date with nodes, pods and other objects.
 
-    `store_of(resource)` supplies the objects of a kind, whose changes the caller reports to `object_changed`. Without
-    it, objects are added with `put_object`. An unschedulable pod is retried after `unschedulable_max_s` even
-    without an event (never if infinite). `records=False` turns decision records off. `nodes` are added before the
-    trackers are created.
+    `profiles` maps scheduler names to profiles; pending pods of other schedulers are ignored. `store_of(resource)`
+    supplies the objects of a kind, whose changes the caller reports to `object_changed`. Without it, objects are added
+    with `put_object`. An unschedulable pod is retried after `unschedulable_max_s` even without an event (never if
+    infinite). `records=False` turns decision records off. `nodes` are added before the trackers are created.
     """
 
     def __init__(
@@ -49,7 +49,8 @@ class SchedulerState:
         trackers: list[type[Tracker]] = [StorageEvents, DefaultSelectors]
         trackers += [kind for profile in profiles.values() for plugin in profile.plugins() for kind in plugin.trackers]
         kinds = [core.NAMESPACE, policy.POD_DISRUPTION_BUDGET, *(kind for each in trackers for kind in each.watches)]
-        stores, table = {kind: store_of(kind) for kind in dict.fromkeys(kinds)}, NodeTable()
+        stores = {kind: store_of(kind) for kind in dict.fromkeys(kinds)}
+        table = NodeTable()
         for node in nodes:
             table.put_node(node)
         self.cluster = cluster = Cluster(
@@ -95,7 +96,7 @@ class SchedulerState:
             self.cluster.nodes.put_node(node)
             event = "NodeAdd" if old is None else "NodeUpdate"
             self.queue.something_changed(Event(Change.NODE, event, name_of(node), before=old))
-        elif _images(node) != _images(old):
+        elif _images(node) != _images(old):  # images affect only scores, so no unschedulable pod is requeued
             self.cluster.nodes.put_node(node)
 
     def remove_node(self, name: str) -> None:
@@ -124,7 +125,9 @@ class SchedulerState:
     def put_object(self, resource: Resource, obj: Object) -> None:
         """Add or update an object of any other kind."""
         store = self._own_store(resource)
-        old, store[key_of(obj)] = store.get(key_of(obj)), obj
+        key = key_of(obj)
+        old = store.get(key)
+        store[key] = obj
         self.object_changed(resource, old, obj)
 
     def remove_object(self, resource: Resource, key: ObjectKey) -> None:
@@ -145,12 +148,16 @@ class SchedulerState:
         return bool(node_name(pod)) or (self._is_ours(pod) and not is_deleting(pod))
 
     def _note_member(self, uid: str, pod: Object | None) -> None:
-        if self.pod_groups and pod:
+        """Add a pod to the members of its PodGroup, or remove it from them if `pod` is None."""
+        if not self.pod_groups:
+            return
+        if pod:
             self.pod_groups.join(uid, pod)
-        elif self.pod_groups and (key := self.pod_groups.leave(uid)):
-            # This may have been the pod that waited for events on behalf of its gang.
+        elif key := self.pod_groups.leave(uid):
+            # Only one pod of a gang waits for events. It may have been this one, so another one is retried.
             members = self.pod_groups.members.get(key, ())
-            self.queue.activate(next((each for each in members if each in self.queue), ""), "UnscheduledPodDelete")
+            queued_member = next((each for each in members if each in self.queue), "")
+            self.queue.activate(queued_member, "UnscheduledPodDelete")
 
     def _own_store(self, resource: Resource) -> MutableMapping[ObjectKey, Object]:
         store = self.cluster.objects(resource)
@@ -162,10 +169,11 @@ class SchedulerState:
         return (pod["spec"].get("schedulerName") or DEFAULT_SCHEDULER) in self.profiles
 
     def _put_bound(self, pod: Object, node: str, old: Object | None) -> None:
+        """Count a pod on the node that it is bound to, and requeue the unschedulable pods that this may help."""
         uid, nodes = uid_of(pod), self.cluster.nodes
         self.placements.bound(uid)
         view = nodes.pod(uid)
-        updated = view is not None
+        updated = view is not None  # whether a pod that was counted already has changed in a way that matters
         if view is None or nodes.node_of_pod(uid) != node or _counts_differently(pod, view.document):
             view = PodView(pod)
             nodes.put_pod(view, node)
@@ -174,12 +182,15 @@ class SchedulerState:
         else:
             view.renew(pod)
             updated = False
-        if updated and (old is None or node_name(old)):
+        was_bound = old is not None and bool(node_name(old))
+        # Without `old`, it is unknown whether the pod is new on its node or has changed, so both events apply.
+        if updated and (was_bound or old is None):
             self.queue.something_changed(Event(Change.POD_CAME | Change.POD_LEFT, "AssignedPodUpdate", node))
-        if old is None or not node_name(old):
+        if not was_bound:
             self.queue.something_changed(Event(Change.POD_CAME, "AssignedPodAdd", node, view))
 
     def _put_pending(self, pod: Object, old: Object | None) -> None:
+        """Queue a pod without a node, and take over a change of its `nominatedNodeName`."""
         uid = uid_of(pod)
         if is_deleting(pod):
             self.placements.remove(uid)
@@ -194,6 +205,7 @@ class SchedulerState:
         self.queue.put(view)
 
     def _namespace_changed(self, old: Object | None, new: Object | None) -> None:
+        """Remember a namespace's labels, which the `namespaceSelector` of pod affinity matches, and requeue pods."""
         if new:
             self._namespaces[name_of(new)] = dict(labels_of(new))
         elif old:
@@ -208,10 +220,13 @@ def _nominated_node(pod: Object) -> str:
 
 
 def _counts_differently(pod: Object, old: Object) -> bool:
+    """Whether a bound pod has changed in a way that affects its node: its deletion, its spec, or its resources."""
     if is_deleting(pod) != is_deleting(old):
         return True
+    # A new `nodeName` alone is no change: the pod has been counted on that node since it was assumed.
     if pod["spec"] is not old["spec"] and pod["spec"] != {**old["spec"], "nodeName": node_name(pod)}:
         return True
+    # With an equal spec, only a resize that the status reports can change what the pod needs.
     if not needs_follow_status(pod) and not needs_follow_status(old):
         return False
     return _resources(pod) != _resources(old) and needs_of(pod) != needs_of(old)

@@ -35,7 +35,7 @@ class InformerStore(Mapping[ObjectKey, Object]):
 
 
 def _is_watched(kind: Resource) -> bool:
-    """Other gated kinds are asked for only by plugins that need them."""
+    """Whether to watch a kind: always, except for DeviceTaintRule while the API server does not serve it."""
     return kind is not DEVICE_TAINT_RULE or is_served(kind)
 
 
@@ -44,7 +44,7 @@ def store_of(cache: Cache, kind: Resource) -> Mapping[ObjectKey, Object]:
 
 
 class Watches:
-    """`on_gone(uid)` is called when a pod has finished or was deleted."""
+    """Passes the informers' events to the scheduler. `on_gone(uid)` is called when a pod finishes or is deleted."""
 
     def __init__(self, cache: Cache, state: SchedulerState, on_gone: Callable[[str], None]) -> None:
         self._state = state

@@ -166,16 +166,18 @@ class SchedulingQueue:
     def pending(self) -> dict[str, int]:
         """The number of pods in each state, with upstream's names of the states."""
         gated = sum(self._known[uid].gated for uid in self._unschedulable)
+        # Each pod in backoff has a timer. The other timers are the timeouts of unschedulable pods.
+        unschedulable_timers = sum(uid in self._timers for uid in self._unschedulable)
         return {
             "active": len(self._is_ready),
-            "backoff": len(self._timers) - sum(uid in self._timers for uid in self._unschedulable),
+            "backoff": len(self._timers) - unschedulable_timers,
             "unschedulable": len(self._unschedulable) - gated,
             "gated": gated,
         }
 
     def waiting(self) -> list[PodView]:
         """Return the pods that are active, in backoff, unschedulable or gated: all but those being scheduled."""
-        uids = self._is_ready | self._unschedulable | self._timers.keys()
+        uids = self._is_ready | self._unschedulable | self._timers.keys()  # each pod in backoff has a timer
         return [self._known[uid].pod for uid in uids]
 
     def attempts(self, uid: str) -> Tries:
@@ -223,7 +225,8 @@ class SchedulingQueue:
         `but` has the uids of pods to leave waiting. The caller must have passed them to `separate_from_group`.
         """
         event = Event(event) if isinstance(event, Change) else event
-        if event.change not in self._missed:  # a union of flags is slow
+        # Remember the change for the pod that is being scheduled now. The test avoids a union of flags, which is slow.
+        if event.change not in self._missed:
             self._missed |= event.change
         if self._keeps_order and event.change & _FREES_CAPACITY:
             self._releases += 1
@@ -249,7 +252,11 @@ class SchedulingQueue:
         return waiting.gated or self._helps(waiting.pod, waiting.rejected_by, event)
 
     def _release(self, key: Hashable) -> None:
-        """Requeue the next pod of a woken group, unless the pod that it released before has not been tried yet."""
+        """Requeue the next pod of a group of similar unschedulable pods, after an event has woken that group.
+
+        A group releases one pod at a time, so nothing happens while its last released pod has not been tried. Gated
+        pods are skipped.
+        """
         while key not in self._released and key in self._groups:
             group = self._groups[key]
             uid = group.release()
@@ -344,6 +351,7 @@ class SchedulingQueue:
         if len(self._ready) == 1:
             (tenant,) = self._ready  # its share need not be computed
         else:
+            # Between tenants with equal shares, the one whose first pod is ahead in the queue's order wins.
             tenant = min(self._ready, key=lambda each: (self._share(each), self._ready[each][0]))
         return heapq.heappop(self._ready[tenant]).uid
 
@@ -400,13 +408,15 @@ class SchedulingQueue:
             waiting.errors = waiting.errors + 1 if error else 0
             # Without any backoff, a pod whose attempt always ends in an error would be retried without a pause.
             backoff = BACKOFF if error and not self._backoff.initial_s else self._backoff
-            waiting.not_before_s = self._clock.monotonic() + backoff.delay_s(waiting.errors or waiting.attempts)
+            failure_count = waiting.errors if error else waiting.attempts
+            waiting.not_before_s = self._clock.monotonic() + backoff.delay_s(failure_count)
             waiting.releases = self._releases
             waiting.order = self._next_order(waiting.pod)
             self._dequeue(pod.uid)
         return waiting
 
     def _next_order(self, pod: PodView) -> Order:
+        """The sort key for a pod that enters the queue now: its rank, the time, and a sequence number for ties."""
         self._sequence += 1
         return self._rank(pod), self._clock.monotonic(), self._sequence
 
@@ -432,6 +442,7 @@ class SchedulingQueue:
             timer.cancel()
 
     def _group(self, uid: str, key: Hashable) -> None:
+        """Add an unschedulable pod to the group `key` of pods that wait for the same events."""
         waiting = self._known[uid]
         waiting.group = key
         if key not in self._groups:
@@ -482,11 +493,14 @@ class SchedulingQueue:
             self._wakeup.set()
 
     def _push_backoff(self, uid: str, waiting: _QueuedPod) -> None:
+        """Add a pod to the heap of backoffs, from which `pop` takes pods early while none is active."""
         if len(self._backing_off) > 2 * len(self._known) + 64:
-            # Drops the entries of pods whose back-off has ended.
+            # The entry of a pod whose backoff has ended stays in the heap. Drop those, or it would grow without bound.
             self._backing_off = [entry for entry in self._backing_off if entry.uid in self._is_backing_off]
             heapq.heapify(self._backing_off)
-        heapq.heappush(self._backing_off, _BackoffEntry(floor(waiting.not_before_s / WINDOW_S), waiting.order, uid))
+        # Backoffs that end within the same window count as equal, so that the more important pod comes first.
+        window = floor(waiting.not_before_s / WINDOW_S)
+        heapq.heappush(self._backing_off, _BackoffEntry(window, waiting.order, uid))
 
     def _make_ready(self, uid: str, event: str) -> None:
         """Make the pod active, unless its gate holds it back. `event` is the cause, for the metrics."""

@@ -56,8 +56,10 @@ class QueueHints:
         """Whether the event may make a pod schedulable that the plugins in `rejected_by` have rejected."""
         nomination = self._cluster.nominated.of(pod.uid)
         if nomination and event.node == nomination.node:
-            # Either the reserved capacity is free now, or the nomination must stop keeping other pods away.
-            return not (event.change & Change.POD_LEFT and self._is_evicting(nomination))
+            # Any change of the pod's nominated node is worth a retry: either the pod fits now, or its nomination must
+            # stop keeping other pods away. The exception is a pod that leaves while victims are still to be deleted.
+            is_too_early = event.change & Change.POD_LEFT and self._is_evicting(nomination)
+            return not is_too_early
         concerned = [plugin for plugin in rejected_by if plugin.wakes_on & event.change]
         # If none of the rejecting plugins can judge the event, assume that it helps: a lost wakeup is worse.
         return not concerned or any(self._is_helped(pod, plugin, event) for plugin in concerned)
@@ -72,20 +74,24 @@ class QueueHints:
         return any(victim and not victim.deleting for victim in victims)
 
     def _is_helped(self, pod: PodView, plugin: Filter, event: Event) -> bool:
+        """Ask one plugin whether the event may help the pod. If the plugin raises, that is logged and counts as yes."""
         with errors_logged(plugin, pod):
             return plugin.helped_by(pod, event, self._cluster)
         return True
 
     def alike(self, pod: PodView, rejected_by: tuple[Filter, ...]) -> Hashable | None:
         """A key shared by pods that the same events help; None for a pod that must be checked by itself."""
-        responses = [(id(plugin), self._likeness(pod, plugin)) for plugin in rejected_by]
-        # A pod rejected by something other than filters, such as a Reserve plugin, need not be like the others.
-        alone = (
-            not responses or pod.uid in self._cluster.nominated or any(response is None for _, response in responses)
-        )
-        return None if alone else tuple(responses)
+        keys = [(id(plugin), self._likeness(pod, plugin)) for plugin in rejected_by]
+        # A pod that no filter has rejected (but, say, a Reserve plugin), or that waits for its nominated node, is
+        # helped by other events than its peers.
+        if not rejected_by or pod.uid in self._cluster.nominated:
+            return None
+        if any(key is None for _, key in keys):
+            return None
+        return tuple(keys)
 
     def _likeness(self, pod: PodView, plugin: Filter) -> Hashable | None:
+        """Ask one plugin for its key of pods that it treats alike; None if it has none for this pod, or raises."""
         with errors_logged(plugin, pod):
             return _hashable(plugin.alike(pod))
         return None
@@ -93,7 +99,7 @@ class QueueHints:
 
 def _ordered(rank: float) -> float:
     """Return the rank unchanged. Raises TypeError if it cannot be sorted, as with None or NaN."""
-    if rank is None or not rank <= rank:
+    if rank is None or not rank <= rank:  # only NaN fails this comparison with itself
         raise TypeError(f"rank() returned {rank!r}: return a number")
     return rank
 

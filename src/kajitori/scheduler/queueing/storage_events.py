@@ -19,6 +19,7 @@ class StorageEvents(Tracker):
     )
 
     def object_changed(self, resource: Resource, old: Object | None, new: Object | None) -> Event | None:
+        """Return the queue event for a changed storage object, or None if the change cannot help any pod."""
         if resource is storage.VOLUME_ATTACHMENT:
             # Only a deleted attachment helps: it frees one of the node's attachment slots.
             helps = new is None
@@ -29,7 +30,8 @@ class StorageEvents(Tracker):
             return Event(Change.STORAGE, "PersistentVolumeClaimUpdate", claim=key_of(new))
         elif resource is storage.CSI_STORAGE_CAPACITY:
             # Drivers report capacity repeatedly; only an increase can help a pod.
-            limit, before = limit_of(new), limit_of(old) if old else None
+            limit = limit_of(new)
+            before = limit_of(old) if old else None
             helps = limit is not None and (before is None or limit > before)
         else:
             helps = True

@@ -43,7 +43,7 @@ class WaitingGroup:
 
     def wake(self, event: str) -> None:
         """Let `release` return each of the present members once."""
-        self.sleep()
+        self.sleep()  # moves the pods that have joined since the last event into the heap
         self._awake = True
         self.event = event
 
