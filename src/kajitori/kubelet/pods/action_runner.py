@@ -78,7 +78,8 @@ class PodActions:
 
     async def perform(self, action: Action, status_written: Drained) -> None:  # noqa: C901
         """Run one action. Raises ActionFailed."""
-        # The reason for a stop is saved before the signal: after the exit, the next agent could not find it out.
+        # Save why containers are being stopped before any signal is sent. If the node agent restarted after the exit,
+        # it could not find that out otherwise.
         self._notes.save()
         try:
             match action:
@@ -107,7 +108,7 @@ class PodActions:
                 case Finish():
                     await self._tear_down.finish(status_written)
         except RuntimeNotFound:
-            return
+            return  # the container or sandbox is gone, which the next observation of the runtime shows
         except RuntimeFailure as error:
             logger.warning("pod %s: %s: %s", self._state.full_name, type(action).__name__, error)
             raise ActionFailed from None
@@ -148,6 +149,7 @@ class PodActions:
             raise ActionFailed from None
 
     def _warn_of_shared_processes(self) -> None:
+        """Record a warning for a `hostPID` pod if its node shares the machine's processes with other nodes."""
         config = self._context.config
         if config.node_of_init and self._state.spec.get("hostPID"):
             message = (
@@ -307,15 +309,17 @@ class PodActions:
         await self._context.runtime.stop_container(container_id, max(deadline_s - clock.monotonic(), STOP_MIN_S))
 
     async def _run_hook(self, handler: Object, container: Object, container_id: str, name: str) -> None:
+        """Run a postStart or preStop hook (`handler`) of the container `name`. Raises HookFailed."""
         ip = self.starter.pod_ips[0] if self.starter.pod_ips else "127.0.0.1"
-        about = HookTarget(container_id, container, self._state.full_name, ip, self._context.dial)
+        target = HookTarget(container_id, container, self._state.full_name, ip, self._context.dial)
 
         def warn(reason: str, message: str) -> None:
             self._record_event("Warning", reason, message, name)
 
-        await run_hook(handler, about, self._context.runtime, self._context.clock, warn)
+        await run_hook(handler, target, self._context.runtime, self._context.clock, warn)
 
     def _pod_resources(self) -> Resources:
+        """The limits for the pod's cgroup: without a CPU quota if quotas are off, or the pod has exclusive CPUs."""
         config = self._context.config
         resources = pod_level_resources(self._state.pod, config.pod_pids_limit)
         has_quota = config.limits_cpu and not self._context.devices.has_exclusive_cpus(self._state.pod)
@@ -358,14 +362,16 @@ class PodActions:
         current = applied(record, self._state.resized) if record else None
         wanted = resizable(self._state.pod, container)
         lowers_container_limit = shrinks_memory(current, wanted)
-        if not lowers_container_limit and not shrinks_memory(current, wanted, "pod limits"):
+        lowers_pod_limit = shrinks_memory(current, wanted, "pod limits")
+        if not lowers_container_limit and not lowers_pod_limit:
             return ""
         used = {usage.container_id: usage.memory_usage_bytes for usage in await self._context.runtime.usage()}
-        limits = {"pod": (self._pod_resources().memory_limit_bytes, sum(used.get(each.id, 0) for each in running))}
+        pod_usage = sum(used.get(each.id, 0) for each in running)
+        limit_and_usage = {"pod": (self._pod_resources().memory_limit_bytes, pod_usage)}
         if lowers_container_limit:
             container_limit = container_resources(self._state.pod, container, self._context.cgroups).memory_limit_bytes
-            limits[f'container "{action.name}"'] = container_limit, used.get(action.container_id, 0)
-        return exceeded(limits)
+            limit_and_usage[f'container "{action.name}"'] = (container_limit, used.get(action.container_id, 0))
+        return exceeded(limit_and_usage)
 
     # --- ending
 

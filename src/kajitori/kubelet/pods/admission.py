@@ -39,8 +39,11 @@ def rejection(
     node: Object | None,
     host: HostFeatures = HostFeatures(),
 ) -> tuple[str, str] | None:
-    """The reason and message of the rejection, or None when the pod may run. `others` are the pods that hold resources
-    already. `node` is None while its object is not known: then its labels and taints are ignored."""
+    """Return the reason and message with which this node rejects a pod, or None if the pod may run.
+
+    `others` are the pods that already hold resources here. `node` is None until the Node object is known; its labels
+    and taints are then not checked.
+    """
     return (
         _forbidden_sysctl(pod, host.unsafe_sysctls)
         or _wrong_system(pod, node)
@@ -52,7 +55,7 @@ def rejection(
 
 def _forbidden_sysctl(pod: Object, allowed: Iterable[str]) -> tuple[str, str] | None:
     for sysctl in (pod["spec"].get("securityContext") or {}).get("sysctls") or ():
-        name = sysctl["name"].replace("/", ".")
+        name = sysctl["name"].replace("/", ".")  # both separators are allowed
         if name not in SAFE_SYSCTLS and not any(fnmatchcase(name, pattern) for pattern in allowed):
             return "SysctlForbidden", f'forbidden sysctl: "{name}" not allowlisted'
     return None
@@ -93,9 +96,11 @@ def _unmapped_ids(pod: Object, ids: int) -> tuple[str, str] | None:
     limit = f"this rootless node has only the ids 0 to {ids - 1}"
     if pod["spec"].get("hostUsers") is False:
         return "IDNotMapped", f"hostUsers: false needs ids for a further user namespace, and {limit}: remove the field"
-    for context in (each.get("securityContext") or {} for each in (pod["spec"], *containers_of(pod["spec"]))):
-        named = [(name, context.get(name) or 0) for name in ("runAsUser", "runAsGroup", "fsGroup")]
-        for name, number in (*named, *(("supplementalGroups", n) for n in context.get("supplementalGroups") or ())):
+    for pod_or_container in (pod["spec"], *containers_of(pod["spec"])):
+        context = pod_or_container.get("securityContext") or {}
+        requested = [(name, context.get(name) or 0) for name in ("runAsUser", "runAsGroup", "fsGroup")]
+        requested += [("supplementalGroups", group) for group in context.get("supplementalGroups") or ()]
+        for name, number in requested:
             if number >= ids:
                 fix = "use a lower one, or extend the user's ranges in /etc/subuid and /etc/subgid"
                 return "IDNotMapped", f"{name} is {number}, but {limit}: {fix}"
@@ -103,6 +108,7 @@ def _unmapped_ids(pod: Object, ids: int) -> tuple[str, str] | None:
 
 
 def _node_requests(pod: Object) -> dict[str, int]:
+    """The pod's resource requests, without the extended resources that it gets through a ResourceClaim."""
     claimed = claimed_resources(pod)
     return {name: amount for name, amount in pod_requests(pod).items() if name not in claimed}
 

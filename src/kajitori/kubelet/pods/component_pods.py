@@ -200,9 +200,11 @@ class ComponentPods:
                     self.attempted.set()
                     await self._clock.sleep(PAUSE_S)
                 # Wait for the next change. After a failure, retry when the backoff ends even without one.
-                with suppress(TimeoutError):
-                    changed = self._changed.wait()
-                    await (within(self._clock, RETRY.delay_s(failures), changed) if failures else changed)
+                if failures:
+                    with suppress(TimeoutError):
+                        await within(self._clock, RETRY.delay_s(failures), self._changed.wait())
+                else:
+                    await self._changed.wait()
         finally:
             for unsubscribe in subscribed:
                 unsubscribe()
@@ -231,7 +233,8 @@ class ComponentPods:
         # Somebody else's pod with this name is left alone.
         if not is_component_pod(pod):
             return
-        if is_deleting(pod) or annotations_of(pod)[ANNOTATION_MIRROR_POD] != annotations_of(wanted)[HASH]:
+        is_outdated = annotations_of(pod)[ANNOTATION_MIRROR_POD] != annotations_of(wanted)[HASH]
+        if is_outdated or is_deleting(pod):
             with suppress(NotFound):
                 await self._client.delete(POD, key.name, key.namespace, grace_period_s=0, uid=uid_of(pod))
             return

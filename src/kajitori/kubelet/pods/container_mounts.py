@@ -39,14 +39,14 @@ class ContainerMounts:
             raise ConfigProblem(f"cannot prepare the node's files: {error}") from error
         # The first mount of each expansion is at the volume mount's own path.
         targets = [Path(mounts[0].container_path) for mounts in expanded]
-        return [
-            mount
-            for target, mounts in zip(targets, expanded, strict=True)
-            for mount in mounts
-            if not any(
-                target in other.parents and Path(mount.container_path).is_relative_to(other) for other in targets
-            )
-        ]
+        visible = []
+        for target, mounts in zip(targets, expanded, strict=True):
+            nested_targets = [other for other in targets if target in other.parents]
+            for mount in mounts:
+                is_hidden = any(Path(mount.container_path).is_relative_to(nested) for nested in nested_targets)
+                if not is_hidden:
+                    visible.append(mount)
+        return visible
 
     def devices(self, container: Object) -> tuple[Device, ...]:
         """Return the block devices for a container's `volumeDevices`. Raises ConfigProblem."""
@@ -78,7 +78,8 @@ class ContainerMounts:
             is_recursively_read_only(mount, supported=self._recursive_read_only),
             relabel=not RELABELLED.isdisjoint(self._kinds.get(name, ())),
         )
-        relative, node_path = sub_path_of(mount, environment), self._volumes.mounted[name].placement.node_path
+        relative = sub_path_of(mount, environment)  # the `subPath`, or ""
+        node_path = self._volumes.mounted[name].placement.node_path
         # On a node with files of its own, a path of the node must be translated to paths of the machine.
         if node_path and (files := self._volumes.node_files()):
             node_path, relative = files.descend(node_path, relative)
@@ -93,10 +94,14 @@ class ContainerMounts:
         return [replace(base_mount, host_path=str(path))]
 
     def _sub_path(self, container: str, index: int, volume: str, root: Path, relative: str) -> Path:
-        """Mount a part of a volume on the node, for the runtime to mount it into the container. Returns where it is."""
+        """Bind-mount the `subPath` (`relative`) of the volume at `root` into the pod's directory, and return that path.
+
+        The runtime then mounts the returned path into the container. Raises ConfigProblem.
+        """
         target = self._pod_dir / SUB_PATHS / volume / container / str(index)
         try:
-            self._volumes.bind_sub_path(root, relative, target, make="image" not in self._kinds[volume])
+            is_image = "image" in self._kinds[volume]  # it is read-only, so a missing subPath cannot be created
+            self._volumes.bind_sub_path(root, relative, target, make=not is_image)
         except (WrongSubPath, OSError) as error:
             # The details would show the node's files to the pod's owner.
             logger.info("volume %s of container %s in %s: %s", volume, container, self._pod_dir, error)

@@ -53,8 +53,9 @@ def container_hash(container: Object) -> str:
 
 
 def has_changed(container: Object, record: ContainerRecord) -> bool:
-    """Whether the pod now asks for another container than the one that exists."""
-    return record.annotations.get(labels.CONTAINER_HASH, "") not in ("", container_hash(container))
+    """Whether the spec's `container` has another image than the existing one (`record`), which must be replaced."""
+    hash_at_creation = record.annotations.get(labels.CONTAINER_HASH, "")
+    return hash_at_creation != "" and hash_at_creation != container_hash(container)
 
 
 def log_path(container: str, attempt: int) -> str:
@@ -68,7 +69,8 @@ def _by_path(added: Iterable[Placed], but: Iterable[Placed]) -> list[Placed]:
     Several allocated devices may add the same path, and the container's own volumes take precedence.
     """
     taken = {each.container_path for each in but}
-    return list({each.container_path: each for each in added if each.container_path not in taken}.values())
+    by_path = {each.container_path: each for each in added if each.container_path not in taken}
+    return list(by_path.values())
 
 
 def container_config(pod: Object, container: Object, resolved: Resolved) -> ContainerConfig:

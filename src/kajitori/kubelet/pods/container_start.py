@@ -181,8 +181,11 @@ class ContainerStarter:
         security = container_security(
             pod, container, image, self._volumes.groups, seccomp_default=config.seccomp_default
         )
-        if (seccomp := security.seccomp).kind is ProfileKind.LOCALHOST:
-            security = replace(security, seccomp=replace(seccomp, local=str(host_path(config, seccomp.local))))
+        seccomp = security.seccomp
+        if seccomp.kind is ProfileKind.LOCALHOST:
+            # The profile's path is one of the node, whose files may be elsewhere on the machine.
+            seccomp = replace(seccomp, local=str(host_path(config, seccomp.local)))
+            security = replace(security, seccomp=seccomp)
         return Resolved(
             image=image.id or name,
             attempt=action.attempt,
@@ -198,7 +201,7 @@ class ContainerStarter:
         )
 
     def _users(self, pod: Object) -> UserRange | None:
-        """The user ids that the pod's sandbox was made with."""
+        """The range of user IDs of the pod's user namespace, as chosen for its sandbox; None if it has none."""
         return noted_range(self._context.config.pods_dir, uid_of(pod)) if has_own_users(pod) else None
 
     async def _handler_features(self, pod: Object, container: Object, handler: str) -> HandlerFeatures:
@@ -244,6 +247,7 @@ class ContainerStarter:
             raise ValueError(str(error)) from error
 
     def field(self, path: str) -> str:
+        """Return the value of a `fieldRef` path of the downward API, such as `status.podIP`."""
         state, address = self._state, self._context.address
         return pod_field(state.pod, path, host_ips=address.ips, pod_ips=self.pod_ips)
 
@@ -284,6 +288,7 @@ class ContainerStarter:
             mounts.append(Mount("/etc/hosts", str(self._hosts_file(pod)), relabel=True))
         if message_file:
             mounts.append(Mount(container["terminationMessagePath"], message_file, relabel=True))
+        # On a machine with several nodes, a mount of /var/log must show this node's logs.
         return tuple(views(self._context.config, mounts))
 
     def _hosts_file(self, pod: Object) -> Path:
@@ -291,9 +296,10 @@ class ContainerStarter:
         path = self._context.config.pod_dir(uid_of(pod)) / "etc-hosts"
         path.parent.mkdir(parents=True, exist_ok=True)
         hostname, domain = pod_hostname(pod, self._context.config.cluster_domain)
-        hosts, config = Path("/etc/hosts"), self._context.config
-        node_hosts = hosts.read_text(errors="replace") if hosts.exists() else ""
-        text = hosts_text(pod, self.pod_ips, hostname, domain, with_node(node_hosts, config.node_ip, config.node_name))
+        config, machine_file = self._context.config, Path("/etc/hosts")
+        machine_hosts = machine_file.read_text(errors="replace") if machine_file.exists() else ""
+        node_hosts = with_node(machine_hosts, config.node_ip, config.node_name)  # for a pod with `hostNetwork`
+        text = hosts_text(pod, self.pod_ips, hostname, domain, node_hosts)
         # Written in place: running containers have this file mounted, and would not see a replacement.
         with path.open("w") as file:
             file.write(text)

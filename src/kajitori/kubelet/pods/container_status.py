@@ -38,7 +38,10 @@ def _default_waiting(state: PodState) -> Waiting:
 
 
 def _waiting(waiting: Waiting) -> Object:
-    return {"waiting": {"reason": waiting.reason} | ({"message": waiting.message} if waiting.message else {})}
+    details = {"reason": waiting.reason}
+    if waiting.message:
+        details["message"] = waiting.message
+    return {"waiting": details}
 
 
 def container_status(state: PodState, container: Object, *, ending: bool) -> Object:
@@ -66,7 +69,8 @@ def container_status(state: PodState, container: Object, *, ending: bool) -> Obj
     if container.get("volumeMounts"):
         status["volumeMounts"] = [_mount_status(mount, newest) for mount in container["volumeMounts"]]
     # An image may name IDs beyond 31 bits, with which the API server would reject the whole status.
-    if newest is not None and (user := newest.user) is not None and max(user.uid, user.gid, *user.groups) < 1 << 31:
+    user = newest.user if newest is not None else None
+    if user is not None and max(user.uid, user.gid, *user.groups) < 1 << 31:
         status["user"] = {"linux": {"uid": user.uid, "gid": user.gid, "supplementalGroups": list(user.groups)}}
     if health := state.device_health.get(name):
         status["allocatedResourcesStatus"] = health
@@ -92,7 +96,9 @@ def _resources(state: PodState, container: Object, newest: ContainerRecord | Non
     wanted = container.get("resources") or {}
     current = applied(newest, state.resized) if newest.state is ContainerState.RUNNING else None
     fields: Object = {"resources": in_force(wanted, current)}
-    return fields | ({"allocatedResources": wanted["requests"]} if wanted.get("requests") else {})
+    if wanted.get("requests"):
+        fields["allocatedResources"] = wanted["requests"]
+    return fields
 
 
 def _state(state: PodState, newest: ContainerRecord | None, container: Object, *, ending: bool) -> Object:
@@ -144,10 +150,11 @@ def _last_state(
 def _restart_count(state: PodState, name: str) -> int:
     """How often the container has been restarted. It never goes back, though old records are removed."""
     reported = (s.get("restartCount") or 0 for s in reported_containers(state.pod) if s["name"] == name)
-    return max(state.attempts.get(name, 0), *reported, 0)
+    return max(state.attempts.get(name, 0), max(reported, default=0))
 
 
 def _ready(state: PodState, newest: ContainerRecord | None, kind: ContainerKind, started: bool) -> bool:
+    """Whether a container counts as ready: an init container once it has succeeded, others by their probes."""
     if newest is None or kind is ContainerKind.EPHEMERAL:
         return False
     if kind is ContainerKind.INIT:

@@ -20,7 +20,8 @@ def parse_resolv_conf(text: str) -> DnsConfig:
     searches: list[str] = []
     options: list[str] = []
     for line in text.splitlines():
-        words = line.split("#", 1)[0].split(";", 1)[0].split()
+        without_comment = line.partition("#")[0].partition(";")[0]
+        words = without_comment.split()
         if len(words) < 2:
             continue
         match words[0]:

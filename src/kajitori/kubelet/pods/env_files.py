@@ -34,7 +34,8 @@ def value_in(text: str, key: str) -> str:
                 following = next(lines, None)
                 if following is None:
                     raise WrongEnvFile(f"line {number}: the quote is not closed")
-                more, closed, after = following[1].partition("'")
+                _, following_line = following
+                more, closed, after = following_line.partition("'")
                 value += f"\n{more}"
             after = after.strip(" \t")
             if after and not after.startswith("#"):

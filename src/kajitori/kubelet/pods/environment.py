@@ -99,7 +99,8 @@ def container_environment(
             value = _from_origin(origin, lookup, field, resource, namespace)
         if value is not None:
             variables[name] = value
-    return {**{name: value for name, value in services.items() if name not in variables}, **variables}
+    not_overridden = {name: value for name, value in services.items() if name not in variables}
+    return not_overridden | variables
 
 
 def _from_source(source: Object, lookup: Lookup) -> dict[str, str]:
@@ -122,7 +123,7 @@ def _from_source(source: Object, lookup: Lookup) -> dict[str, str]:
 
 def is_environment_name(name: str) -> bool:
     """Whether the name is printable ASCII without `=`, as the API allows since 1.34."""
-    return bool(re.fullmatch(r"[ -<>-~]+", name))
+    return bool(re.fullmatch(r"[ -<>-~]+", name))  # two ranges, with `=` between them: space to `<`, and `>` to `~`
 
 
 def _from_origin(

@@ -24,7 +24,9 @@ def pod_field(pod: Object, path: str, *, host_ips: tuple[str, ...] = (), pod_ips
     """Return the value of a `fieldRef` path, such as `metadata.name`. Raises KeyError for an unsupported path."""
     # A path such as `metadata.labels['app']` selects one label or annotation.
     if match := _SUBSCRIPT.fullmatch(path):
-        return (labels_of if match[1] == "labels" else annotations_of)(pod).get(match[2], "")
+        field, key = match.groups()
+        values = labels_of(pod) if field == "labels" else annotations_of(pod)
+        return values.get(key, "")
     simple = {
         "metadata.name": name_of(pod),
         "metadata.namespace": namespace_of(pod),
@@ -50,10 +52,15 @@ def resource_field(
     and a missing request as zero.
     """
     side, _, name = resource.partition(".")
-    amounts = limits if side == "limits" else (container.get("resources") or {}).get("requests") or {}
-    quantity = amounts.get(name)
-    if quantity is None or (side == "limits" and not parse(quantity).nanos):
-        quantity = allocatable.get(name, "0") if side == "limits" else "0"
+    if side == "limits":
+        quantity = limits.get(name)
+        if quantity is None or parse(quantity).nanos == 0:
+            quantity = allocatable.get(name, "0")
+    else:
+        requests = (container.get("resources") or {}).get("requests") or {}
+        quantity = requests.get(name)
+        if quantity is None:
+            quantity = "0"
     # The division is in billionths, so that it needs only integers. `-(-a // b)` rounds up.
     unit = parse(divisor or "1").nanos or _NANO
     if name == "cpu":

@@ -22,8 +22,9 @@ def final_status(pod: Object, status: Object, *, was_initializing: bool = False)
         final["containerStatuses"] = [_ended(container) for container in mains]
     if inits:
         # Init containers after the last one that has started were never due to run, and stay waiting.
-        reached = max((number for number, init in enumerate(inits, 1) if _has_begun(init)), default=1)
-        final["initContainerStatuses"] = [*map(_ended, inits[:reached]), *inits[reached:]]
+        # The first init container counts as due even if it has not started.
+        due_count = max((number for number, init in enumerate(inits, 1) if _has_begun(init)), default=1)
+        final["initContainerStatuses"] = [*map(_ended, inits[:due_count]), *inits[due_count:]]
     if status["phase"] not in TERMINAL and not is_static(pod):
         final["phase"] = "Failed"
     return final
@@ -44,10 +45,12 @@ def _reached_main_containers(spec: Object, inits: list[Object], mains: list[Obje
 
 
 def _has_begun(container: Object) -> bool:
+    """Whether a container status shows any run: a current one, or an earlier one in `lastState`."""
     return "waiting" not in container["state"] or "terminated" in (container.get("lastState") or {})
 
 
 def _ended(container: Object) -> Object:
+    """Return a container status as terminated. One without a recorded exit gets the reason ContainerStatusUnknown."""
     if "terminated" in container["state"]:
         return container
     end = {"exitCode": LOST_EXIT_CODE, "reason": LOST_REASON, "message": NEVER_SEEN}

@@ -68,6 +68,7 @@ def _without_overhead(quantities: Object, overhead: Object, names: Container[str
 
 
 def _resources_field(requests: Object | None, limits: Object | None) -> Object:
+    """Build a `resources` field from requests and limits, and leave out whichever of the two is empty."""
     return {side: amounts for side, amounts in (("requests", requests), ("limits", limits)) if amounts}
 
 

@@ -36,7 +36,9 @@ def hosts_text(pod: Object, ips: tuple[str, ...], hostname: str, domain: str, ho
 
 def with_node(host_file: str, ip: str, name: str) -> str:
     """Return the text of the machine's /etc/hosts, with a line for the node's name added if it has none."""
-    return host_file if name in host_file.split() else f"{host_file.rstrip()}\n{ip}\t{name}\n".lstrip()
+    if name in host_file.split():
+        return host_file
+    return f"{host_file.rstrip()}\n{ip}\t{name}\n".lstrip()  # an empty file gets no blank first line
 
 
 def pod_hostname(pod: Object, cluster_domain: str) -> tuple[str, str]:

@@ -66,7 +66,9 @@ def _hold_status(state: PodState, now_s: float, plan: Plan) -> None:
     replacement that fails or takes long is reported.
     """
     for name, ended in state.last_ended.items():
-        if state.stops.get(ended.id) is not StopReason.NEW_DEFINITION or name in state.waiting:
+        was_stopped_for_new_image = state.stops.get(ended.id) is StopReason.NEW_DEFINITION
+        has_failed_to_start = name in state.waiting
+        if not was_stopped_for_new_image or has_failed_to_start:
             continue
         is_replaced = any(record.name == name for record in state.running()) and not state.is_starting(name)
         has_probe = (container_named(state.spec, name) or {}).get("readinessProbe")
@@ -132,7 +134,9 @@ def is_interrupted(state: PodState, container: Object, record: ContainerRecord) 
     if reason is None:
         return False
     rule = STOP_RULES[reason]
-    return restart_policy_of(state.spec, {} if rule.follows_pod else container) in rule.restarts_under
+    # For some reasons only the pod's restartPolicy counts. An empty container has no policy of its own.
+    policy = restart_policy_of(state.spec, {} if rule.follows_pod else container)
+    return policy in rule.restarts_under
 
 
 def init_failed(state: PodState) -> bool:
@@ -162,7 +166,7 @@ def _compute_pod_actions(state: PodState, now_s: float, plan: Plan) -> None:
     if restart_all(state, now_s, plan):
         return
     for container in state.spec.get("ephemeralContainers") or ():
-        if not state.next_attempt(container["name"]):
+        if state.next_attempt(container["name"]) == 0:  # an ephemeral container is never restarted
             _start(state, container, ContainerKind.EPHEMERAL, now_s, plan)
     if _init_done(state, now_s, plan):
         _start_main_containers(state, now_s, plan)
@@ -193,7 +197,7 @@ def _create_sandbox(state: PodState, now_s: float, plan: Plan) -> None:
     if old is not None and state.containers and state.spec.get("restartPolicy") == "Never":
         # With restartPolicy Never, containers that have run must not run again in a new sandbox. So the pod fails,
         # without a reason of its own in the status.
-        state.end = PodEnd("", "")
+        state.end = PodEnd(reason="", message="")
         plan.wake(now_s)
         return
     if missing_volumes(state):
@@ -290,13 +294,14 @@ def _stop_unwanted_containers(state: PodState, now_s: float, plan: Plan) -> None
         if reason is None or _is_stopped_elsewhere(state, record, reason):
             continue
         rule = STOP_RULES[reason]
+        # If a probe has failed, its own grace period takes precedence over the pod's.
         probe = container.get(rule.probe) or {}
         grace_s = probe.get("terminationGracePeriodSeconds", spec_grace_s(state.pod))
         kill(state, record, now_s + grace_s, rule.message.format(record.name), plan, now_s)
     for record in (record for records in state.containers.values() for record in records):
         if record.state is ContainerState.UNKNOWN:
             # The container may still run, and only one that is known to have ended is replaced.
-            plan.actions.append(StopContainer(record.id, record.name, STOP_MIN_S, 0.0))
+            plan.actions.append(StopContainer(record.id, record.name, grace_s=STOP_MIN_S, deadline_s=0.0))
 
 
 def _is_starting_sidecar(state: PodState, container: Object, record: ContainerRecord) -> bool:

@@ -36,6 +36,7 @@ def make_pod_logs(config: KubeletConfig, pod: Object, *, idle: bool = False) -> 
     """
     agent_path = config.log_directory(namespace_of(pod), name_of(pod), uid_of(pod))
     if agent_path.is_dir():
+        # An earlier release kept a real directory here. It moves to where log collectors look.
         if idle and config.system_logs is not None and not agent_path.is_symlink():
             _move(agent_path, config.system_logs / PODS / agent_path.name, idle=True)
         return
@@ -95,8 +96,10 @@ def remove_pod_logs(agent_path: Path, system_logs: Path | None) -> None:
 
 
 def settle_logs(config: KubeletConfig, pods: Collection[str]) -> None:
-    """Call this when the agent starts: it removes the logs of pods that no longer exist (`pods` are uids), and moves
-    the others to where collectors look."""
+    """Clean up the pod logs when the node agent starts. `pods` has the uids of the pods that still exist.
+
+    The logs of all other pods are removed. Those of existing pods are moved to where log collectors look.
+    """
     has_logs = config.pod_logs_dir.is_dir()
     if config.system_logs is not None and config.files:
         # With its own files, a node mounts only those entries of /var/log that exist when a container starts.
@@ -107,7 +110,8 @@ def settle_logs(config: KubeletConfig, pods: Collection[str]) -> None:
         return
     for agent_path in list(config.pod_logs_dir.iterdir()):
         try:
-            if agent_path.name.rpartition("_")[2] not in pods:
+            pod_uid = agent_path.name.rpartition("_")[2]  # the name is `<namespace>_<pod>_<uid>`
+            if pod_uid not in pods:
                 remove_pod_logs(agent_path, config.system_logs)
             elif config.system_logs is not None and not agent_path.is_symlink():
                 _move(agent_path, config.system_logs / PODS / agent_path.name)
@@ -165,6 +169,7 @@ def views(config: KubeletConfig, mounts: list[Mount]) -> list[Mount]:
 
 
 def _make_folders(*folders: Path) -> None:
+    """Create the subdirectories `pods` and `containers` in each of these log directories."""
     for folder in folders:
         for name in (PODS, CONTAINERS):
             (folder / name).mkdir(parents=True, exist_ok=True)
@@ -191,11 +196,13 @@ def _viewed(config: KubeletConfig, mount: Mount) -> Iterator[Mount]:
 
 
 def _link(system_logs: Path, pod: Object, record: ContainerRecord) -> Path:
+    """The path of the symlink to a container's log, with its name cut to the file system's limit."""
     name = f"{name_of(pod)}_{namespace_of(pod)}_{record.name}-{record.id}"
     return system_logs / CONTAINERS / f"{name[: NAME_BYTES_MAX - len('.log')]}.log"
 
 
 def _links(system_logs: Path, prefix: str) -> Iterator[Path]:
+    """Yield the symlinks to container logs whose names begin with `prefix`, which is cut as those names are."""
     for link in (system_logs / CONTAINERS).glob("*.log"):
         if link.name.startswith(prefix[: NAME_BYTES_MAX - len(".log")]) and link.is_symlink():
             yield link

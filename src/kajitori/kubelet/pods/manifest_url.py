@@ -28,7 +28,7 @@ class ManifestUrl:
 
     @property
     def was_read(self) -> bool:
-        """Whether the page has had a valid content since the agent started."""
+        """Whether the URL has returned a valid manifest at least once since the node agent started."""
         return bool(self._text)
 
     async def refresh(self) -> None:
@@ -56,8 +56,9 @@ class ManifestUrl:
         except YamlError as error:
             raise BadManifest(f"not YAML: {error}") from None
         is_list = isinstance(document, dict) and document.get("kind") in ("PodList", "List")
-        items = document.get("items") or [] if is_list else [document]
+        items = [document]
         if is_list:
+            items = document.get("items") or []
             if not isinstance(items, list) or not all(isinstance(item, dict) for item in items):
                 raise BadManifest("items must be a list of Pods")
             items = [{"apiVersion": "v1", "kind": "Pod", **item} for item in items]

@@ -118,9 +118,10 @@ def needs_restart(pod: Object, container: Object, have: Amounts) -> bool:
     """Whether the container's resizePolicy requires a restart for a resource that changes. Where the container has no
     limit, its pod's counts as its own."""
     wanted, current = _effective_values(resizable(pod, container)), _effective_values(have)
-    changed = {
-        name for side, name in wanted.keys() | current.keys() if wanted.get((side, name)) != current.get((side, name))
-    }
+    changed = set()
+    for side, name in wanted.keys() | current.keys():  # such as ("limits", "cpu")
+        if wanted.get((side, name)) != current.get((side, name)):
+            changed.add(name)
     policies = container.get("resizePolicy") or ()
     return any(p["resourceName"] in changed and p.get("restartPolicy") == "RestartContainer" for p in policies)
 
@@ -136,9 +137,16 @@ def _effective_values(amounts: Amounts) -> dict[tuple[str, str], int]:
 
 
 def shrinks_memory(have: Amounts | None, want: Amounts, side: str = "limits") -> bool:
-    """Whether a memory limit is added or lowered."""
-    new, old = (value((each.get(side) or {}).get("memory", "0")) for each in (want, have or {}))
-    return bool(new) and (not old or new < old)
+    """Whether going from `have` to `want` adds or lowers a memory limit.
+
+    `side` selects the container's limit ("limits") or the pod's ("pod limits").
+    """
+
+    def limit_bytes(amounts: Amounts) -> int:
+        return value((amounts.get(side) or {}).get("memory", "0"))  # 0 means unlimited
+
+    new, old = limit_bytes(want), limit_bytes(have or {})
+    return new != 0 and (old == 0 or new < old)
 
 
 def exceeded(wanted: Mapping[str, tuple[int, int]]) -> str:
@@ -152,8 +160,10 @@ def exceeded(wanted: Mapping[str, tuple[int, int]]) -> str:
         for owner, (limit, used) in wanted.items()
         if limit and used >= limit
     ]
-    listed = f"[{', '.join(problems)}]" if len(problems) > 1 else "".join(problems)
-    return f"cannot decrease memory limits: {listed}" if problems else ""
+    if not problems:
+        return ""
+    listed = problems[0] if len(problems) == 1 else f"[{', '.join(problems)}]"
+    return f"cannot decrease memory limits: {listed}"
 
 
 def rejected(pod: Object, others: Iterable[Object], allocatable: Mapping[str, str]) -> tuple[str, str] | None:

@@ -12,8 +12,10 @@ from kajitori.kubelet.pods.state import PodState
 
 def pod_resources(state: PodState) -> Object:
     """Return the pod-level `allocatedResources` and `resources` fields of the pod's status."""
-    allocated, spec = _of_pod(state.spec, "requests"), _spec_in_force(state)
-    requests, limits = (_of_pod(spec, side) for side in ("requests", "limits"))
+    allocated = _of_pod(state.spec, "requests")
+    # During a resize, `resources` shows what the containers have now, and not yet what was allocated.
+    spec = _spec_in_force(state)
+    requests, limits = _of_pod(spec, "requests"), _of_pod(spec, "limits")
     containers = [*spec["containers"], *(spec.get("initContainers") or ())]
     for name in RESIZABLE:
         # The pod has a limit for a resource only if every container is limited.
@@ -21,7 +23,9 @@ def pod_resources(state: PodState) -> Object:
             limits.pop(name, None)
     shown = {"requests": {name: requests[name] for name in RESIZABLE if name in requests}, "limits": limits}
     fields: Object = {"resources": {side: amounts for side, amounts in shown.items() if amounts}}
-    return fields | ({"allocatedResources": allocated} if allocated else {})
+    if allocated:
+        fields["allocatedResources"] = allocated
+    return fields
 
 
 def _spec_in_force(state: PodState) -> Object:

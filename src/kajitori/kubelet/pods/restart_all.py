@@ -26,8 +26,10 @@ def is_restarting_all(state: PodState) -> bool:
 
     A restart that began before the node agent restarted is recognized by the pod's condition.
     """
+    if state.restarting_all:
+        return True
     reported = may_restart_all(state.spec) and condition_is(state.pod, CONDITION)
-    return state.restarting_all or (reported and any(True for _ in _triggering_runs(state)))
+    return reported and next(_triggering_runs(state), None) is not None
 
 
 def restart_all(state: PodState, now_s: float, plan: Plan) -> bool:
@@ -42,18 +44,17 @@ def restart_all(state: PodState, now_s: float, plan: Plan) -> bool:
     if not state.restarting_all:
         if not triggers:
             return False
-        next_start = next_turn(
-            state.backoffs.get(triggers[0].name), state.ended_s(triggers[0]), now_s, state.backoff_max_s
-        )
+        trigger = triggers[0]
+        next_start = next_turn(state.backoffs.get(trigger.name), state.ended_s(trigger), now_s, state.backoff_max_s)
         if next_start.due_s > now_s:
             return False
-        state.backoffs[triggers[0].name] = next_start.after
+        state.backoffs[trigger.name] = next_start.after
         state.restarting_all = True
     names = [container["name"] for container in _containers(state)]
     remaining = [record for name in reversed(names) for record in state.containers.get(name, ())]
     running = [record for record in remaining if record.state is ContainerState.RUNNING]
     for record in running:
-        kill(state, record, now_s, "", plan, now_s)
+        kill(state, record, deadline_s=now_s, message="", plan=plan, now_s=now_s)  # without a grace period
     if not running:
         others = [record for record in remaining if record not in triggers]
         # The triggering containers are removed last: they show a restarted node agent that this is in progress.
@@ -77,6 +78,9 @@ def _containers(state: PodState) -> list[Object]:
 def _triggering_runs(state: PodState) -> Iterator[ContainerRecord]:
     """Yield each container's latest run if its exit code matches a `RestartAllContainers` rule."""
     for container in _containers(state):
-        for record in state.containers.get(container["name"], ())[:1]:
-            if record.state is ContainerState.EXITED and rule_action(container, record.exit_code) == RESTART_ALL:
-                yield record
+        records = state.containers.get(container["name"])
+        if not records:
+            continue
+        latest = records[0]
+        if latest.state is ContainerState.EXITED and rule_action(container, latest.exit_code) == RESTART_ALL:
+            yield latest

@@ -41,11 +41,11 @@ def next_turn(
     The first restart is immediate. Then the delay is 10 s, and doubles up to `max_s`. Ten minutes without a restart
     reset it. `ended_s` is None if the container has not exited, so that it can start at once.
     """
-    first = CrashBackoff(min(BACKOFF_INITIAL_S, max_s), now_s)
     if ended_s is None:
-        return NextStart(now_s, 0.0, backoff or CrashBackoff(0.0, now_s))
+        # A duration of 0 records that the container has started, but has never been restarted.
+        return NextStart(due_s=now_s, wait_s=0.0, after=backoff or CrashBackoff(0.0, now_s))
     if backoff is None or backoff.duration_s == 0 or now_s - backoff.updated_s > FORGOTTEN_S:
-        return NextStart(now_s, 0.0, first)
-    due_s = ended_s + backoff.duration_s
+        first = CrashBackoff(min(BACKOFF_INITIAL_S, max_s), now_s)
+        return NextStart(due_s=now_s, wait_s=0.0, after=first)
     doubled = CrashBackoff(min(backoff.duration_s * 2, max_s), now_s)
-    return NextStart(due_s, backoff.duration_s, doubled)
+    return NextStart(due_s=ended_s + backoff.duration_s, wait_s=backoff.duration_s, after=doubled)

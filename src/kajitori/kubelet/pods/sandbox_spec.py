@@ -33,14 +33,16 @@ def _manifest(pod: Object) -> str:
     """
     spec = pod["spec"]
     kept = ("name", "image", "lifecycle", "restartPolicy", "terminationMessagePath", "terminationMessagePolicy")
-    containers = {
-        key: [{k: c[k] for k in kept if k in c} for c in spec.get(key) or ()]
-        for key in ("containers", "initContainers")
-        if spec.get(key)
-    }
-    rest = {k: spec[k] for k in ("terminationGracePeriodSeconds", "restartPolicy", "hostNetwork") if k in spec}
+    reduced_spec = _only_fields(spec, ("terminationGracePeriodSeconds", "restartPolicy", "hostNetwork"))
+    for field in ("containers", "initContainers"):
+        if spec.get(field):
+            reduced_spec[field] = [_only_fields(container, kept) for container in spec[field]]
     metadata = {"name": name_of(pod), "namespace": namespace_of(pod), "uid": uid_of(pod)}
-    return json.dumps({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": rest | containers})
+    return json.dumps({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": reduced_spec})
+
+
+def _only_fields(obj: Object, fields: tuple[str, ...]) -> Object:
+    return {field: obj[field] for field in fields if field in obj}
 
 
 def sandbox_config(

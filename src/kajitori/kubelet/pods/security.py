@@ -56,12 +56,15 @@ def seccomp_profile(*contexts: Object, default: ProfileKind = ProfileKind.UNCONF
 def apparmor_profile(*contexts: Object) -> SecurityProfile | None:
     """The profile of the first context that has one; without one the runtime chooses."""
     profile = next((context["appArmorProfile"] for context in contexts if context.get("appArmorProfile")), None)
-    return profile and SecurityProfile(ProfileKind(profile["type"]), profile.get("localhostProfile") or "")
+    if profile is None:
+        return None
+    return SecurityProfile(ProfileKind(profile["type"]), profile.get("localhostProfile") or "")
 
 
 def selinux_label(*contexts: Object) -> SelinuxLabel | None:
+    """The SELinux label of the first security context that has `seLinuxOptions`; None if none has."""
     options = next((context["seLinuxOptions"] for context in contexts if context.get("seLinuxOptions")), None)
-    return options and SelinuxLabel(**options)
+    return SelinuxLabel(**options) if options is not None else None
 
 
 def has_strict_groups(pod: Object) -> bool:
@@ -91,6 +94,7 @@ def pod_namespaces(pod: Object, target_id: str = "", users: UserRange | None = N
 
 
 def _first(key: str, *contexts: Object) -> int | None:
+    """The value of an ID field, such as `runAsUser`, in the first security context that sets it; otherwise None."""
     return next((int(context[key]) for context in contexts if context.get(key) is not None), None)
 
 
@@ -110,10 +114,8 @@ def container_security(
     default_profile = ProfileKind.RUNTIME_DEFAULT if seccomp_default else ProfileKind.UNCONFINED
     pod_context = pod["spec"].get("securityContext") or {}
     container_context = container.get("securityContext") or {}
-    user, group = (
-        _first("runAsUser", container_context, pod_context),
-        _first("runAsGroup", container_context, pod_context),
-    )
+    user = _first("runAsUser", container_context, pod_context)
+    group = _first("runAsGroup", container_context, pod_context)
     non_root = container_context.get("runAsNonRoot", pod_context.get("runAsNonRoot"))
     _check_non_root(pod, container, image, user, required=bool(non_root))
     capabilities = container_context.get("capabilities") or {}

@@ -150,7 +150,8 @@ class PodState:
     @property
     def has_used_sandbox(self) -> bool:
         """Whether a container has ever been created in the current sandbox."""
-        runs = (*(records[0] for records in self.containers.values()), *self.last_ended.values())
+        newest_runs = [records[0] for records in self.containers.values()]
+        runs = (*newest_runs, *self.last_ended.values())  # the runtime may have removed the ended ones
         return self.sandbox is not None and any(run.sandbox_id == self.sandbox.id for run in runs)
 
     @property
@@ -199,7 +200,7 @@ class PodState:
         return records[0] if records else None
 
     def records(self, name: str) -> list[ContainerRecord]:
-        """The runs of a container, the newest first. A lost one is among them."""
+        """The runs of a container, newest first. They include one that the runtime has lost, which counts as exited."""
         lost = self.lost.get(name)
         return ([lost] if lost else []) + self.containers.get(name, [])
 
@@ -244,7 +245,7 @@ class PodState:
         return {box.id for box in self.sandboxes if box.ready} | {record.id for record in self.running()}
 
     def take_records(self, sandboxes: Sequence[SandboxRecord], containers: Sequence[ContainerRecord]) -> None:
-        """Take in the records that the runtime has now."""
+        """Replace the pod's sandboxes and containers by those that the runtime lists now, and note vanished ones."""
         # These runs should still be listed. At the first observation, only the pod's status knows of any.
         known_runs = list(self._latest_runs() if self.observed else reported_runs(self.pod))
         # Sorted by number rather than by time: after a clock was set back, the newest looks old.
@@ -259,7 +260,10 @@ class PodState:
 
     def _find_lost_runs(self, known_runs: Sequence[ContainerRecord]) -> None:
         """Update `lost` with the known runs for which the runtime lists neither that run nor a later one."""
-        candidates = {} if self.restarting_all else self.lost | {run.name: _as_lost(run) for run in known_runs}
+        if self.restarting_all:  # such a restart removes the containers on purpose
+            self.lost = {}
+            return
+        candidates = self.lost | {run.name: _as_lost(run) for run in known_runs}
         self.lost = {
             name: run
             for name, run in candidates.items()
@@ -328,6 +332,7 @@ def reported_runs(pod: Object) -> Iterator[ContainerRecord]:
 
 
 def _moment(shown: Object | None, field: str) -> float:
+    """A timestamp field of a container state, such as `startedAt`, in seconds since the epoch; 0 if it is absent."""
     reported = (shown or {}).get(field)
     return parse_timestamp(reported) if reported else 0.0
 

@@ -128,11 +128,16 @@ class StaticPods:
                 logger.info("cannot sync mirror pods: %s", error)
             # A mirror belongs to the Node, which may not be registered yet.
             again_s = CHECK_INTERVAL_S if self._node() else NODE_CHECK_INTERVAL_S
-            await self._wait(self._mirrors_changed, again_s if self._wanted or self._mirrors else None)
+            has_static_pods = self._wanted or self._mirrors  # without any, there is nothing to check periodically
+            await self._wait(self._mirrors_changed, again_s if has_static_pods else None)
 
     async def _wait(self, changed: asyncio.Event, limit_s: float | None) -> None:
+        """Wait until `changed` is set, or for `limit_s` at most (None: without limit), and then pause briefly."""
         with contextlib.suppress(TimeoutError):
-            await (changed.wait() if limit_s is None else within(self._clock, limit_s, changed.wait()))
+            if limit_s is None:
+                await changed.wait()
+            else:
+                await within(self._clock, limit_s, changed.wait())
         # Several changes often come together, and a change that is undone at once must not make a loop spin.
         await self._clock.sleep(GATHER_S)
 
@@ -141,11 +146,11 @@ class StaticPods:
         self._pods_changed.set()
 
     def is_awaited(self, source: str) -> bool:
-        """Whether pods from this source may still be missing, because it has not been read since the agent started."""
+        """Whether `source` ("file" or "http") may still bring static pods, because the manifest URL is not read yet."""
         return source == PAGE_SOURCE and not self._has_started_url_pods
 
     def mirrored(self, kind: WatchEventType, mirror: Object) -> None:
-        """Take in a change of a mirror pod."""
+        """Record a watch event of a mirror pod, and pass the mirror to the worker of its static pod."""
         key = key_of(mirror)
         if kind is WatchEventType.DELETED:
             self._mirrors.pop(key, None)
@@ -162,7 +167,7 @@ class StaticPods:
         # Checked together with `wanted`: the URL may be read during the await below, and its pods would then count as
         # started although `wanted` lacks them.
         is_url_read = self._manifest_url is None or self._manifest_url.was_read
-        wanted = {uid_of(pod): pod for pod in (*self._of_files(), *self._of_page())}
+        wanted = {uid_of(pod): pod for pod in (*self._of_files(), *self._of_url())}
         for uid in self._started_uids - wanted.keys():
             if worker := self._workers.get(uid):
                 worker.remove()
@@ -181,7 +186,7 @@ class StaticPods:
         self.files_read.set()
         self._mirrors_changed.set()
 
-    def _of_page(self) -> Iterable[Object]:
+    def _of_url(self) -> Iterable[Object]:
         return self._manifest_url.pods if self._manifest_url is not None else ()
 
     def _of_files(self) -> Iterator[Object]:
@@ -227,6 +232,7 @@ class StaticPods:
 
 
 def mirror_of(pod: Object, node: Object) -> Object:
+    """Build the mirror pod that shows a static pod in the API. The Node owns it; an annotation has the pod's uid."""
     owner = {"apiVersion": "v1", "kind": "Node", "name": name_of(node), "uid": uid_of(node), "controller": True}
     metadata = {key: value for key, value in pod["metadata"].items() if key != "uid"}
     metadata["annotations"] = {**metadata["annotations"], ANNOTATION_MIRROR_POD: uid_of(pod)}

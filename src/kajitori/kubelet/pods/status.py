@@ -46,7 +46,7 @@ def next_status(state: PodState, node: NodeAddress, now_s: float) -> Object:
     now = timestamp(now_s)
     if _rejected(state):
         return _rejection(state, now)
-    if _is_history(state, old):
+    if _must_keep_final_status(state, old):
         return old
     ending = is_ending(state)
     inits = [
@@ -94,8 +94,10 @@ def _next_container_status(state: PodState, container: Object, field: str, old: 
         return status
     if _has_stopped_before_others(state, status, reported):
         # Upstream shows the exits only after the last one. A helper that exits at once must not take the pod out of
-        # its Services' serving endpoints while the server beside it still drains. A probe would fail, though.
-        return reported | {"ready": False} if "readinessProbe" in container else reported
+        # its Services' serving endpoints while the server beside it still drains.
+        if "readinessProbe" in container:  # its probe would fail by now
+            return reported | {"ready": False}
+        return reported
     ended = (reported.get("state") or {}).get("terminated")
     if ended is None or "terminated" in status["state"] or may_restart_all(state.spec):
         return status
@@ -127,7 +129,7 @@ def known_status(state: PodState) -> Object:
     return {**state.reported, "conditions": own + foreign}
 
 
-def _is_history(state: PodState, old: Object) -> bool:
+def _must_keep_final_status(state: PodState, old: Object) -> bool:
     """Whether the pod's final status has been reported, and its containers are gone or being removed.
 
     That status must then be kept, because it can no longer be computed from the runtime's records.
@@ -144,6 +146,7 @@ def _rejected(state: PodState) -> bool:
 
 
 def _rejection(state: PodState, now: str) -> Object:
+    """The status of a pod that the node has rejected: the phase Failed with the reason, and no container statuses."""
     assert state.end is not None
     status = {"phase": "Failed", "reason": state.end.reason, "message": state.end.message}
     if generation := state.pod["metadata"].get("generation"):
@@ -241,6 +244,7 @@ def _conditions(
         )
     for condition in updates:
         previous = condition_of({"status": {"conditions": conditions}}, condition["type"])
+        # Only the resize conditions have a lastProbeTime: the time at which they first appeared.
         first_probed = now if condition["type"] in RESIZES else None
         probed = previous.get("lastProbeTime") if previous else first_probed
         updated = {"lastProbeTime": probed, "observedGeneration": generation, **condition}
@@ -262,9 +266,10 @@ def _resize_conditions(state: PodState) -> list[Object]:
         reason, message = state.resize_rejected
         conditions.append({"type": PENDING, "status": "True", "reason": reason, "message": message})
     if state.resize_generation is not None:
-        error = {"reason": "Error", "message": state.resize_error} if state.resize_error else {}
-        begun = {"status": "True", "observedGeneration": state.resize_generation}
-        conditions.append({"type": IN_PROGRESS, **begun, **error})
+        in_progress: Object = {"type": IN_PROGRESS, "status": "True", "observedGeneration": state.resize_generation}
+        if state.resize_error:
+            in_progress |= {"reason": "Error", "message": state.resize_error}
+        conditions.append(in_progress)
     return conditions
 
 
@@ -278,6 +283,7 @@ def _restart_conditions(state: PodState) -> list[Object]:
 
 
 def _ready_to_start(state: PodState) -> Object:
+    """Return the PodReadyToStartContainers condition: the sandbox is ready, and has its network."""
     newest = state.sandboxes[0] if state.sandboxes else None
     up = newest is not None and newest.ready and bool(newest.ips or state.spec.get("hostNetwork"))
     return {"type": "PodReadyToStartContainers", "status": "True" if up else "False"}
@@ -287,7 +293,8 @@ def _initialized_condition(state: PodState, phase: str, inits: list[Object]) -> 
     """Return the Initialized condition. `inits` are the statuses of the init containers."""
     # An init container that exits with 0 because its pod ends must not make the condition true for ever.
     is_stopping_init = state.was_initializing and phase not in TERMINAL
-    if (_is_initialized(state) and not is_stopping_init) or phase == "Succeeded" or _was_initialized(state):
+    is_initialized_now = _is_initialized(state) and not is_stopping_init
+    if is_initialized_now or phase == "Succeeded" or _was_initialized(state):
         reason = {"reason": "PodCompleted"} if phase == "Succeeded" else {}
         return {"type": "Initialized", "status": "True"} | reason
     sidecars = _sidecars(state)

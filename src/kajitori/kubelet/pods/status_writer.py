@@ -34,11 +34,13 @@ class StatusWriter:
         The node lifecycle controller does so when it marks an unreachable node's pods as unready. The result is False
         while a write is pending, and for a version of the pod that is not newer than the last write.
         """
-        if self._wanted is not None or not self._revision or int(pod["metadata"]["resourceVersion"]) <= self._revision:
+        is_write_pending, has_written = self._wanted is not None, self._revision != 0
+        if is_write_pending or not has_written or int(pod["metadata"]["resourceVersion"]) <= self._revision:
             return False
         return _own_part(status_of(pod)) != _own_part(self._reported)
 
     def write(self, pod: Object, status: Object) -> None:
+        """Send the pod's status in the background. It replaces an earlier one that has not been sent yet."""
         self._wanted = (pod, status)
         if self._task is None or self._task.done():
             self._task = asyncio.get_running_loop().create_task(self._send(), name=f"status of {name_of(pod)}")
@@ -99,4 +101,5 @@ class StatusWriter:
 
 
 def _own_part(status: Object) -> tuple[str, dict[str, str]]:
+    """The part of a status that only this node agent should change: the phase, and the values of its conditions."""
     return status.get("phase", ""), {c["type"]: c["status"] for c in status.get("conditions") or () if is_own(c)}

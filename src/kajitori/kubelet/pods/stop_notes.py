@@ -44,10 +44,10 @@ class StopNotes:
         """Load the saved stop reasons into the pod's state. Without them, exit codes alone decide restarts."""
         self._load_own()
         with suppress(OSError, ValueError):
-            # The state drops the ids of other pods at its first observation.
-            self._state.stops = (
-                dict.fromkeys(self._power_off.read_text().split(), StopReason.LOST_SANDBOX) | self._state.stops
-            )
+            # This file lists the containers of all pods that the machine's last shutdown has stopped. The state drops
+            # those of other pods at its first observation.
+            powered_off = dict.fromkeys(self._power_off.read_text().split(), StopReason.LOST_SANDBOX)
+            self._state.stops = powered_off | self._state.stops
 
     def _load_own(self) -> None:
         """Load the reasons that `save` has written for this pod. A damaged file is logged and ignored."""
@@ -77,6 +77,7 @@ class StopNotes:
             logger.warning("cannot write %s: %s", self._path, error)
 
     def _document(self) -> Object:
+        """The content for the file: why each container is being stopped, and why the pod is being ended, if it is."""
         state = self._state
         # A static pod that a shutdown has ended must start again after the boot.
         end = state.end if state.admitted and not is_static(state.pod) else None

@@ -69,9 +69,10 @@ def end(state: PodState, now_s: float, plan: Plan) -> None:
 
 def _is_setting_up(state: PodState) -> bool:
     """Whether an action is in progress that makes a container, a sandbox or the content of a volume."""
-    names = [volume["name"] for volume in state.spec.get("volumes") or ()]
-    keys = {CreateSandbox.key, *(action(name).key for name in names for action in (MountVolume, RefreshVolume))}
-    return state.may_run_something or not keys.isdisjoint(state.busy)
+    set_up_keys = {CreateSandbox.key}
+    for volume in state.spec.get("volumes") or ():
+        set_up_keys |= {MountVolume(volume["name"]).key, RefreshVolume(volume["name"]).key}
+    return state.may_run_something or any(key in state.busy for key in set_up_keys)
 
 
 def left_to_free(state: PodState) -> tuple[Holding, ...]:
@@ -88,9 +89,10 @@ def kill_all(state: PodState, deadline_s: float, plan: Plan, now_s: float) -> No
     """Plan the next step in ending each running container, with sidecars last."""
     running = {record.name for record in state.running()}
     for record in state.running():
-        is_its_turn = running.isdisjoint(_before(state.spec, record.name))
-        if not state.is_stopped_by_its_start(record):
-            kill(state, record, deadline_s, "", plan, now_s, is_its_turn=is_its_turn)
+        if state.is_stopped_by_its_start(record):  # after a failed postStart hook, it is being stopped already
+            continue
+        waits_for_others = any(name in running for name in _before(state.spec, record.name))
+        kill(state, record, deadline_s, "", plan, now_s, is_its_turn=not waits_for_others)
 
 
 def _before(spec: Object, name: str) -> Iterator[str]:
@@ -122,7 +124,7 @@ def kill(
     kill_at_s = state.kill_deadlines_s.get(record.id)
     if kill_at_s is None:
         plan.actions.append(Report("Normal", "Killing", message or f"Stopping container {record.name}", record.name))
-    # A deadline that moves by less would only repeat the signal.
+    # An earlier deadline sends the signal again, which is not worth it for a difference of half a second or less.
     if kill_at_s is None or deadline_s < kill_at_s - GRACE_OF_POD_MIN_S / 2:
         kill_at_s = state.kill_deadlines_s[record.id] = deadline_s
     left_s = kill_at_s - now_s

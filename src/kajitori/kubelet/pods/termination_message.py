@@ -1,5 +1,6 @@
 """Reads the message that a container left when it ended: its message file, or the end of its log."""
 
+import os
 from pathlib import Path
 
 from kajitori.kubelet.runtime.log_lines import parse_line
@@ -34,8 +35,8 @@ def log_tail(log: Path) -> str:
     try:
         with log.open("rb") as file:
             # Read only the end of the file, but more than the limit: each line also has a timestamp and a stream name.
-            file.seek(0, 2)
-            file.seek(max(0, file.tell() - 4 * LOG_BYTES_MAX))
+            size = file.seek(0, os.SEEK_END)
+            file.seek(max(0, size - 4 * LOG_BYTES_MAX))
             lines = file.read().splitlines(keepends=True)[-LOG_LINES_MAX:]
     except OSError:
         return ""

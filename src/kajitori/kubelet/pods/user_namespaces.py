@@ -54,6 +54,7 @@ def noted_range(pods_dir: Path, pod_uid: str) -> UserRange | None:
 
 
 def _noted(note: Path) -> UserRange | None:
+    """Read the range of user IDs from a pod's `userns` file; None if the file is missing or damaged."""
     try:
         (mapping,) = json.loads(note.read_text())["uidMappings"]
         return UserRange(int(mapping["hostId"]), int(mapping["length"]))

@@ -46,7 +46,7 @@ class VolumeActions:
         state = self._state
         state.stale_volumes.discard(name)
         if state.sandbox is not None and await self.volumes.adopt(state.pod, name, downward):
-            # Its object may be gone by now, which must not keep a container from restarting with the old content.
+            # The content is refreshed later: a deleted ConfigMap or Secret must not keep a container from restarting.
             state.stale_volumes.add(name)
         else:
             await self._set_up(name, downward)
@@ -75,6 +75,7 @@ class VolumeActions:
         self._note_rotation(name)
 
     def _note_rotation(self, name: str) -> None:
+        """Remember when the volume's service account token must be renewed, if it has one."""
         due_s = self._context.contents.next_rotation_s(self._state.uid, volume_named(self._state.pod, name))
         if due_s is not None:
             self._state.rotations_s[name] = due_s
@@ -93,10 +94,12 @@ class VolumeActions:
             raise ActionFailed from None
 
     def _report(self, problem: VolumeProblem) -> None:
+        """Record a warning event for a volume's problem, unless the volume is merely not ready yet."""
         if not isinstance(problem, VolumePending):
             self._record_event("Warning", problem.reason, str(problem))
 
     def _record_mount_duration(self, plugin: str, status: str, took_s: float) -> None:
+        # The last label is upstream's `migrated`, which says whether an in-tree plugin was migrated to CSI.
         self._context.metrics.mounts.add(took_s, plugin, "volume_mount", status, "false")
 
     async def _mount_image(self, source: Object, target: Path) -> None:

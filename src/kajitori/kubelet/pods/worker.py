@@ -154,6 +154,7 @@ class PodWorker:
         self._wakeup.set()
 
     def _outdate_volumes(self) -> None:
+        """Mark all volumes of the pod as stale, so that their content is refreshed."""
         self.state.stale_volumes |= {volume["name"] for volume in self.state.spec.get("volumes") or ()}
 
     def reclaim(self) -> None:
@@ -289,7 +290,7 @@ class PodWorker:
                 self.state.stale_volumes.add(name)
 
     def _wake_at(self, at_s: float | None) -> None:
-        """Set the timer to the plan's moment, or to the next rotation of a token if that is earlier."""
+        """Set the timer to `at_s` (monotonic time; None for never), or to the next token rotation if earlier."""
         clock = self._context.clock
         delays_s = [due_s - clock.now() for due_s in self.state.rotations_s.values()]
         if at_s is not None:
@@ -342,7 +343,9 @@ class PodWorker:
         """
         state = self.state
         reported = {run.id for run in reported_runs(state.pod) if run.state is ContainerState.RUNNING}
-        missing = (state.alive() if state.observed else reported) - listed
+        # Before the first observation, only the pod's status shows what should be running.
+        expected = state.alive() if state.observed else reported
+        missing = expected - listed
         self._missing_counts = {runtime_id: self._missing_counts.get(runtime_id, 0) + 1 for runtime_id in missing}
         if not missing:
             return False
@@ -367,6 +370,7 @@ class PodWorker:
         alive = {box.id for box in self.state.sandboxes if box.ready}
         for records in self.state.containers.values():
             alive |= {r.id for r in records if r.state in (ContainerState.CREATED, ContainerState.RUNNING)}
+        # `_ended` counts the checks of each announced exit. The one with the fewest sets the backoff.
         self._ended = {runtime_id: attempts + 1 for runtime_id, attempts in self._ended.items() if runtime_id in alive}
         self._observe_after(LAG.delay_s(min(self._ended.values())) if self._ended else None)
 
@@ -415,6 +419,7 @@ class PodWorker:
     # --- actions
 
     def _launch(self, action: Action) -> None:
+        """Start an action as a task, and mark it as in progress so that it is not planned again."""
         self.state.busy.add(action.key)
         task = asyncio.get_running_loop().create_task(
             self._perform(action), name=f"{self.state.full_name}: {action.key}"
@@ -449,8 +454,10 @@ class PodWorker:
         self.runtime_changed()
 
     def _cancel_needless_actions(self) -> None:
-        """Cancel what an ending pod must not wait for: an image, a device plugin, or the content of a volume. If a
-        cancelled start has already made a container, the runtime lists it."""
+        """Cancel the actions that an ending pod must not wait for: container starts, device allocations, refreshes.
+
+        If a cancelled start has already created a container, the next observation of the runtime finds it.
+        """
         if not is_ending(self.state):
             return
         for action, task in self._tasks.items():
