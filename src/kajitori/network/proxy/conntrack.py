@@ -40,9 +40,11 @@ def is_stale(flow: Flow, wanted: Mapping[Destination, frozenset[Sender]]) -> boo
     if flow.protocol != socket.IPPROTO_UDP:
         return False
     senders = wanted.get(flow.destination)
-    if senders is None:
-        # A node port is used on any local address, but only a redirected flow can be one to a node port.
-        senders = wanted.get(("", flow.destination[1])) if flow.responder != flow.destination else None
+    is_redirected = flow.responder != flow.destination
+    if senders is None and is_redirected:
+        # It may be a flow to a node port, which is open on every local address and so is listed with the address "".
+        _, port = flow.destination
+        senders = wanted.get(("", port))
     return senders is not None and flow.responder not in senders
 
 
@@ -72,15 +74,18 @@ def _dump(link: socket.socket, family: IPFamily) -> Iterator[Flow]:
 
 
 def _message(kind: int, flags: int, sequence: int, family: IPFamily, attributes: bytes = b"") -> bytes:
-    about = struct.pack("BBH", family.socket, 0, 0)
-    return struct.pack("=IHHII", 20 + len(attributes), kind, flags, sequence, 0) + about + attributes
+    """Encode a ctnetlink request: the netlink header (16 bytes), the netfilter header (4), and the attributes."""
+    netlink_header = struct.pack("=IHHII", 20 + len(attributes), kind, flags, sequence, 0)
+    netfilter_header = struct.pack("BBH", family.socket, 0, 0)
+    return netlink_header + netfilter_header + attributes
 
 
 def _messages(data: bytes) -> Iterator[tuple[int, bytes]]:
+    """Split received bytes into netlink messages, and yield each one's type and what follows its 16-byte header."""
     while len(data) >= 16:
         length, kind = struct.unpack_from("=IH", data)
         yield kind, data[16:length]
-        data = data[(length + 3) & ~3 :]
+        data = data[(length + 3) & ~3 :]  # each message is padded to a multiple of 4 bytes
 
 
 def _attributes(data: bytes) -> dict[int, bytes]:
@@ -103,8 +108,10 @@ def parse_flow(body: bytes, family: IPFamily = IPV4) -> Flow | None:
     try:
         # The original direction has the address that the client used. The reply's source is the endpoint after DNAT.
         original, reply = attributes[_TUPLE_ORIGINAL], attributes[_TUPLE_REPLY]
-        addresses, ports = _attributes(_attributes(original)[_IP]), _attributes(_attributes(original)[_PROTOCOL])
-        senders, sender_ports = _attributes(_attributes(reply)[_IP]), _attributes(_attributes(reply)[_PROTOCOL])
+        # Each direction nests two groups of attributes: the addresses, and the protocol with its ports.
+        original_groups, reply_groups = _attributes(original), _attributes(reply)
+        addresses, ports = _attributes(original_groups[_IP]), _attributes(original_groups[_PROTOCOL])
+        senders, sender_ports = _attributes(reply_groups[_IP]), _attributes(reply_groups[_PROTOCOL])
         return Flow(
             protocol=ports[_NUMBER][0],
             destination=(family.unpacked(addresses[_DESTINATIONS[family.number]]), _port(ports[_DESTINATION_PORT])),
@@ -120,9 +127,14 @@ def _port(value: bytes) -> int:
 
 
 def _nest(kind: int, value: bytes) -> bytes:
+    """Encode a netlink attribute whose value consists of further attributes."""
     return struct.pack("=HH", 4 + len(value), kind | _NESTED) + value
 
 
 def _zone(attributes: Mapping[int, bytes]) -> bytes:
+    """Encode the flow's conntrack zone as a netlink attribute, for its deletion; empty if it has no zone."""
     zone = attributes.get(_ZONE)
-    return struct.pack("=HH", 6, _ZONE) + zone[:2] + b"\0\0" if zone else b""
+    if not zone:
+        return b""
+    # The length counts the 4-byte header and the 2-byte value, but not the padding.
+    return struct.pack("=HH", 6, _ZONE) + zone[:2] + b"\0\0"

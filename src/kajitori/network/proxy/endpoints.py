@@ -71,7 +71,7 @@ class _ParsedSlice(NamedTuple):
 def backends(
     slices: Iterable[Object], port_name: str, protocol: str, node: NodeView, family: IPFamily = IPV4
 ) -> Backends:
-    """The endpoints of a named port ("" for the only one), sorted."""
+    """Return the endpoints of one Service port, by traffic policy and sorted. An unnamed port has the name ""."""
     return _choose((found for each in slices for found in _candidates(each, port_name, protocol, family)), node)
 
 
@@ -97,10 +97,11 @@ class LargeBackends:
         port = port_name, protocol
         before = self._parsed.get(port, {})
         # The informer replaces a slice when it changes, so the same `id` means the same content.
-        parsed = self._parsed[port] = {
-            id(each): before.get(id(each)) or _ParsedSlice(each, list(_candidates(each, port_name, protocol, family)))
-            for each in slices
-        }
+        parsed: dict[int, _ParsedSlice] = {}
+        for each in slices:
+            known = before.get(id(each))
+            parsed[id(each)] = known or _ParsedSlice(each, list(_candidates(each, port_name, protocol, family)))
+        self._parsed[port] = parsed
         chosen = _choose(chain.from_iterable(each.candidates for each in parsed.values()), node)
         self._order[port] = _keep_positions(self._order.get(port, ()), chosen.everywhere)
         return replace(chosen, everywhere=self._order[port])
@@ -111,9 +112,10 @@ def _keep_positions(before: Sequence[Endpoint], wanted: Sequence[Endpoint]) -> t
 
     For example, before (a, b, c) and wanted (a, c, d) gives (a, d, c).
     """
-    positions = before[: len(wanted)]
+    positions = before[: len(wanted)]  # an endpoint beyond the new length cannot keep its index
     staying = set(positions).intersection(wanted)
     others = iter([endpoint for endpoint in wanted if endpoint not in staying])
+    # The other endpoints first fill the gaps between those that stay. The rest of them go to the end.
     filled = [endpoint if endpoint in staying else next(others) for endpoint in positions]
     return (*filled, *others)
 

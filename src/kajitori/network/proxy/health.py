@@ -31,6 +31,7 @@ class ProxyHealth:
         self._updated_at_s = dict.fromkeys(families, 0.0)
 
     def queued(self, family: IPFamily = IPV4) -> None:
+        """Note that a change waits for the kernel. Only the time of the oldest waiting change is kept."""
         self._waiting_since_s.setdefault(family, self._clock.monotonic())
 
     def updated(self, family: IPFamily = IPV4) -> None:
@@ -47,6 +48,7 @@ class ProxyHealth:
 
     @property
     def node_is_eligible(self) -> bool:
+        """Whether load balancers may use this node: it is not being deleted, or removed by the cluster autoscaler."""
         node = self._node()
         if node is None or node["metadata"].get("deletionTimestamp"):
             return False
@@ -61,6 +63,7 @@ class ProxyHealth:
         async def respond(_: Request) -> Response:
             healthy = self.is_healthy and (not of_node or self.node_is_eligible)
             now_s = self._clock.now()
+            # Like kube-proxy, a healthy proxy reports the current time as that of its last update.
             updated = timestamp(now_s if healthy else max(self._updated_at_s.values()))
             document: Object = {"lastUpdated": updated, "currentTime": timestamp(now_s)}
             if of_node:

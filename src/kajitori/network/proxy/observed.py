@@ -21,7 +21,6 @@ from kajitori.network.proxy.table import (
     version,
 )
 
-# nft names protocols only on hosts that have /etc/protocols.
 _PROTOCOLS = {6: "tcp", 17: "udp", 132: "sctp"}
 
 
@@ -69,25 +68,22 @@ def parse_table(listing: Iterable[Mapping[str, Any]], config: TableConfig) -> Ru
 
 
 def _key(element: Any) -> str:
+    """Convert a concatenated key from nft's JSON to the text of our rules, such as `10.96.0.1 . tcp . 443`."""
     parts = element["concat"]
-    return " . ".join(
-        _PROTOCOLS.get(part, str(part)) if _is_protocol(parts, i) else str(part) for i, part in enumerate(parts)
-    )
+    texts = [str(part) for part in parts]
+    # The protocol, if the key has one, is next to last. nft shows it as a number on hosts without /etc/protocols.
+    if len(parts) >= 2:
+        texts[-2] = _PROTOCOLS.get(parts[-2], texts[-2])
+    return " . ".join(texts)
 
 
 def _range(element: Any, config: TableConfig) -> str:
-    """nft lists a single address without a prefix length."""
-    if isinstance(element, str):
+    """Convert an element of an address set from nft's JSON to text: a CIDR, or `first-last`."""
+    if isinstance(element, str):  # nft lists a single address without a prefix length
         return f"{element}/{config.family.bits}"
     if prefix := element.get("prefix"):
         return f"{prefix['addr']}/{prefix['len']}"
     return "-".join(element["range"])
-
-
-def _is_protocol(parts: list[Any], index: int) -> bool:
-    """Whether this part of a key is the protocol. Keys are `address . protocol . port`, `protocol . port` or two
-    addresses, so it is next to last."""
-    return index == len(parts) - 2
 
 
 def _joined(element: Any) -> str:
@@ -95,5 +91,6 @@ def _joined(element: Any) -> str:
 
 
 def _verdict(value: Mapping[str, Any]) -> str:
-    (name, argument), *_ = value.items()
+    """Convert a verdict from nft's JSON to text: `{"goto": {"target": "x"}}` gives `goto x`."""
+    name, argument = next(iter(value.items()))
     return f"{name} {argument['target']}" if isinstance(argument, Mapping) else str(name)

@@ -135,11 +135,12 @@ class Proxy:
         self._unconfirmed.update(self._compiled.rules)
 
     def _note_kernel(self) -> None:
+        """Note that some program has changed the kernel's nftables, so that the next sync checks our table."""
         self._must_check_kernel = True
         self._changes.mark()
 
     def _note_node(self, kind: str, node: Object, old: Object | None) -> None:
-        """Compile all Services again if this node's zone, or the set of nodes behind it, has changed."""
+        """Compile all Services again if this node's zone, or the set of other nodes on its machine, has changed."""
         seen = self._compiled.config.node
         zone = labels_of(node).get(LABEL_ZONE, "") if key_of(node) == self._node else seen.zone
         behind = self._behind(seen.behind, node, is_gone=kind == "DELETED")
@@ -161,7 +162,9 @@ class Proxy:
             return known
         ip = internal_ip_of(node, self._family)
         is_behind = not is_gone and bool(ip) and within(ip, nodes)
-        return known | {name_of(node)} if is_behind else known - {name_of(node)}
+        if is_behind:
+            return known | {name_of(node)}
+        return known - {name_of(node)}
 
     def _note_range(self, kind: str, service_cidr: Object, old: Object | None) -> None:
         """Compile all Services again if the ranges of Service addresses have changed. No Service may claim an external
@@ -188,6 +191,7 @@ class Proxy:
                 self._note(service)
 
     def _note(self, key: ObjectKey) -> None:
+        """Mark a Service as changed, so that the next sync compiles its rules again."""
         self._dirty.add(key)
         self.health.queued(self._family)
         self.metrics.queued(self._family)
@@ -214,6 +218,7 @@ class Proxy:
         self.health.updated(self._family)
         self.metrics.synced(self._clock.monotonic() - began_s, self._family)
         self.synced.set()
+        # Chains that are no longer used are deleted only by a later sync.
         if self._table.has_retired:
             self._changes.mark_in(RETIRE_AFTER_S)
         if changed_udp:
@@ -225,7 +230,8 @@ class Proxy:
         self._desired.put(_RANGES, compile_ranges(self._compiled.config))
         for key in keys:
             rules = self._compiled.rules.get(key)
-            self._desired.put(key, None if self._rejections.holds(key, rules) else rules)
+            is_rejected = self._rejections.holds(key, rules)
+            self._desired.put(key, None if is_rejected else rules)
 
     async def _apply(self) -> None:
         """Send the desired ruleset to the kernel.

@@ -219,7 +219,8 @@ def _compile_port(service: Object, addresses: list[str], port: _Port, config: Ru
         chains |= _balance(port, "loc", port.backends.local)
     to_local = f"goto {port.chain('loc')}" if port.backends.local else "drop"
     to_external = f"goto {port.chain('ext')}"
-    verdicts = {port.key(ip): to_local if internal_local else f"goto {port.chain('svc')}" for ip in addresses}
+    to_internal = to_local if internal_local else f"goto {port.chain('svc')}"
+    verdicts = {port.key(ip): to_internal for ip in addresses}
     if is_exposed:
         chains[port.chain("ext")] = _external(port, to_local if external_local else "")
     # An address that is listed twice keeps its first meaning.
@@ -255,8 +256,9 @@ def _hairpin(port_backends: Backends, node: NodeView) -> frozenset[str]:
 
     Such hairpin connections are masqueraded. Endpoints on other nodes are left out.
     """
-    here = ("", node.name)
-    return frozenset([f"{e.ip} . {e.ip}" for e in (*port_backends.everywhere, *port_backends.local) if e.node in here])
+    endpoints = (*port_backends.everywhere, *port_backends.local)
+    here = ("", node.name)  # an endpoint that names no node may be on this one
+    return frozenset([f"{each.ip} . {each.ip}" for each in endpoints if each.node in here])
 
 
 def _is_free(ip: str, ranges: Iterable[Network]) -> bool:
@@ -298,6 +300,7 @@ def _balance(port: _Port, prefix: str, endpoints: tuple[Endpoint, ...]) -> Chain
 def _balance_with_affinity(port: _Port, chain: str, endpoints: tuple[Endpoint, ...]) -> Chains:
     """Chains that send a returning client to its earlier endpoint, and a new one to any."""
     ip = port.family.nft
+    # Each endpoint gets a chain `ep-NAME`, and a set `aff-NAME` of its recent clients. Names cannot contain colons.
     names = [f"{port.name}_{e.ip.replace(':', '-')}/{e.port}" for e in endpoints]
     returning = [f"{ip} saddr @aff-{name} goto ep-{name}" for name in names]
     choices = ", ".join(f"{index} : goto ep-{name}" for index, name in enumerate(names))
@@ -336,8 +339,10 @@ def _source_ranges(service: Object) -> list[str] | None:
     They come from `loadBalancerSourceRanges`, or else from the annotation.
     """
     annotated = annotations_of(service).get(ANNOTATION_SOURCE_RANGES, "").strip()
-    texts = service["spec"].get("loadBalancerSourceRanges") or (annotated.split(",") if annotated else None)
-    if texts is None:
+    texts = service["spec"].get("loadBalancerSourceRanges")
+    if not texts and annotated:
+        texts = annotated.split(",")
+    if not texts:
         return None
     ranges = []
     for text in texts:
@@ -354,10 +359,13 @@ def _filter_sources(
     If all clients are allowed (`allowed` is None), that is `target`. Otherwise it is a new chain that drops the other
     clients. If the node is allowed, so are the load balancer's IPs: a node that has such an IP uses it as its source.
     """
+    if allowed is None:
+        return target, {}
     family = port.family
-    ranges = set(family.of(allowed or ()))
-    # Charts write 0.0.0.0/0 for "everybody", also in dual-stack Services.
-    if allowed is None or any(cidr.endswith("/0") for cidr in ranges or allowed):
+    ranges = set(family.of(allowed))
+    # Charts write 0.0.0.0/0 for "everybody", also in dual-stack Services. So if this IP family has no ranges, a /0 of
+    # the other family counts too.
+    if any(cidr.endswith("/0") for cidr in ranges or allowed):
         return target, {}
     chain = port.chain("lb")
     if not ranges:

@@ -51,11 +51,11 @@ class CompiledServices:
         """For each large Service, the version of it that was last compiled, and what is remembered of its endpoints."""
 
     def see_from(self, node: NodeView) -> None:
-        """Compile for a node in another zone from now on. Call `update` for every Service after that."""
+        """Use this description of the node (its zone and machine) from now on. Then call `update` for every Service."""
         self.config = replace(self.config, node=node)
 
     def keep_free(self, ranges: tuple[Network, ...]) -> None:
-        """Keep these ranges for Service addresses from now on. Call `update` for every Service after that."""
+        """Set the Service CIDRs, in which no Service may claim an external IP. Then call `update` for every Service."""
         self.config = replace(self.config, ranges=ranges)
 
     def update(self, keys: Iterable[ObjectKey]) -> dict[Destination, frozenset[Sender]]:
@@ -74,7 +74,10 @@ class CompiledServices:
         return changed
 
     def _compile(self, key: ObjectKey) -> Flows:
-        """Replace the Service's rules and health check. After an error it has neither."""
+        """Compile a Service's rules and health check again, and return the endpoints of its UDP destinations.
+
+        The old ones are removed first, so that after an error the Service has neither.
+        """
         self.rules.pop(key, None)
         self.checked.pop(key, None)
         service = self.services.get(key)
@@ -109,7 +112,8 @@ def changed_destinations(before: Flows, now: Flows) -> dict[Destination, frozens
     changed = {}
     for destination in before.keys() | now.keys():
         old, new = before.get(destination, frozenset()), now.get(destination, frozenset())
-        has_lost_one, has_its_first = not old <= new, not old
+        has_lost_one = not old.issubset(new)
+        has_its_first = not old
         if new and (has_lost_one or has_its_first):
             changed[destination] = new
     return changed

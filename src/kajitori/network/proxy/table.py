@@ -163,6 +163,7 @@ def _body(config: TableConfig) -> str:
 
 
 def _endpoints(family: IPFamily) -> str:
+    """Declare one map for each protocol, from a Service address, port and random number to an endpoint."""
     return "".join(
         f"  map {name} {{ typeof {endpoint_key(family, protocol, 1)} : {family.nft} daddr . {protocol} dport; }}\n"
         for protocol, name in ENDPOINTS.items()

@@ -38,9 +38,9 @@ class _Claims(Generic[Value]):
             others.add(owner, value)
 
     def remove(self, owner: Any, key: str) -> None:
-        """Withdraw an owner's claim. If it was the one that counts, the next owner's does."""
-        others = self._others.get(key)
-        if self._owners[key] != owner:
+        """Withdraw an owner's value for a key. If it was the effective one, the next owner's value takes its place."""
+        others = self._others.get(key)  # the waiting claims, if the key has any
+        if self._owners[key] != owner:  # this claim was only waiting
             assert others is not None
             others.claims.pop(owner)
         elif others:
