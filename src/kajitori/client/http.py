@@ -14,9 +14,9 @@ from kajitori.kit.clock import Clock
 class HttpClient(WireClient):
     """An asynchronous client with a small connection pool and no timers. `families` yields its metrics.
 
-    With `acts`, each request is sent as the service account that the context variable `ACTING` names. Pod bindings are
-    always sent in batches; with `batches`, other small writes are too. `needs_managers` has no effect, and is accepted
-    only for compatibility: objects always have their `managedFields`.
+    With `acts`, each request is sent as the service account that the context variable `ACTING` names. Concurrent pod
+    bindings are sent in batches; with `batches`, other small writes are too. `needs_managers` has no effect, and is
+    accepted only for compatibility: objects always have their `managedFields`.
     """
 
     _transport_type: type[Transport] = UserTransport

@@ -206,12 +206,12 @@ def _selected(rule: Object, results: Iterable[Object]) -> list[Object]:
 
 
 def _due_s(result: Object, taint: Object, seen_s: float) -> float | None:
-    """Return when a taint evicts the pods of an allocated device; `result` is its allocation result."""
+    """Return the time at which a taint evicts a device's pods; `result` is the device's allocation result."""
     return eviction_time_s(result.get("tolerations") or (), taint, seen_s)
 
 
 def _rule_due_s(rule: Object, results: Iterable[Object], seen_s: float) -> float | None:
-    """Return when a DeviceTaintRule evicts a pod with these allocated devices; None if it never does."""
+    """Return the time at which a DeviceTaintRule evicts a pod with these allocated devices; None if it never does."""
     return _earliest(_due_s(result, rule["spec"]["taint"], seen_s) for result in _selected(rule, results))
 
 

@@ -367,10 +367,10 @@ def _is_local(service: Object) -> bool:
 
 
 def _near_pods(candidates: list[Machine], nodes: set[str], given: list[str]) -> list[Machine]:
-    """Return the candidates that run one of `nodes`, the nodes with ready pods of a Service.
+    """Return the machines among the candidates that have a ready pod of a Service; `nodes` are those pods' nodes.
 
-    If no pod is ready, the Service keeps the addresses that it was `given`, or else gets all candidates: users may wait
-    for an address before they start the pods, and the only pod may be restarting.
+    If no pod is ready, the Service keeps the addresses that it was `given`, because its only pod may be restarting.
+    If it has none yet, it gets all candidates, because users may wait for an address before they start the pods.
     """
     if nodes:
         return [machine for machine in candidates if not nodes.isdisjoint(machine.nodes)]

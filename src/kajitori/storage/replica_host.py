@@ -92,7 +92,7 @@ class ReplicaHost:
                 self._skip()
 
     def _skip(self) -> None:
-        """Handle a failed watch: notify the replicas that the store has ended, or skip to its newest revision.
+        """Handle a failed watch: skip to the store's newest revision, or notify the replicas if the store is closed.
 
         Replicas fetch the skipped events from the history when they need them.
         """

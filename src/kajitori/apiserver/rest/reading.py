@@ -234,7 +234,7 @@ def _is_needed_whole(context: RequestContext, size: int) -> bool:
     is_logged = request.trail is not None and request.trail.shows_bodies
     if context.method == "HEAD":
         return True
-    # A very large response is neither indented for a person nor written to the audit log.
+    # A very large list is streamed anyway: it is not indented, and its audit event lacks the body.
     return size <= INDENTED_BYTES_MAX and (is_logged or read_by_people(request))
 
 

@@ -151,7 +151,7 @@ class WatchGroup:
 
     @property
     def held(self) -> int:
-        """The number of encoded events that the group keeps in memory, until all of its watches have received them."""
+        """The number of events that the group keeps in memory, until all of its watches have received them."""
         return len(self._lines)
 
     def push(self, event: CachedEvent, type: str) -> None:

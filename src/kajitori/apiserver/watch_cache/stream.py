@@ -154,7 +154,10 @@ class WatchStream:
             sink.end()
 
     def _bookmark_last(self) -> None:
-        """Sends a last bookmark, so that a client which continues after this watch need not begin far in the past."""
+        """Sends a bookmark shortly before the watch's timeout, and schedules that timeout.
+
+        A client that continues after this watch then need not begin far in the past.
+        """
         self._cache.deliver()  # a bookmark promises that the watcher has received all earlier events
         self._bookmark()
         self._timer = self._clock.call_later(LAST_BOOKMARK_S, self._time_out)

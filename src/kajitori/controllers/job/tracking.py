@@ -131,7 +131,10 @@ def _fails_index(job: Object, pod: Object) -> bool:
 
 
 def _held(job: Object, pods: JobPods, countable: Sequence[Object], finished: frozenset[int]) -> dict[int, Object]:
-    """The last failed pod of each index that is not `finished`, and has no successor yet."""
+    """Return the last failed pod of each index that is not `finished`, and has no active pod yet.
+
+    Such a pod keeps its finalizer, because its replacement takes the index's number of failures from it.
+    """
     if job["spec"].get("backoffLimitPerIndex") is None:
         return {}
     held: dict[int, Object] = {}

@@ -178,7 +178,7 @@ class SnapshotContents(SnapshotLoop):
 
 
 def _by_volume(content: Object) -> list[str]:
-    """The volume with a content's data and, until the content is ready, its source."""
+    """Return a content's index keys: the name of its data volume, and that of its source volume until it is ready."""
     if content["spec"]["driver"] != local_path.PROVISIONER:
         return []
     names = [data_name(content)]

@@ -125,9 +125,9 @@ def _scale_down_in_order(members: Members) -> list[Action]:
 def _update(statefulset: Object, members: Members, revisions: Revisions) -> list[Action]:
     """Return the deletions of the next rolling update step, from the highest ordinal down to the partition.
 
-    Only the highest `maxUnavailable` pods that are outdated or unhealthy are considered. The first of them is deleted
-    even if other pods are unavailable, because the new template may be what repairs those. Further healthy pods are
-    deleted only while fewer than `maxUnavailable` are unavailable.
+    A step looks at no more than `maxUnavailable` pods that are outdated or unhealthy, and deletes the outdated ones.
+    It stops at a healthy one if `maxUnavailable` pods are unavailable already. The step's first pod is exempt from
+    that check, because the new template may be what repairs the others.
     """
 
     def is_outdated(pod: State) -> bool:

@@ -103,6 +103,7 @@ class AttachDetachController(Controller):
         if volume is None:
             return None
         persistent = sorted(self.volumes.by_index(BY_VOLUME, key.name), key=name_of)
+        # `pods`, `sources`, `attachments` and `nodes` all have the names of nodes as their keys.
         pods, sources = self._demand_for(volume, persistent)
         listed_on = {name_of(node) for node in self.nodes.by_index(BY_VOLUME, key.name)}
         attachments = self._attachments_of(volume, persistent, {*listed_on, *pods})

@@ -154,7 +154,10 @@ def _restart_count(state: PodState, name: str) -> int:
 
 
 def _ready(state: PodState, newest: ContainerRecord | None, kind: ContainerKind, started: bool) -> bool:
-    """Whether a container counts as ready: an init container once it has succeeded, others by their probes."""
+    """Whether a container counts as ready.
+
+    A plain init container is ready once it has succeeded, an ephemeral one never, and all others by their probes.
+    """
     if newest is None or kind is ContainerKind.EPHEMERAL:
         return False
     if kind is ContainerKind.INIT:

@@ -54,7 +54,7 @@ def restart_all(state: PodState, now_s: float, plan: Plan) -> bool:
     remaining = [record for name in reversed(names) for record in state.containers.get(name, ())]
     running = [record for record in remaining if record.state is ContainerState.RUNNING]
     for record in running:
-        kill(state, record, deadline_s=now_s, message="", plan=plan, now_s=now_s)  # without a grace period
+        kill(state, record, deadline_s=now_s, message="", plan=plan, now_s=now_s)  # no preStop hook, and the shortest wait
     if not running:
         others = [record for record in remaining if record not in triggers]
         # The triggering containers are removed last: they show a restarted node agent that this is in progress.

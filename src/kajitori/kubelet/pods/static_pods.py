@@ -146,7 +146,7 @@ class StaticPods:
         self._pods_changed.set()
 
     def is_awaited(self, source: str) -> bool:
-        """Whether `source` ("file" or "http") may still bring static pods, because the manifest URL is not read yet."""
+        """Whether `source` is the manifest URL ("http"), and its static pods have not been started yet."""
         return source == PAGE_SOURCE and not self._has_started_url_pods
 
     def mirrored(self, kind: WatchEventType, mirror: Object) -> None:
