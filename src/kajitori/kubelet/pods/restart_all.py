@@ -54,7 +54,8 @@ def restart_all(state: PodState, now_s: float, plan: Plan) -> bool:
     remaining = [record for name in reversed(names) for record in state.containers.get(name, ())]
     running = [record for record in remaining if record.state is ContainerState.RUNNING]
     for record in running:
-        kill(state, record, deadline_s=now_s, message="", plan=plan, now_s=now_s)  # no preStop hook, and the shortest wait
+        # A deadline of now skips the preStop hook, and leaves only the shortest wait before SIGKILL.
+        kill(state, record, deadline_s=now_s, message="", plan=plan, now_s=now_s)
     if not running:
         others = [record for record in remaining if record not in triggers]
         # The triggering containers are removed last: they show a restarted node agent that this is in progress.
