@@ -71,9 +71,12 @@ class DiscoveryController(Controller):
         return not all(map(self._is_served, established))
 
     def _is_served(self, definition: Object) -> bool:
-        """Whether discovery lists the CRD's kind in at least one of its served versions."""
+        """Whether discovery lists the CRD's kind in all its served versions.
+
+        The versions are read in separate requests, so a new CRD may have been missing from only the preferred one.
+        """
         spec = definition["spec"]
-        return any(
+        return all(
             self.context.kinds.by_kind(f"{spec['group']}/{version['name']}", spec["names"]["kind"]) is not None
             for version in spec["versions"]
             if version.get("served")

@@ -145,8 +145,7 @@ class Kinds:
         if resources:
             self._by_group[group] = resources
         for identity, resource in to_watch.items():
-            # If the watched version is no longer served, watch the kind again in another one.
-            if identity in self._watched and self._is_version_gone(self._watched[identity][0]):
+            if self._is_watched_in_another_version(resource):
                 self._unfollow(identity)
             if identity not in self._watched:
                 self._follow(identity, resource)
@@ -196,9 +195,17 @@ class Kinds:
         self._watched[identity] = (resource, informer, informer.subscribe(handle, existing=False))
         self._unreplayed[informer] = handle
 
-    def _is_version_gone(self, resource: Resource) -> bool:
-        """Whether the resource's version is no longer served. After a failed discovery, it may only seem so."""
-        return (resource.api_version, resource.kind) not in self._by_kind and not self._is_failed(resource.group)
+    def _is_watched_in_another_version(self, preferred: Resource) -> bool:
+        """Whether the kind's watch must move to the `preferred` version. After a failed discovery, it may only seem so.
+
+        An older version usually needs the conversion webhook, so garbage collection and the deletion of namespaces
+        would stop whenever that is down.
+        """
+        if (followed := self._watched.get((preferred.group, preferred.plural))) is None:
+            return False
+        watched, _, _ = followed
+        is_same = (watched.version, watched.kind) == (preferred.version, preferred.kind)
+        return not is_same and not self._is_failed(preferred.group)
 
     def _forget(self, identity: tuple[str, str]) -> None:
         """Stop watching a kind that is no longer served, and report its objects to the handlers as deleted."""
