@@ -3,7 +3,7 @@
 import pytest
 
 from tests.why.catalogue.manifests import app, doc, service
-from tests.why.snapshots import ask, conditions, custom, pod
+from tests.why.snapshots import EARLIER, NOW, ask, conditions, custom, pod
 
 WATCH = "{apiGroups: [example.com], resources: [databases], verbs: [watch]}"
 WRITE = "{apiGroups: [example.com], resources: ['*/status'], verbs: [patch]}"
@@ -67,6 +67,18 @@ def test_a_condition_without_a_status_holds(condition, causes):
     database = custom("Database.example.com", "main")
     database["status"] = {"conditions": [condition | {"message": "no such path"}]}
     assert [each.message for each in explain([database], "database/main").root_causes()] == causes
+
+
+@pytest.mark.parametrize("others", [[], component("operator", "a", WATCH, WRITE)])
+def test_a_stuck_deletion_quotes_what_the_controller_has_reported_since(others):
+    database = custom("Database.example.com", "main")
+    database["metadata"] |= {"namespace": "default", "deletionTimestamp": NOW, "finalizers": ["example.com/cleanup"]}
+    database["status"]["conditions"] = [
+        {"type": "Ready", "status": "True", "message": "serving", "lastTransitionTime": EARLIER},
+        {"type": "DeletionError", "message": "no such bucket", "lastTransitionTime": NOW},
+    ]
+    (cause,) = explain([database, *others], "database/main").causes
+    assert [(each.source, each.text) for each in cause.evidence] == [("condition DeletionError", "no such bucket")]
 
 
 def failing_api(group, name):

@@ -4,11 +4,11 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, condition_is, condition_of, is_deleting, name_of, status_of
 from kajitori.api.well_known import FINALIZER_PV_PROTECTION, FINALIZER_PVC_PROTECTION
 from kajitori.why.check import Finding, Findings, Text, check
-from kajitori.why.explanation import Ref, State
+from kajitori.why.explanation import Evidence, Ref, State
 from kajitori.why.facts.claims import users_of
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.operators import operators_of
-from kajitori.why.facts.status import GRACE_S, state_since
+from kajitori.why.facts.status import GRACE_S, listed_conditions, state_since
 from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a, is_custom
 from kajitori.why.view import View, read_each
@@ -93,11 +93,21 @@ async def _holds(obj: Object, view: View) -> Findings:
             {"object": ref, "finalizers": listed(foreign)},
             await operators_of(obj, view) if is_custom(ref.group) else [],
         )
+        evidence = _reports_since_deletion(obj)
         if operators:  # its cleanup can still happen
             about["operator"] = listed(map(Ref.of, operators))
-            yield Finding("operator", about, root=ref, state=state, is_symptom=True)
+            yield Finding("operator", about, evidence, root=ref, state=state, is_symptom=True)
         else:
-            yield Finding("finalizer", about, root=ref, state=state)
+            yield Finding("finalizer", about, evidence, root=ref, state=state)
+
+
+def _reports_since_deletion(obj: Object) -> list[Evidence]:
+    """The conditions that changed after the deletion began, in which a controller may say why its cleanup fails."""
+    return [
+        Evidence(f"condition {each.get('type')}", str(each["message"]))
+        for each in listed_conditions(obj)
+        if each.get("message") and str(each.get("lastTransitionTime") or "") >= obj["metadata"]["deletionTimestamp"]
+    ]
 
 
 async def _content(obj: Object, view: View) -> list[Object]:

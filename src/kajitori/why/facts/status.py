@@ -23,13 +23,18 @@ def state_since(time: str | None, now_s: float, grace_s: float = GRACE_S) -> Sta
     return "progressing" if time and now_s - parse_timestamp(time) < grace_s else "broken"
 
 
+def listed_conditions(obj: Object) -> list[Object]:
+    """The conditions that have the usual form. A custom resource may have anything in that field."""
+    conditions = status_of(obj).get("conditions")
+    return [each for each in conditions if isinstance(each, dict)] if isinstance(conditions, list) else []
+
+
 def last_written(obj: Object, *, with_status: bool = True) -> str:
     """The time of the last change that the object shows."""
     writes = obj["metadata"].get("managedFields") or ()
     times = [each.get("time") for each in writes if with_status or not each.get("subresource")]
-    conditions = status_of(obj).get("conditions") if with_status else None
-    for each in conditions if isinstance(conditions, list) else ():
-        times += [each.get("lastUpdateTime"), each.get("lastTransitionTime")] if isinstance(each, dict) else []
+    for each in listed_conditions(obj) if with_status else ():
+        times += [each.get("lastUpdateTime"), each.get("lastTransitionTime")]
     return max(str(each or "") for each in (obj["metadata"].get("creationTimestamp"), *times))
 
 
