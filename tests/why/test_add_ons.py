@@ -117,3 +117,12 @@ def test_an_autoscaler_leads_only_to_the_api_of_its_metrics():
 def test_a_node_that_nobody_has_adopted_names_the_option(metadata, case):
     (cause,) = explain([doc("Node", "new", "spec: {}", metadata)], "node/new").causes
     assert (cause.case, "kajitori restart --adopt-nodes" in cause.fix) == (case, case == "not_adopted")
+
+
+def test_the_operator_is_examined_however_many_owned_objects_fail():
+    owner = {"apiVersion": "example.com/v1", "kind": "Database", "name": "main", "uid": "Database default/main"}
+    services = [doc("Service", f"db-{n}", "spec: {selector: {app: db}, ports: [{port: 5432}]}") for n in range(7)]
+    for each in services:
+        each["metadata"]["ownerReferences"] = [owner]
+    names = followed([*services, *component("operator", "a", WATCH, WRITE, is_ready=False)])
+    assert names == ["db-0", "db-1", "db-2", "db-3", "db-4", "operator"]

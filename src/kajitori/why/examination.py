@@ -27,7 +27,7 @@ from kajitori.why.facts.containers import containers, has_restarted, mark_node_r
 from kajitori.why.facts.scheduling import decision_of, is_unscheduled, rejection_of
 from kajitori.why.facts.status import is_healthy, summary_of
 from kajitori.why.kinds import has_pod_spec, is_a, workload_kind
-from kajitori.why.related import can_do_without, dependencies
+from kajitori.why.related import can_do_without, dependencies, is_operator_of
 from kajitori.why.view import Unreadable, View
 
 _CHILDREN_MAX, _SCANNED_CHILDREN_MAX, _DEPTH_MAX = 5, 100, 12
@@ -140,7 +140,9 @@ class Examination:
             raise Unreadable(f"dependencies were followed only through {_DEPTH_MAX} objects")
         found, left_out = list[Explanation](), 0
         for group in sorted(groups.values(), key=len, reverse=True):
-            if len(found) == (_SCANNED_CHILDREN_MAX if self._view.is_scan else _CHILDREN_MAX):
+            is_full = len(found) >= (_SCANNED_CHILDREN_MAX if self._view.is_scan else _CHILDREN_MAX)
+            # An operator comes last, and its failure may be the reason why so many other objects fail.
+            if is_full and not is_operator_of(group[0], obj):
                 left_out += len(group)
                 continue
             is_needed = has_pod_spec(obj) and is_a(group[0], core.SERVICE)

@@ -34,7 +34,7 @@ from kajitori.why.facts.services import FRONTS, ROUTES, backends_of, likeness, p
 from kajitori.why.facts.status import is_healthy, last_written, state_since
 from kajitori.why.kinds import WORKLOADS, is_a, is_custom, workload_kind
 from kajitori.why.repairs import template_of
-from kajitori.why.view import Unreadable, View, selected
+from kajitori.why.view import Unreadable, View, owner_uids, selected
 
 _OWNED = (core.POD, *WORKLOADS, core.SERVICE, core.PERSISTENT_VOLUME_CLAIM, networking.INGRESS)
 """The kinds among which the children of a custom resource are searched."""
@@ -64,6 +64,12 @@ async def dependencies(obj: Object, view: View, *, is_settled: bool) -> list[Obj
         owned = [each for resource in _OWNED if namespace_of(obj) for each in await view.owned(resource, obj)]
         return owned if view.is_scan else [*owned, *await operators_of(obj, view)]
     return [] if view.is_scan else [*await _of_others(obj, view), *await _failing_apis(obj, view)]
+
+
+def is_operator_of(dependency: Object, obj: Object) -> bool:
+    """Whether one of the object's `dependencies` is its operator: a workload that a custom resource does not own."""
+    is_owned = uid_of(obj) in owner_uids(dependency)
+    return bool(is_custom(Ref.of(obj).group) and workload_kind(dependency) and not is_owned)
 
 
 async def can_do_without(obj: Object, view: View) -> bool:

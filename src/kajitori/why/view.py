@@ -180,8 +180,8 @@ class View:
         """`labels` only narrow the request."""
         if labels and not self.has_listed(resource, namespace_of(owner)):
             found = await self.labeled(resource, namespace_of(owner), labels)
-            return [each for each in found if uid_of(owner) in _by_owner(each)]
-        return (await self.index(resource, namespace_of(owner), _by_owner)).get(uid_of(owner), [])
+            return [each for each in found if uid_of(owner) in owner_uids(each)]
+        return (await self.index(resource, namespace_of(owner), owner_uids)).get(uid_of(owner), [])
 
     async def pods_on(self, node: str) -> list[Object]:
         if self.has_listed(core.POD, ""):
@@ -281,7 +281,7 @@ def _by_label(obj: Object) -> Iterable[Hashable]:
     return labels_of(obj).items()
 
 
-def _by_owner(obj: Object) -> list[str]:
+def owner_uids(obj: Object) -> list[str]:
     return [each["uid"] for each in obj["metadata"].get("ownerReferences") or ()]
 
 
