@@ -141,6 +141,23 @@ async def test_a_gateway_comes_and_goes(tmp_path: Path, monkeypatch: pytest.Monk
         assert found["status"]["parents"] == []
 
 
+async def test_a_gateway_that_becomes_internal_leaves_the_machines_ports(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with running_controller(tmp_path, monkeypatch) as (plane, _link):
+        await make(plane, kinds.GATEWAY, gateway(HTTP))
+        await make(plane, kinds.HTTP_ROUTE, route("web", hostnames=["a.test"]))
+        assert "a.test" in hosts(tmp_path)
+        made = await plane.client.get(kinds.GATEWAY, "gate", "default")
+        made["metadata"]["annotations"] = {"kajitori.io/internal": "true"}
+        await plane.client.update(kinds.GATEWAY, made)
+        await plane.virtual.advance(5)
+        assert "a.test" not in hosts(tmp_path)
+        assert len(held(tmp_path)[LISTENERS]) == 3
+        made = await plane.client.get(kinds.GATEWAY, "gate", "default")
+        assert [address["value"] for address in made["status"]["addresses"]] == ["10.89.0.254"]
+
+
 async def test_route_that_envoy_rejects_is_excluded_and_reported(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -38,6 +38,17 @@ def test_an_ingress_and_an_older_gateway_keep_their_hosts() -> None:
     assert found.whole == {ObjectKey("shop", "a")}
 
 
+@pytest.mark.parametrize(("value", "is_shared"), [("true", False), ("yes", False), ("", False), ("false", True)])
+def test_an_internal_gateway_is_not_served_on_the_machines_ports(value: str, is_shared: bool) -> None:
+    gate = gateway(HTTP, HTTPS)
+    gate["metadata"]["annotations"] = {"kajitori.io/internal": value}
+    found = shared(gate, http=[route("web", hostnames=["a.test"])])
+    (secure,) = (each for each in found.resources.listeners if each["name"] == "https")
+    assert ("a.test" in sources(found)) == is_shared
+    assert bool(secure["filter_chains"]) == is_shared
+    assert bool(found.whole) == is_shared
+
+
 def test_tls_is_shared_by_server_name() -> None:
     found = shared(gateway(HTTPS), http=[route("web", hostnames=["a.test"])])
     (secure,) = (each for each in found.resources.listeners if each["name"] == "https")

@@ -1,7 +1,7 @@
 """Serves Gateways at the machine's own addresses too, on the two ports of the Ingresses.
 
 The host decides who gets a request there, and the closest name counts. Of two with the same name, an Ingress comes
-before a Gateway, and an older Gateway before a newer one.
+before a Gateway, and an older Gateway before a newer one. An internal Gateway is not served there.
 """
 
 from bisect import bisect_left, insort
@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from operator import itemgetter
 from typing import Any
 
-from kajitori.api.meta import ObjectKey
+from kajitori.api.meta import Object, ObjectKey, annotations_of
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import EnvoyResources
 from kajitori.network.envoy.resources.routes import NOT_FOUND
@@ -22,6 +22,7 @@ from kajitori.network.gateway.virtual_hosts import MISDIRECTED
 
 Resource = dict[str, Any]
 
+_INTERNAL = "kajitori.io/internal"
 _EVERY = "*"
 _NAME = itemgetter("name")
 
@@ -78,6 +79,8 @@ def _let_in(found: Compiled, doors: Mapping[tuple[str, int], _SharedPort]) -> se
     """Returns the Gateways whose hosts are all served at the doors."""
     whole = set()
     for key, entrance in found.entrances.items():
+        if _is_internal(entrance.gateway):
+            continue
         outcomes = []
         for place in entrance.served():
             name, door = safe_name(*key, place[1]), doors.get(place)
@@ -85,6 +88,11 @@ def _let_in(found: Compiled, doors: Mapping[tuple[str, int], _SharedPort]) -> se
         if outcomes and all(outcomes):
             whole.add(key)
     return whole
+
+
+def _is_internal(gateway: Object) -> bool:
+    """Whether a Gateway is only for clients in the cluster. A mistyped value must not publish its routes."""
+    return annotations_of(gateway).get(_INTERNAL, "false") != "false"
 
 
 def _offered(found: Compiled, name: str) -> Iterator[tuple[str, Resource]]:
