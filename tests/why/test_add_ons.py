@@ -81,6 +81,34 @@ def test_a_stuck_deletion_quotes_what_the_controller_has_reported_since(others):
     assert [(each.source, each.text) for each in cause.evidence] == [("condition DeletionError", "no such bucket")]
 
 
+def controlled_by(owner, child):
+    owner["metadata"] |= {"namespace": "default", "uid": owner["metadata"]["name"]}
+    reference = {"apiVersion": owner["apiVersion"], "kind": owner["kind"], "name": owner["metadata"]["name"]}
+    child["metadata"] |= {"namespace": "default"}
+    child["metadata"]["ownerReferences"] = [reference | {"uid": owner["metadata"]["uid"], "controller": True}]
+    return child
+
+
+@pytest.mark.parametrize(
+    ("condition", "is_operator_down", "wanted"),
+    [
+        ("Ready=False", False, ["main", "shard", "server"]),
+        ("Ready=False", True, ["main", "operator", "operator", "operator", "shard", "server"]),
+        ("Ready=True", True, ["main", "operator", "operator", "operator"]),
+    ],
+)
+def test_a_failing_custom_resource_leads_through_its_parts(condition, is_operator_down, wanted):
+    database = custom("Database.example.com", "main", condition)
+    shard = controlled_by(database, custom("Shard.example.com", "shard", "Ready=False"))
+    server = controlled_by(shard, pod("server", log="sh: server: not found\n", exit_code=127))
+    unrelated = custom("Shard.example.com", "unrelated", "Ready=False")
+    unrelated["metadata"]["namespace"] = "default"
+    watch_all = "{apiGroups: [example.com], resources: ['*'], verbs: [watch]}"
+    operator = component("operator", "a", watch_all, is_ready=False) if is_operator_down else []
+    found = explain([database, shard, server, unrelated, *operator], "database/main")
+    assert [each.name for each in found.walk()] == wanted
+
+
 def failing_api(group, name):
     spec = f"spec: {{group: {group}, version: v1, service: {{namespace: default, name: {name}, port: 80}}}}"
     api = doc("APIService", f"v1.{group}", spec) | {"status": conditions("Available=False=MissingEndpoints")}

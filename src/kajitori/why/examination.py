@@ -27,7 +27,7 @@ from kajitori.why.facts.containers import containers, has_restarted, mark_node_r
 from kajitori.why.facts.scheduling import decision_of, is_unscheduled, rejection_of
 from kajitori.why.facts.status import is_healthy, summary_of
 from kajitori.why.kinds import has_pod_spec, is_a, workload_kind
-from kajitori.why.related import can_do_without, dependencies, is_operator_of
+from kajitori.why.related import can_do_without, dependencies, is_operator_of, parts_of
 from kajitori.why.view import Unreadable, View
 
 _CHILDREN_MAX, _SCANNED_CHILDREN_MAX, _DEPTH_MAX = 5, 100, 12
@@ -73,7 +73,7 @@ class Examination:
             checks = [each for each in checks if each.rank is Rank.OVERRIDING]
         found.causes = await self._apply([each for each in checks if each.rank < Rank.FALLBACK], obj, with_latent)
         try:
-            found.children = await self._children(obj, is_settled=is_settled)
+            found.children = await self._children(obj, is_settled=is_settled, has_causes=bool(found.causes))
         except Unreadable as error:
             view.note_gap(error)
         if any(each.state == "broken" and not each.is_symptom for each in found.root_causes()):
@@ -128,10 +128,13 @@ class Examination:
                 causes.append(shown)
         return causes
 
-    async def _children(self, obj: Object, *, is_settled: bool) -> list[Explanation]:
+    async def _children(self, obj: Object, *, is_settled: bool, has_causes: bool) -> list[Explanation]:
         """Those that are not healthy. One pod stands for all in the same state, the largest group first."""
         groups: defaultdict[Hashable, list[Object]] = defaultdict(list)
-        related = await dependencies(obj, self._view, is_settled=is_settled)
+        is_part = (controller_of(obj) or {}).get("uid") in self._path
+        related = await dependencies(obj, self._view, is_settled=is_settled, is_part=is_part)
+        if has_causes:  # an object that works may keep failed parts, such as its earlier revisions
+            related = [*related, *await parts_of(obj, self._view)]
         warned = await self._view.warned(namespace_of(obj)) if related else {}
         for each in related:
             if (uid := uid_of(each)) not in self._path:

@@ -49,8 +49,9 @@ _METRICS_GROUPS = {
 """The API group from which an autoscaler reads each type of metric."""
 
 
-async def dependencies(obj: Object, view: View, *, is_settled: bool) -> list[Object]:
-    """A scan follows fewer, because it examines them anyway. Raises Unreadable."""
+async def dependencies(obj: Object, view: View, *, is_settled: bool, is_part: bool) -> list[Object]:
+    """A scan follows fewer, because it examines them anyway. With `is_part`, the object was reached from its owner,
+    which already leads to the operator. Raises Unreadable."""
     if is_a(obj, core.POD):
         return [] if is_deleting(obj) else await _of_pod(obj, view)
     if workload_kind(obj):
@@ -62,7 +63,7 @@ async def dependencies(obj: Object, view: View, *, is_settled: bool) -> list[Obj
         return [*await _services(obj, view), *await _gateways(obj, view)]
     if is_custom(Ref.of(obj).group):
         owned = [each for resource in _OWNED if namespace_of(obj) for each in await view.owned(resource, obj)]
-        return owned if view.is_scan else [*owned, *await operators_of(obj, view)]
+        return owned if view.is_scan or is_part else [*owned, *await operators_of(obj, view)]
     return [] if view.is_scan else [*await _of_others(obj, view), *await _failing_apis(obj, view)]
 
 
@@ -70,6 +71,17 @@ def is_operator_of(dependency: Object, obj: Object) -> bool:
     """Whether one of the object's `dependencies` is its operator: a workload that a custom resource does not own."""
     is_owned = uid_of(obj) in owner_uids(dependency)
     return bool(is_custom(Ref.of(obj).group) and workload_kind(dependency) and not is_owned)
+
+
+async def parts_of(obj: Object, view: View) -> list[Object]:
+    """The custom resources of its own API group that a custom resource controls, such as the runs of a pipeline's
+    tasks."""
+    group, namespace = Ref.of(obj).group, namespace_of(obj)
+    if view.is_scan or not namespace or not is_custom(group):
+        return []
+    kinds = [each for each in await view.kinds() if each.group == group and each.namespaced and "list" in each.verbs]
+    found = [each for resource in kinds for each in await view.some(resource, namespace)]
+    return [each for each in found if (controller_of(each) or {}).get("uid") == uid_of(obj)]
 
 
 async def can_do_without(obj: Object, view: View) -> bool:
