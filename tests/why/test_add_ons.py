@@ -69,6 +69,20 @@ def test_a_condition_without_a_status_holds(condition, causes):
     assert [each.message for each in explain([database], "database/main").root_causes()] == causes
 
 
+@pytest.mark.parametrize(
+    ("status", "causes"),
+    [
+        ({"byPod": [{"id": "a", "errors": [{"message": "no such rule"}]}]}, ["its byPod.errors is set: no such rule"]),
+        ({"errors": ["no such rule"]}, ["its errors is set: no such rule"]),
+        ({"byPod": [{"id": "a", "errors": []}], "errors": 0}, []),
+        ({"history": [{"errors": ["no such rule"]}]}, []),
+    ],
+)
+def test_a_list_of_errors_is_a_cause_unless_it_is_empty_or_past(status, causes):
+    database = custom("Database.example.com", "main") | {"status": status}
+    assert [each.message for each in explain([database], "database/main").root_causes()] == causes
+
+
 @pytest.mark.parametrize("others", [[], component("operator", "a", WATCH, WRITE)])
 def test_a_stuck_deletion_quotes_what_the_controller_has_reported_since(others):
     database = custom("Database.example.com", "main")

@@ -117,7 +117,7 @@ def _of_condition(obj: Object, condition: Object, now_s: float, *, is_up: bool) 
 
 
 def _find_bad_states(holder: Object, path: tuple[str, ...] = ()) -> Iterator[Finding]:
-    """Fields such as `health: red`, also those of the object's parts."""
+    """Yields fields such as `health: red` and lists of `errors`, also those of the object's parts."""
     error = holder.get("message") or holder.get("reason") or holder.get("errorMessage")
     for key, value in holder.items():
         if isinstance(value, str) and _STATE_FIELD.search(key) and not key.startswith("previous"):
@@ -125,6 +125,10 @@ def _find_bad_states(holder: Object, path: tuple[str, ...] = ()) -> Iterator[Fin
             if (is_bad := _BAD_PHASE.search(value)) or _DOUBTFUL_PHASE.fullmatch(value):
                 reason = value if value.isidentifier() else "Error"
                 yield Finding("phase", about, reason=reason, state="broken" if is_bad else "unknown", is_symptom=True)
+        elif key == "errors" and isinstance(value, list) and value:
+            first = value[0].get("message", value[0]) if isinstance(value[0], dict) else value[0]
+            about = {"field": ".".join((*path, key)), "phase": "set", "error": f": {first}"}
+            yield Finding("phase", about, reason="Error", is_symptom=True)
         elif len(path) < _DEPTH_MAX and not _PAST.search(key):
             for each in _documents(value if isinstance(value, list) else [value]):
                 yield from _find_bad_states(each, (*path, key))
