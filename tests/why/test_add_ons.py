@@ -50,6 +50,14 @@ def test_a_custom_resource_leads_to_the_writer_of_its_status(admission, operator
     assert followed([*component("admission", *admission), *component("operator", *operator)], manager) == wanted
 
 
+@pytest.mark.parametrize(("name", "wanted"), [("operator", ["operator"]), ("view", [])])
+def test_an_aggregated_role_makes_an_operator_unless_it_is_built_in(name, wanted):
+    *workload, role, binding = component(name, "a", WATCH, is_ready=False)
+    role |= {"kind": "ClusterRole", "aggregationRule": {"clusterRoleSelectors": [{"matchLabels": {"a": "b"}}]}}
+    binding["roleRef"]["kind"] = "ClusterRole"
+    assert followed([*workload, role, binding]) == wanted
+
+
 def test_another_watcher_comes_after_the_writer_if_it_is_not_ready():
     objects = [*component("admission", "a", WATCH, is_ready=False), *component("operator", "b", WATCH, WRITE)]
     assert followed(objects) == ["operator", "admission"]

@@ -15,6 +15,8 @@ from kajitori.why.repairs import template_of
 from kajitori.why.view import Unreadable, View
 
 _BINDINGS_MAX = 500
+_USER_ROLES = ("admin", "edit", "view")
+"""Add-ons aggregate their kinds into these built-in ClusterRoles, so a binding to one does not make an operator."""
 
 
 async def operators_of(obj: Object, view: View) -> list[Object]:
@@ -44,7 +46,8 @@ async def _rules_by_account(ref: Ref, view: View) -> dict[tuple[str, str], list[
         is_own = not binding["roleRef"]["name"].startswith("system:")
         if subjects and is_own and namespace_of(binding) in ("", ref.namespace):
             role = await role_of(binding, view) or {}
-            rules = () if role.get("aggregationRule") else role.get("rules") or ()
+            is_for_users = role.get("aggregationRule") and name_of(role) in _USER_ROLES
+            rules = () if is_for_users else role.get("rules") or ()
             for each in subjects:
                 found[each.get("namespace") or namespace_of(binding), each["name"]] += rules
     return found
