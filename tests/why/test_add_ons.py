@@ -103,6 +103,15 @@ def test_a_stuck_deletion_quotes_what_the_controller_has_reported_since(others):
     assert [(each.source, each.text) for each in cause.evidence] == [("condition DeletionError", "no such bucket")]
 
 
+@pytest.mark.parametrize(
+    ("labels", "reason"), [({"kueue.x-k8s.io/queue-name": "night"}, "Queued"), ({"app": "night"}, "Suspended")]
+)
+def test_a_job_in_a_queue_is_not_to_be_resumed_by_its_user(labels, reason):
+    job = app(kind="Job", spec="suspend: true") | {"status": {"ready": 0}}
+    job["metadata"]["labels"] = labels
+    assert [each.reason for each in explain([job], "job/web").causes] == [reason]
+
+
 def controlled_by(owner, child):
     owner["metadata"] |= {"namespace": "default", "uid": owner["metadata"]["name"]}
     reference = {"apiVersion": owner["apiVersion"], "kind": owner["kind"], "name": owner["metadata"]["name"]}

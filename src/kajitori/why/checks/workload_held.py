@@ -3,7 +3,7 @@
 A scan reports only a paused rollout that is incomplete."""
 
 from kajitori.api.kinds import apps
-from kajitori.api.meta import Object, status_of
+from kajitori.api.meta import Object, labels_of, status_of
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.status import partition_of, summary_of
@@ -13,6 +13,7 @@ from kajitori.why.repairs import is_updated_on_delete
 from kajitori.why.view import View
 
 _OLD = "{count} of its pods keep an old template, because "
+_QUEUE_LABEL = "kueue.x-k8s.io/queue-name"
 
 
 @check(
@@ -20,6 +21,11 @@ _OLD = "{count} of its pods keep an old template, because "
     *WORKLOADS,
     paused=Text("Paused", "the rollout is paused", "resume it", risk=Risk.INTENDED),
     suspended=Text("Suspended", "the {kind} is suspended", "set spec.suspend to false", risk=Risk.INTENDED),
+    queued=Text(
+        "Queued",
+        "the {kind} is suspended until the queue {queue} admits it",
+        "do not change spec.suspend; the conditions of its Workload say what it waits for",
+    ),
     zero=Text(
         "ScaledToZero",
         "its {field} is 0, so it runs no pod",
@@ -54,7 +60,7 @@ async def find(workload: Object, view: View) -> Findings:
     if spec.get("paused"):
         yield Finding("paused")
     if spec.get("suspend"):
-        yield Finding("suspended", {"kind": workload["kind"]})
+        yield _suspension(workload)
     is_waiting = status.get("readyReplicas", 0) > status.get("availableReplicas", 0) and not summary_of(workload)[0]
     if is_waiting and spec.get("minReadySeconds") and not is_a(workload, apps.REPLICA_SET):
         yield Finding("min_ready", {"seconds": spec["minReadySeconds"]}, state="progressing")
@@ -70,3 +76,10 @@ async def find(workload: Object, view: View) -> Findings:
     elif 0 < count <= partition_of(workload):
         about = {"count": count, "partition": partition_of(workload)}
         yield Finding("partition", about, state="unknown")
+
+
+def _suspension(workload: Object) -> Finding:
+    """Return the finding for a suspended workload. Kueue would suspend one of its own again, if a user resumed it."""
+    if queue := labels_of(workload).get(_QUEUE_LABEL):
+        return Finding("queued", {"kind": workload["kind"], "queue": queue}, state="progressing")
+    return Finding("suspended", {"kind": workload["kind"]})
