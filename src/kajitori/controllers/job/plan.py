@@ -256,14 +256,14 @@ def _note_suspension(job: Object, status: Object, now_s: float, result: Plan) ->
     if is_suspended and not was_suspended:
         _set(status, "Suspended", "True", "JobSuspended", "Job suspended", now_s)
         result.events.append(("Normal", "Suspended", "Job suspended"))
+        if enabled("MutableSchedulingDirectivesForSuspendedJobs"):
+            # With this feature, a suspended Job counts as not started, as it does upstream.
+            status.pop("startTime", None)
     elif was_suspended and not is_suspended:
         _set(status, "Suspended", "False", "JobResumed", "Job resumed", now_s)
         result.events.append(("Normal", "Resumed", "Job resumed"))
         # `activeDeadlineSeconds` count from `startTime`, so a resumed Job gets its full time again.
         status["startTime"] = timestamp(now_s)
-    if is_suspended and enabled("MutableSchedulingDirectivesForSuspendedJobs"):
-        # With this feature, a suspended Job counts as not started, as it does upstream.
-        status.pop("startTime", None)
 
 
 def _fill_counters(job: Object, status: Object, pods: JobPods, count: Count) -> None:
