@@ -7,7 +7,8 @@ from collections.abc import Iterator
 from fnmatch import fnmatchcase
 
 from kajitori.api.meta import Object, annotations_of
-from kajitori.api.well_known import ANNOTATION_TOPOLOGY_HINTS, ANNOTATION_TOPOLOGY_MODE
+from kajitori.api.objects.exposure import is_marked_internal
+from kajitori.api.well_known import ANNOTATION_INTERNAL, ANNOTATION_TOPOLOGY_HINTS, ANNOTATION_TOPOLOGY_MODE
 from kajitori.configuration.support import Entry, Support, ignored, implemented, rejected
 
 _CLOUD = "service.beta.kubernetes.io/"
@@ -46,7 +47,7 @@ FIELDS: dict[str, Entry] = {
         "Service gets only private addresses",
         "loadBalancerIP",
     ),
-    **implemented("an internal load balancer gets only private addresses", *_INTERNAL),
+    **implemented("an internal load balancer gets only private addresses", ANNOTATION_INTERNAL, *_INTERNAL),
     **ignored(
         "they configure another load balancer",
         *(f"{_CLOUD}*", "service.kubernetes.io/*-load-balancer-*", "cloud.google.com/*", "networking.gke.io/*"),
@@ -76,5 +77,8 @@ def annotations_in(service: Object, support: Support) -> Iterator[tuple[str, Ent
 
 
 def is_internal(service: Object) -> bool:
+    """Whether the Service asks for an internal load balancer, with Kajitori's annotation or with a cloud's."""
     annotations = annotations_of(service)
+    if is_marked_internal(annotations):
+        return True
     return any(annotations.get(name, "").strip().lower() in values for name, values in _INTERNAL.items())

@@ -11,7 +11,8 @@ from dataclasses import dataclass, field, replace
 from operator import itemgetter
 from typing import Any
 
-from kajitori.api.meta import Object, ObjectKey, annotations_of
+from kajitori.api.meta import ObjectKey, annotations_of
+from kajitori.api.objects.exposure import is_marked_internal
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import EnvoyResources
 from kajitori.network.envoy.resources.routes import NOT_FOUND
@@ -22,7 +23,6 @@ from kajitori.network.gateway.virtual_hosts import MISDIRECTED
 
 Resource = dict[str, Any]
 
-_INTERNAL = "kajitori.io/internal"
 _EVERY = "*"
 _NAME = itemgetter("name")
 
@@ -79,7 +79,7 @@ def _let_in(found: Compiled, doors: Mapping[tuple[str, int], _SharedPort]) -> se
     """Returns the Gateways whose hosts are all served at the doors."""
     whole = set()
     for key, entrance in found.entrances.items():
-        if _is_internal(entrance.gateway):
+        if is_marked_internal(annotations_of(entrance.gateway)):
             continue
         outcomes = []
         for place in entrance.served():
@@ -88,11 +88,6 @@ def _let_in(found: Compiled, doors: Mapping[tuple[str, int], _SharedPort]) -> se
         if outcomes and all(outcomes):
             whole.add(key)
     return whole
-
-
-def _is_internal(gateway: Object) -> bool:
-    """Whether a Gateway is only for clients in the cluster. A mistyped value must not publish its routes."""
-    return annotations_of(gateway).get(_INTERNAL, "false") != "false"
 
 
 def _offered(found: Compiled, name: str) -> Iterator[tuple[str, Resource]]:

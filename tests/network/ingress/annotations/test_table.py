@@ -136,6 +136,8 @@ def test_the_authorizer_knows_every_object_that_is_read() -> None:
         {f"{PREFIX}auth-tls-secret": "shop/missing"},
         {f"{PREFIX}auth-tls-verify-client": "on"},
         {f"{PREFIX}proxy-ssl-verify": "on"},
+        {"kajitori.io/internal": "true"},
+        {"kajitori.io/internal": "ture"},
     ],
 )
 def test_an_access_control_that_cannot_be_enforced_closes_the_ingress(annotations: dict[str, str]) -> None:
@@ -159,6 +161,10 @@ def test_an_access_control_that_cannot_be_enforced_closes_the_ingress(annotation
 )
 def test_other_annotations_without_effect_leave_it_open(annotations: dict[str, str]) -> None:
     assert outcome(annotations) == (200, {"AnnotationIgnored"})
+
+
+def test_an_ingress_that_is_marked_as_not_internal_stays_open() -> None:
+    assert outcome({"kajitori.io/internal": "false"}) == (200, set())
 
 
 def test_an_access_control_on_the_service_closes_its_paths() -> None:
