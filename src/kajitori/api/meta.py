@@ -92,6 +92,18 @@ def controller_of(obj: Object) -> Object | None:
     return None
 
 
+def controller_uid_of(obj: Object) -> str | None:
+    """The UID of the object's controller; None without a controller."""
+    owner = controller_of(obj)
+    return owner.get("uid") if owner else None
+
+
+def controller_kind_of(obj: Object) -> str | None:
+    """The kind of the object's controller; None without a controller."""
+    owner = controller_of(obj)
+    return owner.get("kind") if owner else None
+
+
 def owner_reference(owner: Object, *, controller: bool = True) -> Object:
     """A reference by which `owner` owns another object, blocking the owner's foreground deletion."""
     return {

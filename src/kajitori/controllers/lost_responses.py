@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from weakref import WeakValueDictionary
 
 from kajitori.api.errors import StatusError
-from kajitori.api.meta import Object, controller_of, labels_of
+from kajitori.api.meta import Object, controller_uid_of, labels_of
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import from_label_set
 from kajitori.client.interface import Client, Disconnected
@@ -52,7 +52,7 @@ class LostResponses:
         """
         labels = set(labels_of(obj).items())
         # The creations of one owner share a search. Without an owner, those with equal labels do.
-        owner = (controller_of(obj) or {}).get("uid") or frozenset(labels)
+        owner = controller_uid_of(obj) or frozenset(labels)
         search = self._searches.setdefault((resource.qualified_name, namespace, owner), _Search(labels))
         # One list must find the objects of all these failures, so it selects only by the labels that they share.
         search.labels &= labels

@@ -3,7 +3,7 @@
 import re
 from dataclasses import replace
 
-from kajitori.api.meta import Object, annotations_of, controller_of, uid_of, without_managed_fields
+from kajitori.api.meta import Object, annotations_of, controller_uid_of, uid_of, without_managed_fields
 from kajitori.api.redaction import redacted
 from kajitori.api.selectors import from_label_selector, from_label_set
 from kajitori.api.well_known import ANNOTATION_REVISION
@@ -58,7 +58,7 @@ async def revisions(cluster: Cluster, params: Params) -> list[Object]:
     listed = await cluster.json(replace(target, plural=plural, name="").path(labelSelector=pod_selector(owner)))
     found = []
     for each in listed["items"] or ():
-        if (controller_of(each) or {}).get("uid") == uid_of(owner):
+        if controller_uid_of(each) == uid_of(owner):
             template = each.get("data", each)["spec"]["template"]
             number = each.get("revision") or annotations_of(each).get(ANNOTATION_REVISION, "")
             images = [container.get("image", "") for container in template["spec"]["containers"]]

@@ -10,7 +10,7 @@ from typing import Any
 
 from kajitori.api.errors import AlreadyExists, NotFound
 from kajitori.api.kinds.dynamic_resources import DEVICE_CLASS, RESOURCE_SLICE
-from kajitori.api.meta import Object, controller_of, name_of, owner_reference, uid_of
+from kajitori.api.meta import Object, controller_uid_of, name_of, owner_reference, uid_of
 from kajitori.api.objects.machines import SIMULATED
 from kajitori.api.validation.resource_slices import validate_resource_slice
 from kajitori.api.values.quantity import canonical
@@ -89,7 +89,7 @@ class SimulatedDevices:
                 await self._client.create(RESOURCE_SLICE, wanted)
             except AlreadyExists:
                 existing = await self._client.get(RESOURCE_SLICE, name_of(wanted))
-                if (controller_of(existing) or {}).get("uid") != uid_of(node):  # the node was replaced
+                if controller_uid_of(existing) != uid_of(node):  # the node was replaced
                     with suppress(NotFound):
                         await self._client.delete(RESOURCE_SLICE, name_of(wanted), uid=uid_of(existing))
                     await self._client.create(RESOURCE_SLICE, wanted)

@@ -9,7 +9,7 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import (
     Object,
     condition_is,
-    controller_of,
+    controller_uid_of,
     is_deleting,
     labels_of,
     name_of,
@@ -131,7 +131,7 @@ class Examination:
     async def _children(self, obj: Object, *, is_settled: bool, has_causes: bool) -> list[Explanation]:
         """Those that are not healthy. One pod stands for all in the same state, the largest group first."""
         groups: defaultdict[Hashable, list[Object]] = defaultdict(list)
-        is_part = (controller_of(obj) or {}).get("uid") in self._path
+        is_part = controller_uid_of(obj) in self._path
         related = await dependencies(obj, self._view, is_settled=is_settled, is_part=is_part)
         if has_causes:  # an object that works may keep failed parts, such as its earlier revisions
             related = [*related, *await parts_of(obj, self._view)]
@@ -160,7 +160,7 @@ class Examination:
 
     async def _symptoms(self, pod: Object) -> Hashable:
         view, status = self._view, status_of(pod)
-        owner = (controller_of(pod) or {}).get("uid") or uid_of(pod)
+        owner = controller_uid_of(pod) or uid_of(pod)
         conditions = [(each["type"], each.get("status"), each.get("reason")) for each in status.get("conditions") or ()]
         if is_healthy(pod) and not has_restarted(pod, view.now_s):
             return owner, is_deleting(pod), *conditions

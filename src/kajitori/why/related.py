@@ -9,6 +9,7 @@ from kajitori.api.meta import (
     Object,
     condition_is,
     controller_of,
+    controller_uid_of,
     is_deleting,
     labels_of,
     name_of,
@@ -80,8 +81,11 @@ async def parts_of(obj: Object, view: View) -> list[Object]:
     if view.is_scan or not namespace or not is_custom(group):
         return []
     kinds = [each for each in await view.kinds() if each.group == group and each.namespaced and "list" in each.verbs]
-    found = [each for resource in kinds for each in await view.some(resource, namespace)]
-    return [each for each in found if (controller_of(each) or {}).get("uid") == uid_of(obj)]
+    owned: list[Object] = []
+    for resource in kinds:
+        with suppress(Unreadable):
+            owned += await view.owned(resource, obj)
+    return [each for each in owned if controller_uid_of(each) == uid_of(obj)]
 
 
 async def can_do_without(obj: Object, view: View) -> bool:
@@ -192,11 +196,7 @@ async def fronts(obj: Object, view: View) -> list[Object]:
 
 async def failing_clients(namespace: str, services: Collection[str], view: View) -> list[Object]:
     """One pod of each workload of the namespace that fails on one of these Services."""
-    pods = {
-        (controller_of(e) or {}).get("uid") or uid_of(e): e
-        for e in await view.some(core.POD, namespace)
-        if is_active(e)
-    }
+    pods = {controller_uid_of(e) or uid_of(e): e for e in await view.some(core.POD, namespace) if is_active(e)}
     found = []
     for pod in sorted(pods.values(), key=is_healthy)[:_CLIENTS_MAX] if services else ():
         with suppress(Unreadable):

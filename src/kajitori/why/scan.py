@@ -5,7 +5,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 
 from kajitori.api.kinds import core, discovery, networking
-from kajitori.api.meta import Object, controller_of, name_of, uid_of
+from kajitori.api.meta import Object, controller_of, controller_uid_of, name_of, uid_of
 from kajitori.api.objects.pods import is_ready, is_terminal
 from kajitori.why.changes import add_changes
 from kajitori.why.examination import Examination
@@ -128,7 +128,7 @@ async def examine_all(view: View, namespace: str) -> list[Explanation]:
     objects = await _list_objects(view, namespace)
     await _read_logs(view, namespace)
     workloads = {uid_of(each) for each in objects if workload_kind(each)}
-    tops = (e for e in objects if (controller_of(e) or {}).get("uid") not in workloads or is_overdue(e, view.now_s))
+    tops = (e for e in objects if controller_uid_of(e) not in workloads or is_overdue(e, view.now_s))
     examination = Examination(view)
     return [await examination.explain(each) for each in tops if uid_of(each) and not _is_record(each)]
 
@@ -161,7 +161,7 @@ async def _list_objects(view: View, namespace: str) -> list[Object]:
 async def _read_logs(view: View, namespace: str) -> None:
     """Those of the first ready pod of each owner, which the checks would read one after the other."""
     ready = sorted(filter(is_ready, await view.some(core.POD, namespace)), key=name_of, reverse=True)
-    first = {(controller_of(each) or {}).get("uid") or uid_of(each): each for each in ready}
+    first = {controller_uid_of(each) or uid_of(each): each for each in ready}
     pods = [await mark_node_restarts(each, view) for each in first.values()]
     await read_each((each for pod in pods for each in containers(pod)), lambda each: log_of(each, view))
 

@@ -4,7 +4,16 @@ controllers and both kinds of node."""
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from kajitori.api.meta import Object, annotations_of, controller_of, key_of, name_of, status_of, uid_of
+from kajitori.api.meta import (
+    Object,
+    annotations_of,
+    controller_of,
+    controller_uid_of,
+    key_of,
+    name_of,
+    status_of,
+    uid_of,
+)
 
 FINALIZER = "resource.kubernetes.io/delete-protection"
 CONSUMERS_MAX = 256
@@ -57,7 +66,7 @@ def owned_claim(pod: Object, reference: ClaimReference, claim: Object | None) ->
         raise ClaimProblem(f'pod "{key_of(pod)}": ResourceClaim not created yet')
     if claim is None:
         raise ClaimProblem(f'resourceclaim.resource.k8s.io "{reference.name}" not found')
-    if reference.is_generated and (controller_of(claim) or {}).get("uid") != uid_of(pod):
+    if reference.is_generated and controller_uid_of(claim) != uid_of(pod):
         raise ClaimProblem(f"ResourceClaim {key_of(claim)} was not created for Pod {key_of(pod)} (Pod is not owner)")
     return claim
 

@@ -9,7 +9,7 @@ from kajitori.api.meta import (
     Object,
     ObjectKey,
     condition_is,
-    controller_of,
+    controller_uid_of,
     is_deleting,
     key_of,
     name_of,
@@ -168,7 +168,7 @@ class CronJobController(Controller):
         # The Job's own uid is filtered out too, so that a retry does not list it twice.
         active = [r for r in status.get("active") or () if r["uid"] not in stopped | {uid_of(job)}]
         # A Job that already had the name may have finished, or belong to another owner.
-        if not is_finished(job) and (controller_of(job) or {}).get("uid") == uid_of(cronjob):
+        if not is_finished(job) and controller_uid_of(job) == uid_of(cronjob):
             active.append(object_reference(job))
         status |= {"active": active, "lastScheduleTime": timestamp(scheduled_s)}
         await self.writes.update_status(CRON_JOB, cronjob, _trimmed(status))

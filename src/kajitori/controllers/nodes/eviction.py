@@ -5,7 +5,17 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from kajitori.api.kinds.core import NODE, POD
-from kajitori.api.meta import Object, ObjectKey, controller_of, is_deleting, key_of, name_of, status_of, uid_of
+from kajitori.api.meta import (
+    Object,
+    ObjectKey,
+    controller_of,
+    controller_uid_of,
+    is_deleting,
+    key_of,
+    name_of,
+    status_of,
+    uid_of,
+)
 from kajitori.api.objects.node_fit import taints_of, tolerates
 from kajitori.api.objects.pods import node_name
 from kajitori.api.times import timestamp
@@ -106,7 +116,7 @@ def _replaces(pod: Object, tainted: TaintedSince, evicted_s: float) -> bool:
 
 
 def _node_and_owner(pod: Object) -> tuple[str, str]:
-    return node_name(pod), (controller_of(pod) or {}).get("uid", "")
+    return node_name(pod), controller_uid_of(pod) or ""
 
 
 class TaintEvictionController(Controller):

@@ -15,7 +15,7 @@ from kajitori.api.meta import (
     ObjectKey,
     annotations_of,
     condition_is,
-    controller_of,
+    controller_uid_of,
     is_deleting,
     name_of,
     namespace_of,
@@ -146,7 +146,7 @@ class AttachDetachController(Controller):
         claim = self.claims.get(ObjectKey(reference.get("namespace") or "", reference.get("name") or ""))
         if claim is None or uid_of(claim) != reference.get("uid") or claim["spec"].get("volumeName") != name_of(volume):
             return
-        owner = (controller_of(claim) or {}).get("uid")
+        owner = controller_uid_of(claim)
         for pod in self.pods.by_index(BY_CLAIM, f"{namespace_of(claim)}/{name_of(claim)}"):
             node = self.nodes.get(ObjectKey("", pod["spec"]["nodeName"]))
             entries = (entry for entry, name in claims_of(pod) if name == name_of(claim))

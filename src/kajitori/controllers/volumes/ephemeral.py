@@ -9,6 +9,7 @@ from kajitori.api.meta import (
     Object,
     ObjectKey,
     controller_of,
+    controller_uid_of,
     is_deleting,
     key_of,
     name_of,
@@ -73,7 +74,7 @@ class EphemeralVolumeController(Controller):
             present = self.claims.get(key_of(wanted))
             if present is None:
                 await self.writes.create(PERSISTENT_VOLUME_CLAIM, wanted)
-            elif (controller_of(present) or {}).get("uid") != uid_of(pod):
+            elif controller_uid_of(present) != uid_of(pod):
                 message = f"PVC {key_of(present)} was not created for pod {key} (pod is not owner)"
                 self.events.event(pod, "Warning", "FailedBinding", message)
                 # Raising retries with backoff, until the other claim is gone.

@@ -1,7 +1,15 @@
 """Finds the PersistentVolume behind a claim, and checks that the pod may use it."""
 
 from kajitori.api.kinds.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
-from kajitori.api.meta import Object, annotations_of, controller_of, is_deleting, namespace_of, status_of, uid_of
+from kajitori.api.meta import (
+    Object,
+    annotations_of,
+    controller_uid_of,
+    is_deleting,
+    namespace_of,
+    status_of,
+    uid_of,
+)
 from kajitori.api.objects.node_fit import matches_terms
 from kajitori.api.objects.pod_claims import claim_name
 from kajitori.api.well_known import FINALIZER_PVC_PROTECTION
@@ -32,7 +40,7 @@ async def persistent_volume(pod: Object, volume: Object, source: ObjectSource) -
     claim = await source.get(uid_of(pod), PERSISTENT_VOLUME_CLAIM, namespace, name)
     if claim is None:
         raise MissingPart(f'persistentvolumeclaim "{name}" not found')
-    if "ephemeral" in volume and (controller_of(claim) or {}).get("uid") != uid_of(pod):
+    if "ephemeral" in volume and controller_uid_of(claim) != uid_of(pod):
         of_pod = f"{namespace}/{pod['metadata']['name']}"
         raise MissingPart(f"PVC {namespace}/{name} was not created for pod {of_pod} (pod is not owner)")
     if is_deleting(claim) and FINALIZER_PVC_PROTECTION not in (claim["metadata"].get("finalizers") or ()):

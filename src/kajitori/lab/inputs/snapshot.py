@@ -13,6 +13,7 @@ from kajitori.api.kinds import core, storage
 from kajitori.api.meta import (
     Object,
     condition_is,
+    controller_kind_of,
     controller_of,
     is_deleting,
     labels_of,
@@ -153,7 +154,7 @@ class Snapshot:
                 workload.need_namespace(namespace_of(obj))
         workload.arrivals.append(Arrival(0.0, partial(list, others)))
         for pod in self._pods:
-            pinned = (controller_of(pod) or {}).get("kind") in _PINNED_BY
+            pinned = controller_kind_of(pod) in _PINNED_BY
             spec = pod["spec"] | {"automountServiceAccountToken": False}
             preempts = spec.pop("preemptionPolicy", "") != "Never"
             if (priority := spec.pop("priority", 0)) or not preempts:

@@ -1,7 +1,17 @@
 """A cordoned node cannot be drained, or a PodDisruptionBudget would block any drain."""
 
 from kajitori.api.kinds import core, policy
-from kajitori.api.meta import Object, controller_of, key_of, labels_of, name_of, namespace_of, status_of, uid_of
+from kajitori.api.meta import (
+    Object,
+    controller_kind_of,
+    controller_of,
+    key_of,
+    labels_of,
+    name_of,
+    namespace_of,
+    status_of,
+    uid_of,
+)
 from kajitori.api.objects.pods import is_active
 from kajitori.api.selectors import from_label_selector
 from kajitori.why.check import Finding, Findings, Text, check
@@ -63,7 +73,7 @@ async def find(obj: Object, view: View) -> Findings:
     pods = [
         e
         for e in await view.pods_on(name_of(obj))
-        if is_active(e) and (controller_of(e) or {}).get("kind") not in ("DaemonSet", "Node")
+        if is_active(e) and controller_kind_of(e) not in ("DaemonSet", "Node")
     ]
     blocked: dict[str, tuple[Object, list[Object]]] = {}
     for pod in pods:

@@ -3,7 +3,7 @@
 import json
 
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, condition_is, controller_of, status_of
+from kajitori.api.meta import Object, condition_is, controller_kind_of, status_of
 from kajitori.api.objects.pods import is_sidecar
 from kajitori.why.check import Finding, Findings, Rank, Text, check
 from kajitori.why.explanation import Evidence
@@ -65,7 +65,7 @@ async def find(pod: Object, view: View) -> Findings:
                 state=state_since(each.started_at, view.now_s),
                 is_symptom=True,
             )
-        elif finished and not is_sidecar(each.spec) and (controller_of(pod) or {}).get("kind") == "Job":
+        elif finished and not is_sidecar(each.spec) and controller_kind_of(pod) == "Job":
             state = state_since(finished[0].state["terminated"].get("finishedAt"), view.now_s)
             yield Finding("sidecar", {"container": each.name, "finished": finished[0].name}, state=state)
         elif len(every) == 1 and (ports := await _find_served_ports(each, view)):
@@ -83,7 +83,7 @@ async def find(pod: Object, view: View) -> Findings:
 
 async def _find_served_ports(container: Container, view: View) -> list[int]:
     """Those of a Job's container that has run for a while. A scan leaves it out, because it may only serve metrics."""
-    is_of_job = (controller_of(container.pod) or {}).get("kind") == "Job"
+    is_of_job = controller_kind_of(container.pod) == "Job"
     if view.is_scan or not is_of_job or state_since(container.started_at, view.now_s) != "broken":
         return []
     sockets = await sockets_of(container.pod, view)

@@ -3,7 +3,7 @@
 import re
 
 from kajitori.api.kinds import core, discovery
-from kajitori.api.meta import Object, controller_of, name_of, namespace_of
+from kajitori.api.meta import Object, controller_kind_of, controller_uid_of, name_of, namespace_of
 from kajitori.api.objects.pods import node_name
 from kajitori.api.values.images import parse_image
 from kajitori.api.well_known import LABEL_SERVICE_NAME
@@ -71,7 +71,7 @@ async def find(service: Object, view: View) -> Findings:
             yield Finding("port_name", about, is_latent=may_be_unused(service))
     if view.is_scan or not (pods := [each for each in await pods_of(service, view) if is_healthy(each)]):
         return  # the other cases may be intended
-    owned = list({(controller_of(each) or {}).get("uid") or name_of(each): each for each in pods}.values())
+    owned = list({controller_uid_of(each) or name_of(each): each for each in pods}.values())
     images = {Ref.of((await view.owners(each))[-1]): _program(each) for each in owned[:_WORKLOADS_MAX]}
     if len(set(images.values())) > 1 and spec.get("clusterIP") != "None":
         workloads = listed(f"{ref.kind} {ref.name} ({image})" for ref, image in images.items())
@@ -93,7 +93,7 @@ async def _check_databases(pods: list[Object], view: View) -> Finding | None:
     if replicas and len(replicas) < len(servers):
         return Finding("replica", {"replica": name_of(replicas[0].pod)}, state="unknown")
     # The members of a StatefulSet may have their roles from a script or an operator.
-    if not replicas and all((controller_of(each) or {}).get("kind") == "ReplicaSet" for each in pods):
+    if not replicas and all(controller_kind_of(each) == "ReplicaSet" for each in pods):
         return Finding("independent", {"count": len(pods), "product": product_of(servers[0])}, state="unknown")
     return None
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, controller_of, status_of
+from kajitori.api.meta import Object, controller_uid_of, status_of
 from kajitori.api.objects.pods import containers_of
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Evidence, Ref
@@ -66,7 +66,7 @@ _LEADS = "port {port} leads to port {target}"
 )
 async def find(service: Object, view: View) -> Findings:
     # The first pod of each owner, which other checks read too.
-    pods = {(controller_of(e) or {}).get("uid"): e for e in reversed(await pods_of(service, view)) if is_healthy(e)}
+    pods = {controller_uid_of(e): e for e in reversed(await pods_of(service, view)) if is_healthy(e)}
     tops = {Ref.of((await view.owners(pod))[-1]): pod for pod in list(pods.values())[:5]}
     ports = service["spec"].get("ports") or []
     for workload in tops if ports else ():

@@ -4,7 +4,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from kajitori.api.kinds import apps, batch, core
-from kajitori.api.meta import Object, controller_of, key_of, labels_of, namespace_of
+from kajitori.api.meta import Object, controller_kind_of, controller_of, key_of, labels_of, namespace_of
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref, State
 from kajitori.why.facts.names import is_respelled_label, listed, pairs
@@ -50,7 +50,7 @@ async def find(service: Object, view: View) -> Findings:
     workloads = [each for kind in _SERVERS for each in await view.some(kind, namespace_of(service))]
     # A custom workload, such as a Rollout, shows in its ReplicaSets.
     sets = await view.some(apps.REPLICA_SET, namespace_of(service))
-    workloads += [each for each in sets if (controller_of(each) or {}).get("kind") != "Deployment"]
+    workloads += [each for each in sets if controller_kind_of(each) != "Deployment"]
     if own := [each for each in workloads if selector.items() <= labels_of(template_of(each)).items()]:
         found = _explain_absence(max(own, key=lambda each: each["spec"].get("replicas", 1)), view)
     else:

@@ -1,7 +1,7 @@
 """A Service has ready pods, but a NetworkPolicy or its internalTrafficPolicy keeps clients from them."""
 
 from kajitori.api.kinds import core, networking
-from kajitori.api.meta import Object, condition_of, controller_of, name_of, namespace_of, status_of
+from kajitori.api.meta import Object, condition_of, controller_kind_of, name_of, namespace_of, status_of
 from kajitori.api.objects.pods import containers_of, node_name
 from kajitori.network.policy.documents import Direction
 from kajitori.why.check import Finding, Findings, Text, check
@@ -48,7 +48,7 @@ async def find(service: Object, view: View) -> Findings:
             state=state_since(max(since, service["metadata"]["creationTimestamp"]), view.now_s),
             is_symptom=True,
         )
-    is_everywhere = (controller_of(pods[0]) or {}).get("kind") == "DaemonSet"
+    is_everywhere = controller_kind_of(pods[0]) == "DaemonSet"
     is_local = service["spec"].get("internalTrafficPolicy") == "Local" and not is_everywhere
     if is_local and (
         nodes := sorted({name_of(each) for each in await view.all(core.NODE)} - set(map(node_name, pods)))

@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 from kajitori.api.kinds.coordination import LEASE
 from kajitori.api.kinds.core import EVENT
-from kajitori.api.meta import Object, controller_of, labels_of
+from kajitori.api.meta import Object, controller_kind_of, labels_of
 from kajitori.api.well_known import LABEL_ENDPOINTS_MANAGED_BY
 from kajitori.apiserver.server import ApiServer
 from kajitori.apiserver.store.documents import ROOT, prefix_of
@@ -101,7 +101,7 @@ def list_objects(server: ApiServer) -> list[Object]:
 
 def _is_derived(obj: Object) -> bool:
     """Whether the object only has the addresses of a Service's pods, or the history of a Deployment."""
-    match obj["kind"], (controller_of(obj) or {}).get("kind"):
+    match obj["kind"], controller_kind_of(obj):
         case "ReplicaSet", "Deployment":
             return not obj["spec"].get("replicas")
         case "EndpointSlice", "Service":

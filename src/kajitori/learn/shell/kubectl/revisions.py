@@ -3,7 +3,7 @@
 from typing import NamedTuple
 
 from kajitori.api.columns import cells
-from kajitori.api.meta import Object, annotations_of, controller_of, uid_of
+from kajitori.api.meta import Object, annotations_of, controller_uid_of, uid_of
 from kajitori.api.well_known import ANNOTATION_REVISION, LABEL_POD_TEMPLATE_HASH
 from kajitori.learn.shell.kubectl.command import Kubectl, Target
 
@@ -20,7 +20,7 @@ async def owned(k: Kubectl, owner: Target, collection: str) -> list[Object]:
     found = await k.items(
         collection, labelSelector=cells.selector(owner.obj["spec"]["selector"]).removeprefix("<none>")
     )
-    return [each for each in found if (controller_of(each) or {}).get("uid") == uid_of(owner.obj)]
+    return [each for each in found if controller_uid_of(each) == uid_of(owner.obj)]
 
 
 async def revisions_of(k: Kubectl, target: Target) -> dict[int, Revision]:
