@@ -1,4 +1,4 @@
-"""A few short simulated days with faults; `./run faults` runs longer ones."""
+"""A few short simulated days with faults; `./run chaos` runs longer ones."""
 
 import os
 import subprocess

@@ -28,7 +28,7 @@ PARTS = {"loops": live, "node": live_on_node, "csi": run_csi}
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="./run faults")
+    parser = argparse.ArgumentParser(prog="./run chaos")
     parser.add_argument(
         "--part", choices=(*PARTS, "store", "processes"), default="loops", help="the part to test (default: loops)"
     )
@@ -61,7 +61,7 @@ def main() -> int:
         if options.verbose:
             print(*report.log, sep="\n")
     if bad:
-        again = f"./run faults --part {options.part} --verbose --seed N"
+        again = f"./run chaos --part {options.part} --verbose --seed N"
         print(f"{bad} of {options.days} days had faults; repeat one with: {again}")
     return 1 if bad else 0
 

@@ -1,6 +1,6 @@
 """Clusters for tests: how long a test waits for one, and how much memory each takes.
 
-    ./run bench scratch [--clusters 1000] [--upstream FOLDER]
+    ./run bench test-clusters [--clusters 1000] [--upstream FOLDER]
 
 FOLDER is what KUBEBUILDER_ASSETS names: the start of upstream's etcd and kube-apiserver is measured in the same run.
 """

@@ -1,6 +1,6 @@
 """Queries per second that a DNS server serves for Services, and the 99th percentile latency at a steady rate.
 
-    ./run bench names [--coredns PROGRAM] [--unbound PROGRAM] [--dnsperf PROGRAM]
+    ./run bench dns [--coredns PROGRAM] [--unbound PROGRAM] [--dnsperf PROGRAM]
 
 Needs Debian's package dnsperf. Each DNS server runs by itself on a port of the loopback. Ours and CoreDNS watch the
 same API server; unbound gets the same names as a file.
