@@ -124,7 +124,7 @@ def test_the_index_links_to_every_page():
     assert set(docs.glob("*/*.md")) - set(docs.glob("ja/*")) - linked == set()
 
 
-@pytest.mark.parametrize("figure", ["299", "1.5", "0.21", "6.3"])
+@pytest.mark.parametrize("figure", ["313", "0.97", "0.20", "7.4"])
 def test_the_readmes_quote_the_benchmarks(figure):
     for page in ("README.md", "README.ja.md", "docs/reference/performance.md"):
         assert figure in re.findall(r"([\d.]+)(?: MB| s\b|秒)", (ROOT / page).read_text()), page
