@@ -1,5 +1,7 @@
 """When the node is under pressure, how long that lasts, and which pods are evicted."""
 
+from unittest.mock import AsyncMock
+
 import pytest
 
 from kajitori.api.kinds.core import EVENT, NODE
@@ -139,7 +141,7 @@ def image(name, digests=("r/x@sha256:1",)):
 async def test_images_are_deleted_until_the_disk_is_below_the_threshold():
     clock, used = VirtualClock(), {"old", "older", "busy"}
     store = Store(*map(image, ("old", "busy", "older")), image("loaded", ()))
-    collector = ImageCollector(store, clock, ImageLimits(85, 80, 120.0), lambda: used)
+    collector = ImageCollector(store, clock, ImageLimits(85, 80, 120.0), AsyncMock(return_value=used))
     await collector.collect(10, 100)
     used.discard("older")
     await clock.advance(300)
@@ -160,7 +162,7 @@ async def test_images_are_deleted_until_the_disk_is_below_the_threshold():
 
 async def test_images_unused_beyond_the_maximum_age_are_deleted():
     clock, store = VirtualClock(), Store(image("unused"))
-    collector = ImageCollector(store, clock, ImageLimits(max_age_s=3600.0), lambda: ())
+    collector = ImageCollector(store, clock, ImageLimits(max_age_s=3600.0), AsyncMock(return_value=()))
     assert await collector.collect(0, 100) == ["unused"]
     await clock.advance(3599)
     assert await collector.collect(0, 100) == ["unused"]

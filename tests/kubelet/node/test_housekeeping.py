@@ -205,7 +205,7 @@ async def test_images_go_first_only_for_disk_space_and_only_a_soft_threshold_has
     document["spec"]["volumes"].append({"name": "i", "image": {"reference": "data:1"}})
     worker = Mock(state=PodState(document))
     keeper = Housekeeping(config, FakeRuntime(clock), clock, lambda: [worker])
-    assert keeper._images_in_use() == {"docker.io/library/data:1"}
+    assert await keeper._images_in_use() == {"docker.io/library/data:1"}
     keeper._images, keeper.headroom = AsyncMock(), lambda: {Signal(signal): Availability(MIB, 8 * GIB)}
     keeper._images.remove_unused.return_value = set()
     await keeper._relieve()

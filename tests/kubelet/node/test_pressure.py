@@ -182,4 +182,5 @@ async def test_an_eviction_that_stalls_on_a_full_disk_gets_reserved_space(node, 
 async def test_an_image_in_use_is_kept_although_time_passes_between_two_readings_of_the_clock():
     images = [ImageRecord(id=name, tags=(), digests=(f"a@{name}",), size_bytes=1) for name in ("used", "unused")]
     runtime, clock = AsyncMock(images=AsyncMock(return_value=images)), Mock(monotonic=count().__next__)
-    assert await ImageCollector(runtime, clock, ImageLimits(), lambda: {"used"}).remove_unused() == {"unused"}
+    collector = ImageCollector(runtime, clock, ImageLimits(), AsyncMock(return_value={"used"}))
+    assert await collector.remove_unused() == {"unused"}

@@ -4,7 +4,7 @@ Only images from a registry are removed: one that was loaded by hand could not b
 """
 
 import logging
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from dataclasses import dataclass
 
 from kajitori.kit.clock import Clock
@@ -36,7 +36,7 @@ class _Age:
 
 class ImageCollector:
     def __init__(
-        self, runtime: Runtime, clock: Clock, limits: ImageLimits, in_use: Callable[[], Collection[str]]
+        self, runtime: Runtime, clock: Clock, limits: ImageLimits, in_use: Callable[[], Awaitable[Collection[str]]]
     ) -> None:
         """`in_use` returns ids, digests and names of the images that pods use."""
         self._runtime = runtime
@@ -45,6 +45,14 @@ class ImageCollector:
         self._in_use = in_use
         self._ages: dict[str, _Age] = {}
         self._began_s: float | None = None
+
+    async def note_existing(self) -> None:
+        """Record the images that exist at the agent's start; later calls do nothing. Raises RuntimeFailure.
+
+        Without this call, an image that is pulled before the first collection would count as old.
+        """
+        if self._began_s is None:
+            await self._noted()
 
     async def collect(self, disk_used: int, disk_capacity: int) -> Sequence[str]:
         """Enforce the limits. Returns the ids of the images that are left. Raises RuntimeFailure."""
@@ -65,7 +73,11 @@ class ImageCollector:
         return await self._remove(self._unused(await self._noted()), None, "the disk is full and the image is unused")
 
     async def _noted(self) -> Sequence[ImageRecord]:
-        images, used, now_s = await self._runtime.images(), self._in_use(), self._clock.monotonic()
+        """List the images, and update the age and the use of each."""
+        # In the other order, an image that a new pod pulls between the two calls would seem unused.
+        images = await self._runtime.images()
+        used = await self._in_use()
+        now_s = self._clock.monotonic()
         # Images that exist when the agent starts are not new, but the time of their last use is unknown.
         seen_s = NEVER if self._began_s is None else now_s
         self._began_s = now_s if self._began_s is None else self._began_s

@@ -94,6 +94,11 @@ def repository_of(name: str) -> str:
     return parsed.repository if parsed else name
 
 
+def lookup_name(name: str) -> str:
+    """The full name as the runtime lists it: one with a digest loses its tag."""
+    return f"{repository_of(name)}@{name.partition('@')[2]}" if "@" in name else name
+
+
 class Images:
     """The images of a node. The back-off is kept for each image and pod."""
 
@@ -175,9 +180,7 @@ class Images:
             return await self._runtime.image(name) or await self._copy_now(name, from_any=from_any)
 
     async def _copy_now(self, name: str, *, from_any: bool) -> ImageRecord | None:
-        # The runtime looks up a name with a digest without its tag.
-        pinned = f"{repository_of(name)}@{name.partition('@')[2]}" if "@" in name else name
-        if self._copy is None or not await self._copy(pinned, from_any):
+        if self._copy is None or not await self._copy(lookup_name(name), from_any):
             return None
         until_s = self._clock.monotonic() + _SEEN_S
         while (record := await self._runtime.image(name)) is None and self._clock.monotonic() < until_s:

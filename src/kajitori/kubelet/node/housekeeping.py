@@ -9,14 +9,14 @@ import logging
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 
-from kajitori.api.meta import name_of, namespace_of
-from kajitori.api.objects.pods import GUARANTEED, is_critical, is_terminal
+from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.api.objects.pods import GUARANTEED, containers_of, is_critical, is_terminal
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.cgroups.limits import class_cgroup
 from kajitori.kubelet.cgroups.usage import CgroupFiles
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.images.garbage_collection import ImageCollector, ImageLimits
-from kajitori.kubelet.images.puller import normalise
+from kajitori.kubelet.images.puller import lookup_name, normalise
 from kajitori.kubelet.metrics import AgentMetrics
 from kajitori.kubelet.node.disk_limits import disk_directories, excess, is_limited, sizes
 from kajitori.kubelet.node.disk_reserve import DiskReserve
@@ -54,6 +54,20 @@ SETTLE_S = 3.0
 
 ReportNode = Callable[[str, str, str], None]
 """Type, reason and message of an event about the node."""
+
+
+def _images_named_by(pod: Object) -> Iterator[str]:
+    """The full names of the images of a pod's volumes and containers; none once the pod has finished.
+
+    The name protects an image from the pull until its container exists.
+    """
+    if is_terminal(pod):
+        return
+    of_containers = [container.get("image") for container in containers_of(pod["spec"])]
+    of_volumes = [(volume.get("image") or {}).get("reference") for volume in pod["spec"].get("volumes") or ()]
+    for name in filter(None, of_containers + of_volumes):
+        with suppress(ValueError):  # the API accepts any text, and no image has such a name
+            yield lookup_name(normalise(name))
 
 
 class Housekeeping:
@@ -159,18 +173,20 @@ class Housekeeping:
 
     # --- images
 
-    def _images_in_use(self) -> set[str]:
-        """The images of containers, which the runtime names by id or digest, and those of volumes."""
-        found = set()
-        for worker in self._workers():
-            found |= {record.image_ref for runs in worker.state.containers.values() for record in runs}
-            for volume in worker.state.spec.get("volumes") or ():
-                if reference := (volume.get("image") or {}).get("reference"):
-                    with suppress(ValueError):  # the API accepts any text, and no image has such a name
-                        found.add(normalise(reference))
+    async def _images_in_use(self) -> set[str]:
+        """The ids, digests and names of the images that containers use, or that pods still need."""
+        found: set[str] = set()
+        pods = {worker.state.uid: worker.state for worker in self._workers()}
+        for state in pods.values():
+            found.update(record.image_ref for runs in state.containers.values() for record in runs)
+            found.update(_images_named_by(state.pod))
+        # An agent that starts without the API server knows no pod, although their containers run.
+        for uid in {sandbox.uid for sandbox in await self._runtime.sandboxes()} - pods.keys():
+            found.update(record.image_ref for record in await self._runtime.containers(uid))
         return found
 
     async def _collect_images(self) -> None:
+        await self._images.note_existing()
         if self._clock.monotonic() - self._images_at_s < IMAGES_EVERY_S:
             return
         self._images_at_s = self._clock.monotonic()

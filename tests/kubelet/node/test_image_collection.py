@@ -1,0 +1,76 @@
+"""On a full disk, a node removes the images that nobody needs, and no others."""
+
+import pytest
+
+from kajitori.api.kinds.core import POD
+from kajitori.apiserver.extension import ADMIN
+from kajitori.apiserver.local_client import ServerWire
+from kajitori.client.verbs import WireClient
+from kajitori.kubelet.images.puller import repository_of
+from kajitori.kubelet.node.eviction import Availability, Signal
+from kajitori.kubelet.node.housekeeping import IMAGES_EVERY_S, Housekeeping
+from kajitori.kubelet.runtime.interface import ImageRecord
+from kajitori.testing.node import pod_object
+from tests.support.kubelet.scenarios import container, restart
+from tools.harness.silent_wire import SilentWire
+
+GIB = 1024**3
+DIGEST = "sha256:" + "a" * 64
+APP, OTHER, UNUSED = (f"docker.io/library/{name}:1" for name in ("app", "other", "unused"))
+ROUND_S = IMAGES_EVERY_S + 15
+
+
+@pytest.fixture
+def images(node, monkeypatch):
+    """The names of the images on a disk that is 90 % full. All came from a registry, and containers run APP."""
+
+    def record(name):
+        digests = (f"{repository_of(name)}@{DIGEST}", *(["sha256:1"] if name == APP else []))
+        return ImageRecord(id=name, tags=(name,), digests=digests, size_bytes=1)
+
+    async def listed():
+        return [record(name) for name in node.runtime.present]
+
+    node.runtime.images = listed
+    node.runtime.present = {APP, OTHER, UNUSED}
+    monkeypatch.setattr(Housekeeping, "headroom", lambda _: {Signal.IMAGE_DISK: Availability(10 * GIB, 100 * GIB)})
+    return node.runtime.present
+
+
+@pytest.mark.parametrize("name", ["other:1", f"other@{DIGEST}", f"other:2@{DIGEST}"])
+async def test_the_image_of_a_container_that_is_not_created_yet_is_kept(node, images, name):
+    await node.create(pod_object(initContainers=[container("first")], containers=[container(image=name)]))
+    await node.advance(2 * ROUND_S)
+    assert [each.name for each in node.runtime.found.values()] == ["first"]
+    assert images == {APP, OTHER}
+
+
+async def test_the_image_of_a_container_that_will_never_be_created_is_removed(node, images):
+    node.runtime.ends_at_once["first"] = 1
+    spec = {"initContainers": [container("first")], "containers": [container(image="other:1")]}
+    await node.create(pod_object(**spec, restartPolicy="Never"))
+    await node.advance(2 * ROUND_S)
+    assert images == {APP}
+
+
+async def test_only_the_images_from_before_the_start_are_old_at_the_first_collection(node, images):
+    images.discard(OTHER)
+    await restart(node)
+    await node.advance(IMAGES_EVERY_S - 30)
+    await node.create(pod_object(containers=[container(image="other:1")], terminationGracePeriodSeconds=1))
+    await node.client.delete(POD, "web", "default")
+    await node.advance(45)
+    assert images == {OTHER}
+    await node.advance(ROUND_S)
+    assert images == set()
+
+
+async def test_the_images_of_containers_are_kept_by_an_agent_that_starts_without_the_api_server(node, images):
+    await node.create(pod_object())
+    wire = SilentWire(ServerWire(node.plane.server, ADMIN, "kubelet"))
+    node.agents_client = WireClient(wire)
+    with wire.silence():
+        await restart(node)
+        await node.advance(2 * ROUND_S)
+        assert not node.kubelet.workers
+    assert images == {APP}
