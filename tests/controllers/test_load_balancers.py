@@ -209,6 +209,19 @@ async def test_requested_ip_is_honored_or_reported(
         assert [event in each for each in loops.api.events()] == ([True] if event else [])
 
 
+@pytest.mark.parametrize("spec", [{"type": "ClusterIP"}, {"type": "NodePort"}, {"loadBalancerClass": "a.test/b"}])
+async def test_an_internal_mark_without_effect_is_reported_once(loops: Any, spec: dict[str, str]) -> None:
+    async with loops.started([LoadBalancerController]):
+        put_service(loops, "bystander", **spec)
+        put_service(loops, "web", **spec)
+        for note in ("first", "second"):
+            annotations = {"kajitori.io/internal": "true", "note": note}
+            loops.api.edit(SERVICE, "web", lambda service, new=annotations: service["metadata"].update(annotations=new))
+            await loops.settle()
+        (event,) = loops.api.events()
+        assert "FieldsIgnored" in event
+
+
 def test_every_field_of_a_service_has_a_class_in_the_manual() -> None:
     messages = read_table("field_numbers")
     assert {name for name in FIELDS if "/" not in name} == set(messages["io.k8s.api.core.v1.ServiceSpec"])

@@ -25,10 +25,16 @@ from kajitori.api.meta import (
     set_condition,
     status_of,
 )
+from kajitori.api.objects.exposure import is_marked_internal
 from kajitori.api.objects.machines import SERVES_INGRESS, STREAM_PORTS, internal_ips, machine_addresses
 from kajitori.api.services import LOAD_BALANCER_CONDITION, load_balancer_addresses
 from kajitori.api.times import timestamp
-from kajitori.api.well_known import LABEL_EXCLUDE_BALANCERS, LABEL_ROLE_CONTROL_PLANE, LABEL_SERVICE_NAME
+from kajitori.api.well_known import (
+    ANNOTATION_INTERNAL,
+    LABEL_EXCLUDE_BALANCERS,
+    LABEL_ROLE_CONTROL_PLANE,
+    LABEL_SERVICE_NAME,
+)
 from kajitori.configuration.support import Support
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped, own
@@ -52,6 +58,7 @@ _TAKEN_OVER = {
     "reason": "TakenOver",
     "message": "another controller removed the addresses; to get them back, create the Service again",
 }
+_NOT_INTERNAL = f"{ANNOTATION_INTERNAL} is ignored: it needs the type LoadBalancer and no loadBalancerClass"
 _NAMED_MAX = 8
 """Addresses or annotations in one event."""
 
@@ -210,6 +217,8 @@ class LoadBalancerController(Controller):
         if service is None:
             return None
         if not is_ours(service):
+            if is_marked_internal(annotations_of(service)) and not is_deleting(service):
+                self._report_ignored(service, _NOT_INTERNAL, reported)
             if condition_of(service, SERVED):  # it was ours, so remove the addresses and the condition
                 await self._write(service, {}, None)
             return None
@@ -227,9 +236,7 @@ class LoadBalancerController(Controller):
             await self._write(service, {}, waiting)
             return _POOL_CHECK_S
         if message := "; ".join(self._ignored(service)):
-            self._reported[key] = message
-            if message != reported:
-                self.events.event(service, "Warning", "FieldsIgnored", message)
+            self._report_ignored(service, message, reported)
         addresses, problems = self._places(service)
         if addresses:
             condition = {"type": SERVED, "status": "True", "reason": reason, "message": _listed(addresses)}
@@ -242,6 +249,12 @@ class LoadBalancerController(Controller):
         ingress = [{"ip": address, "ipMode": "VIP"} for address in addresses]
         await self._write(service, {"ingress": ingress} if ingress else {}, condition)
         return None
+
+    def _report_ignored(self, service: Object, message: str, reported: str) -> None:
+        """Record the event FieldsIgnored, unless the message is the one that was `reported` last."""
+        self._reported[key_of(service)] = message
+        if message != reported:
+            self.events.event(service, "Warning", "FieldsIgnored", message)
 
     def _find_other_balancer(self) -> str:
         """Return the API group of another load balancer, such as MetalLB, that has address pools; "" if none has."""

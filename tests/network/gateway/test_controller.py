@@ -158,6 +158,20 @@ async def test_a_gateway_that_becomes_internal_leaves_the_machines_ports(
         assert [address["value"] for address in made["status"]["addresses"]] == ["10.89.0.254"]
 
 
+async def test_a_route_that_becomes_internal_gets_a_warning(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    marked = {"metadata": {"annotations": {"kajitori.io/internal": "true"}}}
+    async with running_controller(tmp_path, monkeypatch) as (plane, _link):
+        await make(plane, kinds.GATEWAY, gateway(HTTP))
+        for name in ("web", "bystander"):
+            await make(plane, kinds.HTTP_ROUTE, route(name, hostnames=[f"{name}.test"]))
+        await plane.client.patch(kinds.GATEWAY, "gate", marked, "default")
+        await plane.client.patch(kinds.HTTP_ROUTE, "web", marked, "default")
+        await plane.virtual.advance(60)
+        (event,) = (await plane.client.list(EVENT, "default")).items
+        assert (event["involvedObject"]["name"], event["type"]) == ("web", "Warning")
+        assert event["message"].startswith("kajitori.io/internal is ignored: set it on the Gateway")
+
+
 async def test_route_that_envoy_rejects_is_excluded_and_reported(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -1,7 +1,7 @@
-"""Events for the fields of the Gateway API that have no effect here.
+"""Events for the fields and annotations of the Gateway API that have no effect here.
 
-These are a few of the standard channel, and all those that only other CRDs have, such as the experimental channel's
-`retry` and `sessionPersistence`.
+The fields are a few of the standard channel, and all those that only other CRDs have, such as the experimental
+channel's `retry` and `sessionPersistence`.
 """
 
 from collections.abc import Iterator
@@ -9,7 +9,9 @@ from typing import Any
 
 from kajitori.api.gateway import kinds
 from kajitori.api.gateway.definitions import SHAPES
-from kajitori.api.meta import Object, ObjectKey, key_of
+from kajitori.api.meta import Object, ObjectKey, annotations_of, key_of
+from kajitori.api.objects.exposure import is_marked_internal
+from kajitori.api.well_known import ANNOTATION_INTERNAL
 from kajitori.network.envoy.resources.notices import Notice
 from kajitori.network.gateway.compiler import Compiled
 from kajitori.network.gateway.model import GatewayObjects
@@ -26,7 +28,7 @@ _SPECS = {resource.kind: shape["properties"]["spec"] for resource, shape in SHAP
 
 
 class IgnoredFields:
-    """Each generation of an object is examined once."""
+    """Finds what is ignored in the served objects. The fields of each generation are examined once."""
 
     def __init__(self) -> None:
         self._known: dict[tuple[str, ObjectKey], tuple[object, list[Notice]]] = {}
@@ -43,7 +45,16 @@ class IgnoredFields:
                     [Notice(key, FIELD_IGNORED, f"{at} is ignored: {why}", kind) for at, why in found.items()],
                 )
             self._known[kind, key] = known
-        return [notice for _, notices in self._known.values() for notice in notices]
+        of_fields = [notice for _, notices in self._known.values() for notice in notices]
+        return [*of_fields, *_misplaced_annotations(world, compiled)]
+
+
+def _misplaced_annotations(world: GatewayObjects, compiled: Compiled) -> Iterator[Notice]:
+    """Notices for objects other than Gateways that are marked as internal. An annotation starts no new generation."""
+    message = f"{ANNOTATION_INTERNAL} is ignored: set it on the Gateway to keep external clients out"
+    for kind, document in _served(world, compiled):
+        if kind != kinds.GATEWAY.kind and is_marked_internal(annotations_of(document)):
+            yield Notice(key_of(document), FIELD_IGNORED, message, kind)
 
 
 def _served(world: GatewayObjects, compiled: Compiled) -> Iterator[tuple[str, Object]]:
