@@ -65,11 +65,13 @@ async def find(pod: Object, view: View) -> Findings:
             commands = await edit_pods(view, pod, partial(_rename, wanted, name_of(similar)))
             yield finding("misspelled", about | {"similar": name_of(similar)}, commands=commands)
         else:
-            yield finding("absent", about, await _list_unused(resource, namespace, view))
+            # Many workloads of a namespace may fail, and the list depends on all its pods.
+            list_unused = partial(_list_unused, resource, namespace, view)
+            yield finding("absent", about, await view.once(("unused", resource.kind, namespace), list_unused))
 
 
 async def _list_unused(resource: Resource, namespace: str, view: View) -> list[Evidence]:
-    """One of them may have been meant."""
+    """List the ConfigMaps or Secrets that no pod uses, because one of them may have been meant."""
     used = {each.name for pod in await view.some(core.POD, namespace) for each in references_of(pod["spec"])}
     plain = (each for each in await view.some(resource, namespace) if each.get("type", "Opaque") == "Opaque")
     names = sorted(set(map(name_of, plain)) - used - {"kube-root-ca.crt"})
