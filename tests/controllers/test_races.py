@@ -273,11 +273,15 @@ def test_endpoints_beyond_the_limit_keep_the_ready_addresses(monkeypatch, limit,
     assert made["subsets"][0].keys() - {"ports"} == {"addresses", *["notReadyAddresses"][: limit - 1]}
 
 
+def put_job(loops, name):
+    template = {"metadata": {"labels": {"a": "b"}}, "spec": {"restartPolicy": "Never", "containers": []}}
+    spec = {"completions": 1, "parallelism": 1, "selector": {"matchLabels": {"a": "b"}}, "template": template}
+    put(loops, JOB, name, spec=spec)
+
+
 async def test_only_the_suspension_itself_clears_the_start_time_of_a_job(loops):
     async with loops.started([JobController]):
-        template = {"metadata": {"labels": {"a": "b"}}, "spec": {"restartPolicy": "Never", "containers": []}}
-        spec = {"completions": 1, "parallelism": 1, "selector": {"matchLabels": {"a": "b"}}, "template": template}
-        put(loops, JOB, "j", spec=spec)
+        put_job(loops, "j")
         await loops.settle()
         started = loops.api.one(JOB, "j")["status"]["startTime"]
         await loops.api.patch(JOB, "j", {"spec": {"suspend": True}}, "default")
@@ -290,9 +294,7 @@ async def test_only_the_suspension_itself_clears_the_start_time_of_a_job(loops):
 
 async def test_a_pod_that_is_deleted_while_its_job_is_suspended_is_released_uncounted(loops):
     async with loops.started([JobController]):
-        template = {"metadata": {"labels": {"a": "b"}}, "spec": {"restartPolicy": "Never", "containers": []}}
-        spec = {"completions": 1, "parallelism": 1, "selector": {"matchLabels": {"a": "b"}}, "template": template}
-        put(loops, JOB, "j", spec=spec)
+        put_job(loops, "j")
         await loops.settle()
         [pod] = loops.api.all(POD)
         loops.api.hold(POD)

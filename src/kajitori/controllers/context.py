@@ -2,7 +2,7 @@
 
 import random
 
-from kajitori.api.meta import Object, ObjectKey, controller_of, namespace_of
+from kajitori.api.meta import Object, ObjectKey, controller_uid_of, namespace_of
 from kajitori.api.resource import Resource
 from kajitori.client.cache import Cache, Informer
 from kajitori.client.events import EventRecorder
@@ -69,8 +69,7 @@ class Context:
 
 def _controller_uids(obj: Object) -> list[str]:
     """Return an object's value in the index BY_CONTROLLER: its controller's uid, or its namespace's `orphans_of`."""
-    owner = controller_of(obj)
-    return [owner["uid"] if owner else orphans_of(namespace_of(obj))]
+    return [controller_uid_of(obj) or orphans_of(namespace_of(obj))]
 
 
 def orphans_of(namespace: str) -> str:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any, ClassVar, Generic, TypeVar
 
 from kajitori.api.errors import AlreadyExists, Conflict, Forbidden, NotFound, StatusError
-from kajitori.api.meta import Object, ObjectKey, controller_of, key_of, namespace_of
+from kajitori.api.meta import Object, ObjectKey, controller_kind_of, controller_of, key_of, namespace_of
 from kajitori.api.resource import Resource
 from kajitori.client.informer import Handler, Trait
 from kajitori.client.interface import Disconnected, WatchEventType
@@ -39,12 +39,6 @@ class Source:
     only: Trait | None = None
 
 
-def _controller_kind(obj: Object) -> str:
-    """The kind of the object's controller; empty if it has none."""
-    owner = controller_of(obj)
-    return str(owner["kind"]) if owner else ""
-
-
 def has_claims(pod: Object) -> bool:
     """Whether the pod uses a PersistentVolumeClaim, an ephemeral volume or a ResourceClaim."""
     for volume in pod["spec"].get("volumes") or ():
@@ -55,10 +49,10 @@ def has_claims(pod: Object) -> bool:
 
 def controlled_by(kind: str) -> Trait:
     """Return a filter, for the argument `only`, that passes the objects whose controller is of this kind."""
-    return (_controller_kind, kind)
+    return (controller_kind_of, kind)
 
 
-ORPHANS = controlled_by("")
+ORPHANS: Trait = (controller_kind_of, None)
 """Objects without a controller."""
 WITH_CLAIMS: Trait = (has_claims, True)
 """Pods with PersistentVolumeClaims, ephemeral volumes or ResourceClaims."""

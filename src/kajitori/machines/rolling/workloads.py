@@ -7,7 +7,17 @@ from dataclasses import dataclass, field
 
 from kajitori.api.errors import Conflict, NotFound, TooManyRequests
 from kajitori.api.kinds.core import NODE, PERSISTENT_VOLUME, POD
-from kajitori.api.meta import Object, annotations_of, controller_of, is_deleting, key_of, name_of, namespace_of, uid_of
+from kajitori.api.meta import (
+    Object,
+    annotations_of,
+    controller_of,
+    controller_uid_of,
+    is_deleting,
+    key_of,
+    name_of,
+    namespace_of,
+    uid_of,
+)
 from kajitori.api.objects.node_fit import matches_terms
 from kajitori.api.objects.pods import is_active, is_ready, is_terminal
 from kajitori.api.well_known import ANNOTATION_MIRROR_POD
@@ -80,8 +90,7 @@ def _is_usable_on(volume: Object, nodes: Sequence[Object]) -> bool:
 
 def _workload_of(pod: Object) -> str:
     """The namespace and the uid that a pod shares with its replacement."""
-    owner = controller_of(pod)
-    return f"{namespace_of(pod)}/{owner['uid'] if owner else uid_of(pod)}"
+    return f"{namespace_of(pod)}/{controller_uid_of(pod) or uid_of(pod)}"
 
 
 class Workloads:
