@@ -2,8 +2,10 @@
 
 import asyncio
 import itertools
+import multiprocessing
 import random
 import time
+from concurrent.futures import ProcessPoolExecutor
 
 import pytest
 
@@ -23,12 +25,19 @@ def test_hostile_requests_get_the_expected_responses() -> None:
     assert asyncio.run(fuzz(seed=20, requests=400)).findings == []
 
 
-@pytest.mark.slow
-def test_thousands_of_hostile_requests_within_bounded_memory() -> None:
+def findings_and_growth_mb() -> tuple[list[str], float]:
     asyncio.run(fuzz(seed=21, requests=300))
     before_mb = resident_mb()
-    assert asyncio.run(fuzz(seed=22, requests=4_000)).findings == []
-    assert resident_mb() < before_mb + 150
+    return asyncio.run(fuzz(seed=22, requests=4_000)).findings, resident_mb() - before_mb
+
+
+@pytest.mark.slow
+def test_thousands_of_hostile_requests_within_bounded_memory() -> None:
+    # In this process, the result would depend on earlier tests: the more objects exist, the rarer are full collections.
+    with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as fresh:
+        findings, growth_mb = fresh.submit(findings_and_growth_mb).result()
+    assert findings == []
+    assert growth_mb < 150
 
 
 def test_seed_reproduces_the_same_requests_at_another_time(monkeypatch: pytest.MonkeyPatch) -> None:
