@@ -109,6 +109,7 @@ def run_exhaustive(report: Report) -> None:
         [Phase("cases of why", [catalogue], os.environ | {"KAJITORI_CATALOGUE": "all"})],
     )
     if _has_root(report):
+        report.run([build_images("examples/notes")])  # the isolated machines cannot reach a package mirror
         machines = python("pytest", "tests/e2e/machines", "--timeout=2400")
         report.run([Phase("several machines", [machines], os.environ | {"KAJITORI_ALL_MACHINES": "1"})])
 
