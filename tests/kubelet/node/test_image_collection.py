@@ -3,16 +3,12 @@
 import pytest
 
 from kajitori.api.kinds.core import POD
-from kajitori.apiserver.extension import ADMIN
-from kajitori.apiserver.local_client import ServerWire
-from kajitori.client.verbs import WireClient
 from kajitori.kubelet.images.puller import repository_of
 from kajitori.kubelet.node.eviction import Availability, Signal
 from kajitori.kubelet.node.housekeeping import IMAGES_EVERY_S, Housekeeping
 from kajitori.kubelet.runtime.interface import ImageRecord
 from kajitori.testing.node import pod_object
-from tests.support.kubelet.scenarios import container, restart
-from tools.harness.silent_wire import SilentWire
+from tests.support.kubelet.scenarios import container, restart, use_silent_wire
 
 GIB = 1024**3
 DIGEST = "sha256:" + "a" * 64
@@ -67,8 +63,7 @@ async def test_only_the_images_from_before_the_start_are_old_at_the_first_collec
 
 async def test_the_images_of_containers_are_kept_by_an_agent_that_starts_without_the_api_server(node, images):
     await node.create(pod_object())
-    wire = SilentWire(ServerWire(node.plane.server, ADMIN, "kubelet"))
-    node.agents_client = WireClient(wire)
+    wire = use_silent_wire(node)
     with wire.silence():
         await restart(node)
         await node.advance(2 * ROUND_S)

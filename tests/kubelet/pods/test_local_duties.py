@@ -8,15 +8,11 @@ import pytest
 
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds.core import CONFIG_MAP, POD
-from kajitori.apiserver.extension import ADMIN
-from kajitori.apiserver.local_client import ServerWire
-from kajitori.client.verbs import WireClient
 from kajitori.kubelet.object_source import Token
 from kajitori.kubelet.pods.objects import WatchedObjects
 from kajitori.kubelet.volumes import in_tree
 from kajitori.testing.node import pod_object
-from tests.support.kubelet.scenarios import container, events_of, restart
-from tools.harness.silent_wire import SilentWire
+from tests.support.kubelet.scenarios import container, events_of, restart, use_silent_wire
 
 TOKEN = {"projected": {"sources": [{"serviceAccountToken": {"path": "value", "expirationSeconds": 600}}]}}
 
@@ -36,8 +32,7 @@ def issue_token(node, monkeypatch):
 
 
 async def connect_by_wire(node):
-    wire = SilentWire(ServerWire(node.plane.server, ADMIN, "kubelet"))
-    node.agents_client = WireClient(wire)
+    wire = use_silent_wire(node)
     await restart(node)
     return wire
 

@@ -3,6 +3,10 @@
 from dataclasses import replace
 
 from kajitori.api.kinds.core import EVENT
+from kajitori.apiserver.extension import ADMIN
+from kajitori.apiserver.local_client import ServerWire
+from kajitori.client.verbs import WireClient
+from tools.harness.silent_wire import SilentWire
 
 
 def container(name="main", **fields):
@@ -13,6 +17,13 @@ async def restart(node, **settings):
     await node.stop()
     node.config = replace(node.config, **settings)
     await node.start()
+
+
+def use_silent_wire(node):
+    """From its next start, the agent reaches the API server by a connection that can hang. Returns that connection."""
+    wire = SilentWire(ServerWire(node.plane.server, ADMIN, "kubelet"))
+    node.agents_client = WireClient(wire)
+    return wire
 
 
 async def events_of(node, kind="Warning"):
