@@ -35,7 +35,7 @@ def cluster():
         yield found
 
 
-@pytest.mark.slow
+@pytest.mark.unsampled
 def test_a_pod_and_a_manifest_are_explained(cluster, capsys, monkeypatch):
     monkeypatch.setenv("KUBECONFIG", f"/absent:{cluster.kubeconfig}")
     cluster.apply(pod("large", cpu="5"))
@@ -49,7 +49,7 @@ def test_a_pod_and_a_manifest_are_explained(cluster, capsys, monkeypatch):
     assert 'User "nobody" cannot get resource "pods"' in capsys.readouterr().err
 
 
-@pytest.mark.slow
+@pytest.mark.unsampled
 def test_a_scan_fails_with_findings_and_its_command_reaches_the_same_cluster(cluster, capsys, monkeypatch):
     monkeypatch.setenv("KUBECONFIG", "/absent")
     own = ("--kubeconfig", cluster.kubeconfig)
@@ -68,7 +68,7 @@ def test_a_scan_fails_with_findings_and_its_command_reaches_the_same_cluster(clu
     assert "User nobody may not list pods in the namespace default." in capsys.readouterr().out
 
 
-@pytest.mark.slow
+@pytest.mark.unsampled
 def test_the_command_of_a_fix_reads_all_files_of_the_kubeconfig(cluster, capsys, monkeypatch, tmp_path):
     (empty := tmp_path / "empty").touch()
     misspell_a_secret(cluster)

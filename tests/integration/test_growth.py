@@ -55,7 +55,7 @@ async def count_calls_beside(workloads):
         return sum(each.callcount for each in profile.getstats())
 
 
-@pytest.mark.slow
+@pytest.mark.unsampled
 def test_the_number_of_function_calls_does_not_grow_with_the_workloads():
     many, few = (asyncio.run(count_calls_beside(workloads)) for workloads in (100, 5))
     assert many < 1.08 * few

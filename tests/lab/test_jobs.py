@@ -272,7 +272,7 @@ def test_what_cannot_work_is_rejected(fields, message):
         lab.load(INTERRUPTED | fields)
 
 
-@pytest.mark.slow
+@pytest.mark.unsampled
 def test_the_examples_show_their_subjects():
     def means(name, metric, *policies, **more):
         return [simulated(EXAMPLES / name, policies=[each], **more).metrics[metric] for each in policies]

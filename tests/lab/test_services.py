@@ -181,7 +181,7 @@ def test_memory_above_the_limit_is_counted():
     assert found["memory_exceeded_percent"] == pytest.approx(20)
 
 
-@pytest.mark.slow
+@pytest.mark.unsampled
 def test_a_seed_repeats_its_noise():
     experiment = with_service(requests={"constant": 50, "noise": 0.2}, duration="5h") | {"engine": "formulas"}
     first, again, other = (simulated(experiment, seeds=seed).requests["requests_per_second"] for seed in (1, 1, 2))

@@ -353,7 +353,7 @@ def test_the_same_seed_makes_the_same_choices(cluster_pool):
     assert codes(1) != codes(2)
 
 
-@pytest.mark.slow
+@pytest.mark.unsampled
 def test_clusters_end_with_their_pool():
     with ClusterPool() as cluster_pool:
         context = cluster_pool.cluster()
@@ -374,7 +374,7 @@ def kajitori(*arguments: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, capture_output=True, text=True, check=False, env=os.environ)
 
 
-@pytest.mark.slow
+@pytest.mark.unsampled
 def test_a_command_gets_a_cluster_and_its_exit_code_counts():
     script = (
         'kajitori=$0; since=$($kajitori history); test -f "$KUBECONFIG" && $kajitori history --since $since; exit 7'
@@ -399,7 +399,7 @@ def test_a_command_and_its_directory_go_when_kajitori_is_killed(monkeypatch: pyt
     assert not list(tmp_path.iterdir())
 
 
-@pytest.mark.slow
+@pytest.mark.unsampled
 def test_a_command_finds_the_bundled_kubectl(monkeypatch: pytest.MonkeyPatch, tmp_path: Path):
     monkeypatch.setenv("PATH", str(tmp_path))
     done = kajitori("test", "--", "kubectl", "get", "nodes", "-o", "name")
@@ -416,7 +416,7 @@ def test_a_command_that_cannot_run_ends_as_in_a_shell(command: str, code: int, w
     assert (done.returncode, done.stderr) == (code, f"kajitori: {command} cannot be run: {why}\n")
 
 
-@pytest.mark.slow
+@pytest.mark.unsampled
 def test_a_closed_terminal_ends_the_command_and_its_cluster(monkeypatch: pytest.MonkeyPatch, tmp_path: Path):
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     done = kajitori("test", "--", "sh", "-c", "kill -HUP $PPID; exec sleep 300")
@@ -433,7 +433,7 @@ while (number := signal.sigwait(numbers)) != signal.SIGTERM:
 """
 
 
-@pytest.mark.slow
+@pytest.mark.unsampled
 def test_a_signal_reaches_the_command_once_whether_it_is_sent_to_the_process_or_to_its_group():
     command = (sys.executable, "-m", "kajitori", "test", "--nodes=0", "--", sys.executable, "-c", SIGNAL_COUNTER)
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, start_new_session=True) as test:
@@ -501,7 +501,7 @@ def test_history_names_the_objects_of_a_deleted_crd_and_reads_a_list_of_kubeconf
         assert changes(since) == [("default/new", "created"), ("default/old", "deleted")]
 
 
-@pytest.mark.slow
+@pytest.mark.unsampled
 def test_a_cluster_has_the_node_groups_that_a_test_asks_for(cluster_pool):
     with cluster_pool.cluster(nodes=[{"name": "gpu", "gpus": 8}]) as cluster:
         assert cluster.get("node", "simulated-gpu-1")["status"]["allocatable"]["nvidia.com/gpu"] == "8"

@@ -18,7 +18,7 @@ spec:
 """
 
 
-@pytest.mark.slow
+@pytest.mark.unsampled
 async def test_a_day_has_all_its_jobs_and_its_nodes_stay_ready():
     async with simulated_cluster(nodes=1, heartbeat_s=600) as cluster:
         await cluster.apply(HOURLY)

@@ -28,7 +28,7 @@ def some_end(rng, number, labels):
     )
 
 
-@pytest.mark.slow
+@pytest.mark.unsampled
 def test_the_verdict_is_that_of_the_compiled_rules():
     outcomes = Counter()
     for seed in range(40):

@@ -31,7 +31,7 @@ def outcome(function, *arguments):
         return "rejected"
 
 
-@pytest.mark.slow
+@pytest.mark.unsampled
 @given(DOCUMENTS, st.sampled_from(OPTIONS))
 def test_documents_have_the_same_bytes(document, option):
     text = orjson.dumps(document, option=option)
