@@ -13,6 +13,7 @@ from kajitori.cli.main import run
 from kajitori.cluster.credentials.prepare import prepare
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord, write_record
+from tests.support.cluster.admin_key import shared_admin_key
 
 
 @cache
@@ -52,6 +53,6 @@ def stopped_cluster(root: Path, now_s: float = 1_800_000_000.0) -> Layout:
     """The data directory of a stopped cluster without nodes."""
     layout, record = Layout(root), ClusterRecord(nodes=0)
     write_record(layout, record)
-    prepare(layout, record, now_s)
+    prepare(layout, record, now_s, shared_admin_key)
     layout.logs.mkdir()
     return layout

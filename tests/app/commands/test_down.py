@@ -20,6 +20,7 @@ from kajitori.cluster.datadir.locks import is_running
 from kajitori.cluster.datadir.record import ClusterRecord, write_record
 from kajitori.cluster.host.processes import ComponentState, is_component, started_now, write_state
 from kajitori.kit.errors import CommandError
+from tests.support.cluster.admin_key import shared_admin_key
 from tests.support.command_line import kajitori
 
 ALONE = ClusterRecord(nodes=0)
@@ -31,7 +32,7 @@ def layout(tmp_path: Path) -> Layout:
     layout = Layout(tmp_path / "data")
     data_dir.make(layout, with_runtime=False)
     write_record(layout, ALONE)
-    prepare(layout, ALONE, time.time())
+    prepare(layout, ALONE, time.time(), shared_admin_key)
     return layout
 
 

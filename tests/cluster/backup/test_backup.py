@@ -32,6 +32,7 @@ from kajitori.kit.tar import PATH_BYTES_MAX
 from kajitori.storage.etcd_cluster import MemberStatus
 from kajitori.storage.interface import Compacted, Put
 from kajitori.storage.sqlite import SqliteStorage
+from tests.support.cluster.admin_key import shared_admin_key
 from tests.support.cluster.interfaces import give_addresses
 
 RECORD = ClusterRecord(nodes=2, port=7443)
@@ -42,7 +43,7 @@ def layout(tmp_path: Path) -> Layout:
     found = Layout(tmp_path / "old")
     found.root.mkdir()
     write_record(found, RECORD)
-    prepare(found, RECORD, 1_800_000_000.0)
+    prepare(found, RECORD, 1_800_000_000.0, shared_admin_key)
     return found
 
 

@@ -35,6 +35,7 @@ from kajitori.storage.etcd_channel import EtcdAddress, Members
 from kajitori.storage.etcd_cluster import EtcdCluster, Member, MemberStatus
 from kajitori.storage.interface import Put, StorageError, Unavailable
 from kajitori.storage.memory import MemoryStorage
+from tests.support.cluster.admin_key import shared_admin_key
 
 ALONE = ClusterRecord(nodes=0, store="etcd")
 JOINED = ClusterRecord(nodes=1, store="etcd", joined_as="second", machine_ip="192.0.2.7")
@@ -44,7 +45,7 @@ JOINED = ClusterRecord(nodes=1, store="etcd", joined_as="second", machine_ip="19
 def layout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Layout:
     monkeypatch.setattr("shutil.which", lambda name, **_: f"/usr/bin/{name}")
     found = Layout(tmp_path)
-    prepare(found, ALONE, 1_800_000_000.0)
+    prepare(found, ALONE, 1_800_000_000.0, shared_admin_key)
     return found
 
 

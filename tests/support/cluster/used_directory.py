@@ -9,6 +9,7 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.lost_state import begin_first_start
 from kajitori.cluster.datadir.record import ClusterRecord, write_record
 from kajitori.storage.interface import Put
+from tests.support.cluster.admin_key import shared_admin_key
 
 NOW_S = 1_800_000_000.0
 RECORD = ClusterRecord(nodes=0)
@@ -18,7 +19,7 @@ def used_directory(root: Path) -> Layout:
     root.mkdir()
     begin_first_start(layout := Layout(root))
     write_record(layout, RECORD)
-    prepare(layout, RECORD, NOW_S)
+    prepare(layout, RECORD, NOW_S, shared_admin_key)
     serve(layout, "/first")
     return layout
 
