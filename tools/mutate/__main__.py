@@ -1,11 +1,13 @@
 """`./run coverage` and `./run mutate`."""
 
 import argparse
+import compileall
 import hashlib
 import itertools
 import json
 import math
 import sys
+import sysconfig
 import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -136,6 +138,8 @@ def parse_options(arguments: Sequence[str]) -> argparse.Namespace:
 
 def main() -> None:
     options = parse_options(sys.argv[1:])
+    # No test in the sandbox can save bytecode, so each would compile the libraries again.
+    compileall.compile_dir(sysconfig.get_path("purelib"), quiet=2, workers=options.jobs)
     session = Session(options)
     session.measure_tests()
     if options.command == "coverage":

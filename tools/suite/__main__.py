@@ -5,6 +5,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from kajitori.kit.system.resources import cores
@@ -51,12 +52,12 @@ def run_lint(report: Report) -> None:
 
 def run_test(report: Report, packages: str) -> None:
     """The fast tests see only the programs of these Debian packages."""
-    run_lint(report)
+    with ThreadPoolExecutor() as beside:
+        beside.submit(_compile_modules)
+        run_lint(report)
     if report.has_failed:
         report.left_out.append("all tests, because lint has failed")
         return
-    # Otherwise many processes compile at the same time, some of which cannot save the result.
-    subprocess.run(python("compileall", "-q", "-j0", "src"), check=False)
     containers = [build_images("examples/notes"), Phase("real containers", [end_to_end_tests("smoke", "tests/e2e")])]
     if subprocess.run(python("kajitori", "doctor", "--name=test"), capture_output=True, check=False).returncode:
         report.left_out.append("real containers, because this host cannot run them: see `kajitori doctor --name test`")
@@ -128,6 +129,16 @@ def run_minimal(report: Report) -> None:
     with tempfile.TemporaryDirectory() as wheels:
         report.run([build_wheel(Path(wheels))])
         report.run([check_minimal_installation(Path(wheels), with_node=_has_root(report))])
+
+
+def _compile_modules() -> None:
+    """Compile the source and, in a new clone, the tests with all that they import. The tests report any errors.
+
+    Otherwise every worker does this at the same time, and some processes cannot save the result.
+    """
+    subprocess.run(python("compileall", "src"), capture_output=True, check=False)
+    if not Path("tests/e2e/__pycache__").exists():
+        subprocess.run(python("pytest", "--collect-only"), capture_output=True, check=False)
 
 
 def _has_root(report: Report) -> bool:
