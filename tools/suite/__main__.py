@@ -72,15 +72,19 @@ def run_test(report: Report, packages: str) -> None:
 def run_slow(report: Report) -> None:
     """End-to-end tests wait much of the time, so all phases run at once."""
     clusters, machines = _prepare_end_to_end(report, workers=cores() // 2)
-    phases = [Phase("slow tests", [parallel_tests(SLOW)])]
     newest = os.environ["PYTHONS"].split()[-1]
     with tempfile.TemporaryDirectory() as wheels:
         report.run([build_wheel(Path(wheels))])
-        phases.append(check_minimal_installation(Path(wheels), with_node=bool(clusters)))
+        installed = [check_minimal_installation(Path(wheels), with_node=bool(clusters))]
         if report.has_program("micromamba", f"Python {newest}"):
             cluster_test = _STOPPING_TEST if clusters else ""
-            phases.append(check_wheel(Path(wheels), newest, cluster_test, "tests/kit", "tests/cluster/supervisor"))
-        report.run(phases, [Phase("documentation site", [python("tools.site")])], clusters, machines)
+            installed.append(check_wheel(Path(wheels), newest, cluster_test, "tests/kit", "tests/cluster/supervisor"))
+        report.run(
+            [Phase("slow tests", [parallel_tests(SLOW)])],
+            [Phase("documentation site", [python("tools.site")])],
+            [*clusters, *installed],  # of the long phases, that on clusters ends first
+            machines,
+        )
 
 
 def run_unit(report: Report, *arguments: str) -> None:
