@@ -15,6 +15,7 @@ def test_an_old_path_is_the_current_module(old):
     assert import_module(f"kajitori.{old}").__spec__.name == f"kajitori.{MOVED[old]}"
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     "statement",
     [

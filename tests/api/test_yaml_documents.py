@@ -21,6 +21,7 @@ VALUES = st.recursive(
 )
 
 
+@pytest.mark.unsampled
 @settings(max_examples=300, deadline=None, derandomize=True)
 @given(VALUES)
 def test_yaml_round_trips(document: Any) -> None:

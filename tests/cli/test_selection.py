@@ -85,6 +85,7 @@ def run(tmp_path, monkeypatch):
     return run
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("command", COMMANDS)
 def test_a_command_acts_on_the_named_cluster(run, command, capsys):
     for variables, options, expected in WAYS:

@@ -231,6 +231,7 @@ def pod_named(number):
     return {**POD, "metadata": {**POD["metadata"], "name": f"p{number}"}}
 
 
+@pytest.mark.unsampled
 async def test_no_event_of_10_000_pods_is_dropped_or_doubled_however_often_they_are_retried(server, caplog):
     async with recording(server) as (recorder, _clock):
         pods = [pod_named(number) for number in range(10_000)]

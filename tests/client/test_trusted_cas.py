@@ -27,6 +27,7 @@ from tools.harness.openssl_forms import OPENSSL_FORMS, make
 needs_openssl = pytest.mark.needs("openssl")
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     "form", [*FORMS, *(pytest.param(each, marks=needs_openssl) for each in OPENSSL_FORMS)], ids=lambda form: form.name
 )

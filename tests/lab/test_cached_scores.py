@@ -13,6 +13,7 @@ REQUESTS = {"cpu": {"choice": [1, 4]}, "memory": {"choice": ["1Gi", "8Gi"]}, "gp
 EXPERIMENT = {"nodes": NODES, "workload": [{"count": 60, "every": "5s", "duration": {"exponential": "2m"}, **REQUESTS}]}
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("policy", ["default", *(name for name, kind in BUILT_IN.items() if issubclass(kind, Score))])
 def test_policy_does_not_depend_on_caches(policy, monkeypatch):
     with checking_rows():

@@ -154,6 +154,7 @@ def test_an_autoscaler_sees_all_services_as_they_were_before_any_decision():
     assert seen == [[1, 2, 1, 0, 1]] * 2
 
 
+@pytest.mark.unsampled
 def test_all_policies_get_the_same_requests_and_the_report_shows_the_graph(tmp_path):
     policies = ["fixed", {"name": "limited", "services": {"db": {"queueLimit": 0}}}]
     experiment = graph("30s", web={"requests": 30, "calls": ["db"]}, db={})
@@ -165,6 +166,7 @@ def test_all_policies_get_the_same_requests_and_the_report_shows_the_graph(tmp_p
     assert is_red == [False, True]
 
 
+@pytest.mark.unsampled
 def test_the_memory_follows_the_requests_in_flight():
     class Measuring(lab.Autoscaler):
         def decide(self, service):

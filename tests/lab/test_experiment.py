@@ -79,6 +79,7 @@ def test_distributions_keep_their_bounds_and_their_mean():
     assert pods["submitted_s"][-1] == pytest.approx(4000, rel=0.15)
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("name", ["packing-vs-spreading", "own-plugin"])
 def test_the_second_policy_of_an_example_uses_fewer_nodes(name):
     path = EXAMPLES / f"{name}.yaml"

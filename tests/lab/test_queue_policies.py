@@ -177,6 +177,7 @@ def test_preemption_frees_a_device_where_the_sum_of_gpus_would_suffice():
     assert "lost their work" in run.warnings[0]
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("policy", ["fifo", "sjf", "easy", "drf", "srtf", "las"])
 def test_no_node_is_overfull_and_all_work_is_done_despite_failures(policy):
     entry = {

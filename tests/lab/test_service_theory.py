@@ -62,6 +62,7 @@ def test_each_pod_is_an_m_m_1_queue(load):
     assert found["failed_percent"] == 0
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("load", LOADS)
 @pytest.mark.parametrize(("cost", "variance"), [("constant", 0), ("uniform", 1 / 3), ("lognormal", math.e - 1)])
 def test_the_mean_is_that_of_pollaczek_and_khinchine(load, cost, variance):
@@ -70,6 +71,7 @@ def test_the_mean_is_that_of_pollaczek_and_khinchine(load, cost, variance):
     assert found["latency_mean_ms"] == pytest.approx(expected_ms, rel=0.03)
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("load", LOADS)
 @pytest.mark.parametrize("cost", COSTS)
 def test_percentiles_are_near_those_of_single_requests(load, cost):
@@ -81,6 +83,7 @@ def test_percentiles_are_near_those_of_single_requests(load, cost):
     assert found["latency_p99_ms"] == pytest.approx(np.percentile(times_ms, 99), rel=0.25)
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("load", [0.3, 0.6, 0.8])
 @pytest.mark.parametrize("limit", [0.1, 0.25, 0.5])
 def test_a_limit_below_one_core_is_near_the_quota_of_the_kernel(limit, load):
@@ -126,6 +129,7 @@ def test_an_overload_builds_a_linear_backlog_which_then_drains():
     assert rows["cpu_used"] == pytest.approx([0.5] * 6 + [0.3] * 2)
 
 
+@pytest.mark.unsampled
 def test_the_latency_of_an_overload_is_that_of_single_requests():
     rng, times_s = np.random.default_rng(1), []
     for _ in range(40):

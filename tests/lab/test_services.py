@@ -104,6 +104,7 @@ def test_a_pod_on_a_lost_node_fails_its_share_for_the_grace_period():
     assert run.requests["ready"][[3, 10, -1]].tolist() == [2, 1, 2]
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(("strategy", "ready"), [({"maxUnavailable": 0}, 4), ({"maxSurge": 0, "maxUnavailable": 2}, 2)])
 def test_a_rollout_takes_away_the_capacity_that_its_strategy_allows(strategy, ready):
     experiment = with_service(duration="4m", requests=300, replicas=4, readyAfter="30s", **strategy)
@@ -263,6 +264,7 @@ def test_a_mistake_is_rejected_before_the_run(experiment, message):
         lab.load(experiment)
 
 
+@pytest.mark.unsampled
 def test_the_report_has_the_tables_and_figures_of_services(tmp_path):
     policies = ["fixed", {"name": "hpa", "autoscaler": hpa()}]
     experiment = with_service(requests={**WAVE, "noise": 0.1}, replicas=12) | {"policies": policies, "seeds": "1-2"}
@@ -275,6 +277,7 @@ def test_the_report_has_the_tables_and_figures_of_services(tmp_path):
     assert re.search(r"pod hours +[-+]\d.*\[", repr(results))
 
 
+@pytest.mark.unsampled
 def test_the_line_of_the_latency_has_a_gap_while_no_request_is_served(tmp_path):
     def lines(events):
         lab.run(with_service(requests=10), events=events, out=tmp_path, progress=False)
@@ -288,6 +291,7 @@ def with_manifests(tmp_path, *objects):
     return with_service() | {"workload": [{"manifests": str(tmp_path / "app.json")}], "mode": "full", "duration": "2m"}
 
 
+@pytest.mark.unsampled
 def test_an_hpa_in_manifests_follows_the_load_on_its_service(tmp_path):
     service = lab.load(with_service(requests=1, cpuLimit="none")).services[0].service
     loaded = service.service() | {"metadata": {"name": "web", "annotations": {LOAD: "400"}}}

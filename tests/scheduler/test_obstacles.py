@@ -12,6 +12,7 @@ from tests.support.scheduler.live import running
 BACKOFF_MAX_S = 10
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(("obj", "change"), CHANGES, ids=[describe_change(*each) for each in CHANGES])
 async def test_a_pod_waits_exactly_as_long_as_its_obstacle_exists(obj, change):
     async with running() as cluster:

@@ -211,6 +211,7 @@ async def _after(setting, waiting, change):
         return before, cluster.scheduler._queue.attempts(uid)[0], await cluster.node_of("p")
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("scenario", HELPS)
 async def test_relevant_change_requeues_the_pod(scenario):
     assert (await _after(*HELPS[scenario]))[2]

@@ -62,6 +62,7 @@ def size(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str
     return str(request.param)
 
 
+@pytest.mark.sweep
 async def test_a_flipped_bit_is_never_served(whole: Path, tmp_path: Path, size: str):
     rng, content, rejected = random.Random(7), whole.read_bytes(), 0
     path = tmp_path / "state.db"

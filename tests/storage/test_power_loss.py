@@ -161,6 +161,7 @@ def test_acknowledged_writes_survive_power_loss(tmp_path: Path):
     assert max(acknowledged) > 50 and FIRST in acknowledged
 
 
+@pytest.mark.unsampled
 def test_acknowledged_writes_survive_a_full_disk_then_power_loss(tmp_path: Path):
     loads = [replay(seed, tmp_path / str(seed), fills=True)[0] for seed in range(RUNS)]
     assert sum(load.failures for load in loads) > 20

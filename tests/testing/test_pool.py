@@ -393,6 +393,7 @@ def test_a_command_reaches_no_other_cluster(cluster_pool, monkeypatch: pytest.Mo
         assert not other.all("configmaps", fieldSelector="metadata.name=mine")
 
 
+@pytest.mark.unsampled
 def test_a_command_and_its_directory_go_when_kajitori_is_killed(monkeypatch: pytest.MonkeyPatch, tmp_path: Path):
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     assert kajitori("test", "--", "sh", "-c", "kill -KILL $PPID; exec sleep 3000").returncode == -9

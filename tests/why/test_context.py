@@ -256,6 +256,7 @@ DELAYED = pod("web", "readinessProbe: {tcpSocket: {port: 80}, initialDelaySecond
 FILE = doc("ConfigMap", "conf") | {"data": {".env": "A=1\nDB_HOST=db\n"}}
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("objects", "says"),
     [

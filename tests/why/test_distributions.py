@@ -88,6 +88,7 @@ ADD_ONS = [
 ]
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("name", DISTRIBUTIONS)
 def test_a_healthy_cluster_is_clean_and_a_crash_in_it_is_not(name):
     objects = [*COMMON, *DISTRIBUTIONS[name], *ADD_ONS]

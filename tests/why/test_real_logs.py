@@ -36,6 +36,7 @@ CAUSES = {
 }
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("name", sorted(LOGS.keys() - {"redis-replica"}))
 def test_the_cause_is_found_in_a_real_log(name):
     code, log = LOGS[name]

@@ -28,6 +28,7 @@ TEXTS = st.one_of(
 )
 
 
+@pytest.mark.unsampled
 @settings(max_examples=200, deadline=None, derandomize=True)
 @given(TEXTS)
 def test_any_text_compiles_or_is_rejected_and_evaluates_or_fails(source: str) -> None:

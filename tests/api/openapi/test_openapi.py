@@ -97,6 +97,7 @@ def test_schemaless_custom_kind_has_no_properties_in_v2() -> None:
     assert "metadata" in custom_definitions(anything, V3)["com.example.v1.Widget"]["properties"]
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("protobuf", [False, True])
 def test_v2_is_identical_when_built_incrementally(protobuf: bool) -> None:
     registry = Registry()

@@ -20,6 +20,7 @@ def without_the_package(monkeypatch):
     monkeypatch.setattr(importlib.util, "find_spec", lambda name: None)
 
 
+@pytest.mark.unsampled
 def test_the_copy_replaces_the_package(tmp_path, monkeypatch):
     from_package = read_from(tmp_path, monkeypatch)
     schema_files.write(tmp_path)

@@ -236,6 +236,7 @@ def test_pod_past_its_grace_period_is_not_charged() -> None:
     admission.admit(core.POD, pod("b"))
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("seed", range(5))
 async def test_usage_follows_every_change(seed: int) -> None:
     """The sums equal those of a server that starts now and counts everything."""

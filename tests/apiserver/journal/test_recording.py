@@ -137,6 +137,7 @@ async def test_the_data_of_secrets_is_neither_stored_nor_shown(tmp_path):
         assert not any(value in written for value in (b"hunter", b"aHVudGVy", b"c2FtZXNhbWU", b"managedFields"))
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("noise", ["object", "kind", "namespace", "deleted namespaces"])
 async def test_noisy_writer_evicts_only_its_own_entries(noise, tmp_path):
     config = JournalConfig(tmp_path / "journal", size_bytes=2 << 20)

@@ -49,6 +49,7 @@ JSON = st.recursive(
 )
 
 
+@pytest.mark.unsampled
 @given(JSON)
 def test_valid_json_has_no_error(document: object) -> None:
     assert json_error(orjson.dumps(document)) == ""

@@ -57,6 +57,7 @@ def rejected_or_written(apply: Any, document: Any, patch: Any) -> Any:
     return patched
 
 
+@pytest.mark.unsampled
 @CHECKED
 @given(DOCUMENTS, OPERATIONS | VALUES)
 def test_any_json_patch(document: Any, patch: Any) -> None:
@@ -71,6 +72,7 @@ def test_any_merge_patch_is_idempotent(document: Any, patch: Any) -> None:
         assert merge.apply(patched, patch) == patched
 
 
+@pytest.mark.unsampled
 @settings(max_examples=400, deadline=None, derandomize=True)
 @given(st.fixed_dictionaries({}, optional={"metadata": VALUES, "spec": DOCUMENTS, "$patch": VALUES, "a": VALUES}))
 def test_any_strategic_patch(patch: Any) -> None:

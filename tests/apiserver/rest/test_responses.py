@@ -190,6 +190,7 @@ def list_changes(old, new, prefix=""):
     return [f"{prefix}{each['path']}={format_body(each.get('new'))}" for each in difference(old, new)]
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("kind", KINDS)
 async def test_responses_are_as_recorded(kind, tmp_path):
     collection, api_version, name = KINDS[kind]

@@ -13,6 +13,7 @@ ON_FIRST_USE = {
 }
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("component", "needed"),
     [("apiserver", {"apsw", "jwt"}), ("controllers", {"numpy"}), ("node", {"google.protobuf", "grpc"})],

@@ -49,6 +49,7 @@ def respond(url, data=None, token=""):
                 raise
 
 
+@pytest.mark.unsampled
 def test_an_api_server_that_starts_again_with_the_same_etcd_has_its_objects(assets, tmp_path):
     etcd_port, port = free_port(), free_port()
     (tmp_path / "etcd").mkdir()

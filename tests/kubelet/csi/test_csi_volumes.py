@@ -307,6 +307,7 @@ async def test_a_pod_fails_when_the_node_has_reached_its_attachment_limit(s):
     assert await s.events("FailedAttachVolume") == ['AttachVolume.Attach failed for volume "data" : full']
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("seed", range(2))
 async def test_a_chaos_run_breaks_no_invariant(seed):
     assert (await run_csi(seed, 25)).broken == []

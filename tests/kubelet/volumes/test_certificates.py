@@ -79,6 +79,7 @@ async def begin(node):
         await node.files()
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize(
     ("key_type", "version"),
     [("ED25519", "1.36"), ("ECDSAP521", "1.36"), ("ECDSAP256", "1.35"), ("RSA3072", "1.35")],

@@ -131,6 +131,7 @@ async def play(volume, pod, objects=None, settings=None):
             return {"raises": f"{type(problem).__name__} {problem.reason}: {show(problem)} after {node.calls[-1:]}"}
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("name", TABLE["cases"])
 def test_life_cycle_is_as_recorded(name, request):
     inputs = {"pod": TABLE["pod"], **TABLE["cases"][name]}

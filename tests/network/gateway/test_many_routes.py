@@ -16,6 +16,7 @@ def bad(number: int) -> Object:
     return route(f"bad-{number}", rule, hostnames=[f"bad-{number}.test"])
 
 
+@pytest.mark.unsampled
 def test_change_recomputes_one_route_among_ten_thousand_invalid_ones(monkeypatch: pytest.MonkeyPatch) -> None:
     compiled: list[str] = []
 

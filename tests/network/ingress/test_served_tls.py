@@ -178,6 +178,7 @@ def tls_backend(served: Served, tmp_path: Path) -> Iterator[None]:
         del served.ports["secure"]
 
 
+@pytest.mark.sweep
 @pytest.mark.usefixtures("tls_backend")
 @pytest.mark.parametrize(
     ("name", "ca", "client", "expected"),

@@ -102,6 +102,7 @@ for text in json.load(sys.stdin):
 """
 
 
+@pytest.mark.sweep
 @pytest.mark.parametrize("family", TABLES, ids=str)
 def test_kernel_accepts_incremental_changes(family: IPFamily) -> None:
     """`nft` reads the declarations of the table's maps back from the kernel, and has to understand them."""
