@@ -27,14 +27,19 @@ from tools.suite.phases import Command, Phase, Report
 
 _SERVING_TEST = "tests/e2e/test_notes.py::test_the_page_shows_a_row_and_every_replica_serves"
 _STOPPING_TEST = "tests/e2e/test_leftovers.py::test_down_leaves_nothing_active_and_keeps_the_data"
+_OTHER_SYSTEMS = Phase("mypy for macOS and Windows", [python("tools.lint.platforms")])
 
 
 def run_lint(report: Report) -> None:
+    _lint_for_linux(report)
+    report.run([_OTHER_SYSTEMS])
+
+
+def _lint_for_linux(report: Report) -> None:
     commands: list[Command] = [
         python("ruff", "check", "."),
         python("ruff", "format", "--check", "."),
         python("mypy"),
-        python("tools.lint.platforms"),
         (BIN / "lint-imports", "--no-cache"),
     ]
     if report.has_program("shellcheck", "the check of shell scripts"):
@@ -54,7 +59,7 @@ def run_test(report: Report, packages: str) -> None:
     """The fast tests see only the programs of these Debian packages."""
     with ThreadPoolExecutor() as beside:
         beside.submit(_compile_modules)
-        run_lint(report)
+        _lint_for_linux(report)
     if report.has_failed:
         report.left_out.append("all tests, because lint has failed")
         return
@@ -66,7 +71,7 @@ def run_test(report: Report, packages: str) -> None:
         Path(directory).chmod(0o755)  # some tests act as another user
         fast = limit_to_declared(Phase("fast tests", [parallel_tests(FAST)]), packages.split(), [BIN], Path(directory))
         report.run([fast], containers)
-    report.left_out.append("the slow tests, most end-to-end tests and the site, which `./run slow` runs")
+    report.left_out.append("the slow tests, most end-to-end tests, the site and mypy for other systems: `./run slow`")
 
 
 def run_slow(report: Report) -> None:
@@ -81,7 +86,7 @@ def run_slow(report: Report) -> None:
             installed.append(check_wheel(Path(wheels), newest, cluster_test, "tests/kit", "tests/cluster/supervisor"))
         report.run(
             [Phase("slow tests", [parallel_tests(SLOW)])],
-            [Phase("documentation site", [python("tools.site")])],
+            [Phase("documentation site", [python("tools.site")]), _OTHER_SYSTEMS],
             [*clusters, *installed],  # of the long phases, that on clusters ends first
             machines,
         )
