@@ -12,6 +12,11 @@ from tests.support.sweeps import mark_unsampled
 gc.set_threshold(YOUNG_MAX)
 
 
+def pytest_collectstart(collector: pytest.Collector) -> None:
+    if collector.nodeid == "examples":  # users copy these tests, so they cannot have this project's markers
+        collector.add_marker("sweep")
+
+
 @pytest.hookimpl(tryfirst=True)  # before `-m` selects tests
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     mark_unsampled(items)

@@ -11,6 +11,8 @@ from kajitori.lab.errors import RunFailed
 from kajitori.sim.demand.requests import engine
 from tests.support.lab import graph, hpa, simulated
 
+pytestmark = pytest.mark.sweep
+
 ONE_USER = {"users": 1, "thinkTime": "1s", "cpuPerRequest": "1ms"}
 TEN_MS = {"cpuPerRequest": "10ms"}
 MODES = pytest.mark.parametrize("mode", ["fast", "full"])
@@ -154,7 +156,6 @@ def test_an_autoscaler_sees_all_services_as_they_were_before_any_decision():
     assert seen == [[1, 2, 1, 0, 1]] * 2
 
 
-@pytest.mark.unsampled
 def test_all_policies_get_the_same_requests_and_the_report_shows_the_graph(tmp_path):
     policies = ["fixed", {"name": "limited", "services": {"db": {"queueLimit": 0}}}]
     experiment = graph("30s", web={"requests": 30, "calls": ["db"]}, db={})
@@ -166,7 +167,6 @@ def test_all_policies_get_the_same_requests_and_the_report_shows_the_graph(tmp_p
     assert is_red == [False, True]
 
 
-@pytest.mark.unsampled
 def test_the_memory_follows_the_requests_in_flight():
     class Measuring(lab.Autoscaler):
         def decide(self, service):

@@ -14,6 +14,8 @@ from kajitori.lab.engine.simulation import RunFailed
 from kajitori.lab.plugins import Gpus
 from tests.support.lab import simulated
 
+pytestmark = pytest.mark.sweep
+
 HOSTILE = "=<script>alert(1)</script>"
 SMALL = {
     "name": HOSTILE,
@@ -56,7 +58,6 @@ def test_a_new_run_replaces_the_old_results_and_nothing_else(tmp_path):
     assert [read(tmp_path / name)[0]["policy"] for name in ("summary.csv", "failures.csv")] == ["default", "Empty"]
 
 
-@pytest.mark.unsampled
 def test_a_failing_plugin_is_named_and_the_other_policies_finish(tmp_path):
     def plugin(name, base, **methods):
         return type(name, (base,), methods)

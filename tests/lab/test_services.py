@@ -12,6 +12,8 @@ from kajitori.lab.errors import RunFailed
 from kajitori.sim.demand.load import LOAD
 from tests.support.lab import hpa, simulated, with_service
 
+pytestmark = pytest.mark.sweep
+
 WAVE = {"steps": {"0s": 60, "40s": 700, "100s": 1000, "3m": 150, "5m": 420}}
 QUICK = {
     "scaleDown": {"stabilizationWindowSeconds": 30, "policies": [{"type": "Pods", "value": 3, "periodSeconds": 30}]}
@@ -182,7 +184,6 @@ def test_memory_above_the_limit_is_counted():
     assert found["memory_exceeded_percent"] == pytest.approx(20)
 
 
-@pytest.mark.unsampled
 def test_a_seed_repeats_its_noise():
     experiment = with_service(requests={"constant": 50, "noise": 0.2}, duration="5h") | {"engine": "formulas"}
     first, again, other = (simulated(experiment, seeds=seed).requests["requests_per_second"] for seed in (1, 1, 2))
@@ -264,7 +265,6 @@ def test_a_mistake_is_rejected_before_the_run(experiment, message):
         lab.load(experiment)
 
 
-@pytest.mark.unsampled
 def test_the_report_has_the_tables_and_figures_of_services(tmp_path):
     policies = ["fixed", {"name": "hpa", "autoscaler": hpa()}]
     experiment = with_service(requests={**WAVE, "noise": 0.1}, replicas=12) | {"policies": policies, "seeds": "1-2"}
@@ -277,7 +277,6 @@ def test_the_report_has_the_tables_and_figures_of_services(tmp_path):
     assert re.search(r"pod hours +[-+]\d.*\[", repr(results))
 
 
-@pytest.mark.unsampled
 def test_the_line_of_the_latency_has_a_gap_while_no_request_is_served(tmp_path):
     def lines(events):
         lab.run(with_service(requests=10), events=events, out=tmp_path, progress=False)
@@ -291,7 +290,6 @@ def with_manifests(tmp_path, *objects):
     return with_service() | {"workload": [{"manifests": str(tmp_path / "app.json")}], "mode": "full", "duration": "2m"}
 
 
-@pytest.mark.unsampled
 def test_an_hpa_in_manifests_follows_the_load_on_its_service(tmp_path):
     service = lab.load(with_service(requests=1, cpuLimit="none")).services[0].service
     loaded = service.service() | {"metadata": {"name": "web", "annotations": {LOAD: "400"}}}

@@ -13,6 +13,8 @@ from kajitori.configuration.section import BadConfiguration
 from kajitori.sim.behaviour import FIELDS, read_rules
 from kajitori.testing.simulated import SimulatedCluster, simulated_cluster
 
+pytestmark = pytest.mark.sweep
+
 
 def rules(*lines: str) -> str:
     listed = "".join(f"    - {line}\n" for line in lines)

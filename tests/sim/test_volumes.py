@@ -9,6 +9,8 @@ from kajitori.sim.groups import shapes_of
 from kajitori.testing.csi import DRIVER, bound_claim, using
 from kajitori.testing.simulated import simulated_cluster
 
+pytestmark = pytest.mark.sweep
+
 FIRST, SECOND = "simulated-1", "simulated-2"
 
 

@@ -9,7 +9,7 @@ SAMPLED_EVERY = 8
 
 
 def mark_unsampled(items: Iterable[pytest.Item]) -> None:
-    """Marks all but a sample of the tests of each function or module that has the marker `sweep`."""
+    """Marks all but a sample of the tests of each function, module or directory that has the marker `sweep`."""
     seen = Counter[str]()
     for item in items:
         sweep = next((node.nodeid.partition("[")[0] for node, _ in item.iter_markers_with_node("sweep")), None)

@@ -21,6 +21,8 @@ from kajitori.upstream.release import PREVIEW
 from tests.support.why import pod, pod_spec, workload
 from tools.upstream.api_types import served_definitions
 
+pytestmark = pytest.mark.sweep
+
 JSON = {"content-type": "application/json"}
 
 

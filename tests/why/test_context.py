@@ -7,6 +7,8 @@ import pytest
 from tests.why.catalogue.manifests import DATA, claim, doc, volume
 from tests.why.snapshots import EARLIER, NOW, ask, conditions, event, pod, served
 
+pytestmark = pytest.mark.sweep
+
 REJECTED = 'OperationalError: connection to server at "db" (10.96.46.29), port 5432 failed: FATAL:  '
 BAD_PASSWORD = REJECTED + 'password authentication failed for user "shop"'
 MISSING = "FileNotFoundError: [Errno 2] No such file or directory: '/work/model.bin'"

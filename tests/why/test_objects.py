@@ -6,6 +6,8 @@ from kajitori.why.objects import explain
 from kajitori.why.text import render
 from tests.support.why import pod, quota, workload
 
+pytestmark = pytest.mark.sweep
+
 
 async def why(cluster, kind, name):
     return await explain(cluster.client, kind, name, "default")

@@ -13,6 +13,8 @@ from kajitori.why.translations import add_translations
 from kajitori.why.urls import explain_url
 from tests.support.why import grant, pod
 
+pytestmark = pytest.mark.sweep
+
 
 def service(name, target, app="web", namespace="default"):
     spec = {"selector": {"app": app}, "ports": [{"port": 80, "targetPort": target}]}

@@ -14,6 +14,8 @@ from kajitori.api.patch import json_patch, merge, strategic
 from kajitori.api.selectors import parse_field_selector, parse_label_selector
 from kajitori.apiserver.rest.continuation import Position, decode_token, encode_token
 
+pytestmark = pytest.mark.sweep
+
 NAMES = st.sampled_from(["a", "b", "name", "spec", "containers", "metadata", "labels", "env", "$patch", "$retainKeys",
     "$setElementOrder/containers", "$deleteFromPrimitiveList/finalizers", "finalizers", ""])  # fmt: skip
 VALUES = st.recursive(
@@ -57,7 +59,6 @@ def rejected_or_written(apply: Any, document: Any, patch: Any) -> Any:
     return patched
 
 
-@pytest.mark.unsampled
 @CHECKED
 @given(DOCUMENTS, OPERATIONS | VALUES)
 def test_any_json_patch(document: Any, patch: Any) -> None:
@@ -72,7 +73,6 @@ def test_any_merge_patch_is_idempotent(document: Any, patch: Any) -> None:
         assert merge.apply(patched, patch) == patched
 
 
-@pytest.mark.unsampled
 @settings(max_examples=400, deadline=None, derandomize=True)
 @given(st.fixed_dictionaries({}, optional={"metadata": VALUES, "spec": DOCUMENTS, "$patch": VALUES, "a": VALUES}))
 def test_any_strategic_patch(patch: Any) -> None:

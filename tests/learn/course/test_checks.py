@@ -15,6 +15,8 @@ from kajitori.learn.course.pictures import read_pictures
 from tests.support.course import learning
 from tests.support.lessons import lesson_text
 
+pytestmark = pytest.mark.sweep
+
 POD = {
     "metadata": {"name": "web"},
     "spec": {"containers": [{"name": "a", "image": "a:1"}, {"name": "b", "image": "b:9"}]},

@@ -16,6 +16,8 @@ from kajitori.learn.course.lesson import read_lesson
 from tests.support.course import learning
 from tests.support.lessons import CHECK, lesson_text
 
+pytestmark = pytest.mark.sweep
+
 RULES = "pods:\n- cpu: 1\n  labels:\n    app: mine\n"
 
 

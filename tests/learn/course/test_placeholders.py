@@ -9,6 +9,8 @@ from kajitori.learn.course.lesson import read_lesson
 from tests.support.course import learning
 from tests.support.lessons import lesson_text
 
+pytestmark = pytest.mark.sweep
+
 
 @asynccontextmanager
 async def in_lesson(**fields):

@@ -4,6 +4,7 @@ import asyncio
 import json
 import shlex
 
+import pytest
 from click.testing import CliRunner
 
 from kajitori.apiserver.extension import ADMIN
@@ -12,6 +13,8 @@ from kajitori.cli.commands.history import history
 from kajitori.cli.commands.why import why
 from tests.support.shell import run, terminal
 from tests.why.catalogue.manifests import app, doc
+
+pytestmark = pytest.mark.sweep
 
 POD = "{apiVersion: v1, kind: Pod, metadata: {name: new}, spec: {containers: [{name: a, image: a}]}}"
 BROKEN = "kubectl create deployment web --image=a; kubectl set resources deploy/web --requests=cpu=900"
