@@ -8,6 +8,7 @@ import pytest
 from kubernetes import client
 
 pytest_plugins = ["kajitori.testing.fixtures"]
+START_S = 180  # on a busy machine, the operator takes long to import the kubernetes package
 
 
 @pytest.fixture
@@ -25,7 +26,7 @@ def namespace(name, **labels):
 def test_only_teams_have_a_quota(cluster, operator, kubernetes_client):
     cluster.apply(namespace("other"))
     cluster.apply(namespace("blue", team="blue"))
-    cluster.until("resourcequota", "team", lambda found: found["spec"]["hard"] == {"pods": "10"}, "blue")
+    cluster.until("resourcequota", "team", lambda found: found["spec"]["hard"] == {"pods": "10"}, "blue", START_S)
     quotas = client.CoreV1Api(kubernetes_client).list_resource_quota_for_all_namespaces()
     assert [quota.metadata.namespace for quota in quotas.items] == ["blue"]
 
