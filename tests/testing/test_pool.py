@@ -24,8 +24,6 @@ from kajitori.cluster.host.kubectl import kubectl_path
 from kajitori.testing.pool import Cluster, ClusterPool
 from kajitori.testing.waiting import holds
 
-pytestmark = pytest.mark.sweep
-
 MANUAL = Path(__file__).parents[2] / "docs/guides/testing-operators.md"
 WEB = """
 apiVersion: apps/v1
