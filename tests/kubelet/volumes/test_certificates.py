@@ -9,7 +9,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
 from kajitori.api.kinds.certificates import CLUSTER_TRUST_BUNDLE, POD_CERTIFICATE_REQUEST
-from kajitori.api.kinds.core import POD
+from kajitori.api.kinds.core import POD, SERVICE_ACCOUNT
 from kajitori.api.meta import uid_of
 from kajitori.api.served import served
 from kajitori.client.cache import Cache
@@ -27,7 +27,7 @@ PATHS = {"credentialBundlePath": "both", "keyPath": "key", "certificateChainPath
 
 
 @asynccontextmanager
-async def node_with(source, version="1.36"):
+async def node_with(source, version="1.36", account=None):
     threads.EXECUTOR.set(threads.InlineExecutor())
     async with simulated_cluster(1, 600, GATES, kubernetes_version=version) as cluster:
         client, clock = cluster.client_of("system:node:simulated-1", "system:nodes"), cluster.clock
@@ -37,7 +37,11 @@ async def node_with(source, version="1.36"):
             client, cache, clock, "simulated-1", woken.append, lambda pod, reason, message: events.append(reason)
         )
         contents = Contents(None, clock, TrustBundles(cache, clock, woken.append), certificates)
-        pod = await cluster.client.create(POD, projecting_pod(source))
+        pod = projecting_pod(source)
+        if account:
+            await cluster.client.create(SERVICE_ACCOUNT, {"metadata": {"name": account, "namespace": "default"}})
+            pod["spec"]["serviceAccountName"] = account
+        pod = await cluster.client.create(POD, pod)
         requests = served(POD_CERTIFICATE_REQUEST)
 
         async def files():
@@ -94,6 +98,12 @@ async def test_the_files_have_the_issued_certificate_and_its_key(key_type, versi
         assert files["both"] == files["key"] + files["chain"] and node.woken
         key = load_pem_private_key(files["key"], None, unsafe_skip_rsa_key_validation=True)
         assert x509.load_pem_x509_certificate(files["chain"]).public_key() == key.public_key()
+
+
+async def test_the_request_names_the_pods_service_account():
+    async with node_with(pod_certificate(), account="shop") as node:
+        await begin(node)
+        assert [each["spec"]["serviceAccountName"] for each in await node.pending()] == ["shop"]
 
 
 async def test_a_certificate_stays_until_a_late_signer_refreshes_it():

@@ -132,6 +132,18 @@ async def test_a_pod_deleted_by_force_keeps_its_rules_while_it_may_run(monkeypat
         assert any(gone in text for text in bench.kernel.sent)
 
 
+async def test_a_second_deletion_by_force_does_not_open_the_first_pod(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_controller(monkeypatch) as bench:
+        await bench.policy("deny")
+        await bench.pod("first", "10.244.0.2")
+        await bench.pod("second", "10.244.0.3")
+        for name in ("first", "second"):
+            await bench.plane.virtual.advance(1)
+            await bench.plane.client.delete(POD, name, "default", grace_period_s=0)
+        await bench.plane.virtual.advance(LEAVING_S / 2)
+        assert not any("delete element ip kajitori-policy ingress" in text for text in bench.kernel.sent)
+
+
 async def test_while_the_kernel_rejects_everything_only_pods_with_policies_wait(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -200,7 +200,11 @@ def test_allowed_node_may_also_connect_from_the_load_balancer_ip() -> None:
 
 @pytest.mark.parametrize(
     ("ranges", "rule"),
-    [(" 10.0.0.1/8, 198.51.100.0/24", "ip saddr != { 10.0.0.0/8, 198.51.100.0/24 } drop"), ("fd00::/8", "drop")],
+    [
+        (" 10.0.0.1/8, 198.51.100.0/24", "ip saddr != { 10.0.0.0/8, 198.51.100.0/24 } drop"),
+        ("fd00::/8", "drop"),
+        ("10.0.0.0/8, ::/0", "ip saddr != { 10.0.0.0/8 } drop"),
+    ],
 )
 def test_the_annotation_limits_clients_too_and_closes_the_other_family(ranges: str, rule: str) -> None:
     balanced = service(type="LoadBalancer")
