@@ -38,7 +38,7 @@ def new_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NamedClust
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    if os.geteuid() != 0 and item.get_closest_marker("e2e") and not item.get_closest_marker("smoke"):
+    if os.geteuid() != 0 and item.get_closest_marker("e2e") and not item.get_closest_marker("rootless"):
         pytest.skip("needs root")
 
 

@@ -58,6 +58,7 @@ def processes(pod: dict[str, Any]) -> list[int]:
 
 
 @pytest.mark.smoke
+@pytest.mark.rootless
 def test_the_page_shows_a_row_and_every_replica_serves(notes: Cluster) -> None:
     status, _ = notes.fetch("/notes", body="text=land+ahoy")
     assert status == 303
@@ -83,6 +84,7 @@ def test_a_killed_process_is_restarted_and_counted(notes: Cluster) -> None:
     assert terminated["exitCode"] == 137
 
 
+@pytest.mark.rootless
 def test_a_deleted_pod_is_replaced_and_never_served_from(notes: Cluster) -> None:
     name, pod = next(iter(notes.ready_pods(WEB).items()))
     with Load(notes) as load:
@@ -99,6 +101,7 @@ def test_a_deleted_pod_is_replaced_and_never_served_from(notes: Cluster) -> None
     eventually(lambda: endpoints() == addresses, "only these endpoints", 10)
 
 
+@pytest.mark.rootless
 def test_the_database_survives_its_pod(notes: Cluster) -> None:
     assert notes.fetch("/notes", body="text=kept")[0] == 303
     before = notes.ready_pods(DATABASE)["database-0"]["metadata"]["uid"]
@@ -111,6 +114,7 @@ def test_the_database_survives_its_pod(notes: Cluster) -> None:
     eventually(lambda: "kept" in notes.fetch("/")[1], "the note written before", 60)
 
 
+@pytest.mark.rootless
 def test_scaling_up_and_down(notes: Cluster) -> None:
     for replicas in (6, 2, 3):
         notes.kubectl("scale", "-n", "notes", "deployment/web", f"--replicas={replicas}")

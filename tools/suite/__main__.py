@@ -63,7 +63,8 @@ def run_test(report: Report, packages: str) -> None:
     if report.has_failed:
         report.left_out.append("all tests, because lint has failed")
         return
-    containers = [build_images("examples/notes"), Phase("real containers", [end_to_end_tests("smoke", "tests/e2e")])]
+    marker = "smoke" if is_root() else "rootless"  # without root, `./run slow` runs no end-to-end tests
+    containers = [build_images("examples/notes"), Phase("real containers", [end_to_end_tests(marker, "tests/e2e")])]
     if subprocess.run(python("kajitori", "doctor", "--name=test"), capture_output=True, check=False).returncode:
         report.left_out.append("real containers, because this host cannot run them: see `kajitori doctor --name test`")
         containers = []
