@@ -13,7 +13,8 @@ def mark_unsampled(items: Iterable[pytest.Item]) -> None:
     seen = Counter[str]()
     for item in items:
         sweep = next((node.nodeid.partition("[")[0] for node, _ in item.iter_markers_with_node("sweep")), None)
-        if sweep is not None and not item.get_closest_marker("slow"):
+        is_fast = not item.get_closest_marker("slow") and not item.get_closest_marker("unsampled")
+        if sweep is not None and is_fast:
             if seen[sweep] % SAMPLED_EVERY:
                 item.add_marker("unsampled")
             seen[sweep] += 1

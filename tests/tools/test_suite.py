@@ -36,6 +36,8 @@ import pytest
 pytestmark = pytest.mark.sweep
 @pytest.mark.slow
 def test_slow(): ...
+@pytest.mark.unsampled
+def test_costly(): ...
 def test_first(): ...
 def test_second(): ...
 @pytest.mark.sweep
@@ -54,4 +56,4 @@ def test_each_case_of_a_sweep_is_either_fast_or_slow(tmp_path):
         return [line.partition("::test_")[2] for line in printed.splitlines() if "::" in line]
 
     assert selected(FAST) == ["first", "own[0]", "own[8]"]
-    assert selected(SLOW) == ["slow", "second", *(f"own[{case}]" for case in range(1, 8))]
+    assert selected(SLOW) == ["slow", "costly", "second", *(f"own[{case}]" for case in range(1, 8))]
