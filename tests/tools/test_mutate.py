@@ -44,6 +44,8 @@ def sandbox(tmp_path):
         MODULE: SOURCE,
         "tests/shop/test_prices.py": TESTS,
         "pyproject.toml": "",
+        "conftest.py": "",
+        "run": "",
         "tools/__init__.py": "",
     }.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)

@@ -18,6 +18,7 @@ OUTPUT = Path("/run/output")
 TIMEOUT = "a timeout in "
 """Precedes the name of a test that did not end."""
 _COPIED = ("src", "tests", "tools", "examples", "docs")
+_COPIED_FILES = ("pyproject.toml", "conftest.py", "run")
 _NOBODY = 65534
 
 
@@ -38,7 +39,8 @@ class Sandbox:
         shutil.rmtree(self.tree, ignore_errors=True)
         for name in names:
             shutil.copytree(self.checkout / name, self.tree / name, symlinks=True)
-        shutil.copy(self.checkout / "pyproject.toml", self.tree)
+        for name in _COPIED_FILES:
+            shutil.copy(self.checkout / name, self.tree)
         if Path(sys.prefix).is_relative_to(self.checkout):
             (self.tree / Path(sys.prefix).relative_to(self.checkout)).mkdir(parents=True)
         subprocess.run(("chmod", "-R", "a+rX", self.tree), check=True)
