@@ -328,9 +328,10 @@ def test_compact_json_ends_with_one_newline_as_upstreams(cluster_pool, size):
 
 def test_an_outage_ends(cluster_pool):
     with cluster_pool.cluster() as cluster:
-        cluster.restart_server(down_s=0.5)
+        cluster.restart_server(down_s=3600)
         with pytest.raises(OSError):
             BlockingClient(cluster.client.access).all("pods")
+        cluster.restart_server(down_s=0.5)  # replaces the long outage
         watched = cluster.run(str(kubectl_path()), "wait", "node/simulated-1", "--for=condition=Ready", "--timeout=20s")
         assert "condition met" in watched
 
