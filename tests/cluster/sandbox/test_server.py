@@ -98,6 +98,12 @@ def test_a_command_that_cannot_start_is_reported(serve, layout, monkeypatch):
         serve(lambda: inside(layout, ""))
 
 
+def test_an_unexpected_exception_is_reported_and_not_taken_for_an_ending_sandbox(serve, layout, monkeypatch):
+    stub(monkeypatch, server, "_spawn", effect=NotImplementedError("unavailable"))
+    with pytest.raises(CommandError, match=r"NotImplementedError: unavailable \(see .*sandbox.log"):
+        serve(lambda: inside(layout, ""))
+
+
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
 def test_a_command_gets_its_clients_signals_and_a_hangup_at_its_end(serve, layout, number):
     def client():

@@ -18,9 +18,12 @@ from kajitori.cluster.datadir.sandbox import PRIVATE_DIRECTORIES, this_sandbox
 from kajitori.cluster.sandbox import registry
 from kajitori.cluster.sandbox.control import connect
 from kajitori.cluster.sandbox.entry import run_inside
-from kajitori.cluster.sandbox.launch import connect_or_start
+from kajitori.cluster.sandbox.launch import connect_or_start, log_tail
 from kajitori.cluster.sandbox.requirements import reject_missing
 from kajitori.kit.errors import CommandError
+
+_ATTEMPTS = 5
+"""A sandbox that is ending accepts no command. The next attempt starts a new one."""
 
 
 def enter(root: Path, *, start: bool, stops: bool = False, writes: Path | None = None) -> None:
@@ -99,15 +102,20 @@ def create(layout: Layout) -> None:
 
 
 def _run(layout: Layout, *, stops: bool = False) -> NoReturn:
-    clusters, code = clusters_dir(), None
+    clusters = clusters_dir()
     with suppress(OSError):  # without a home directory, only `kajitori list` and other clusters miss this one
         registry.register(clusters, layout.root)
     try:
-        while code is None:
+        for _ in range(_ATTEMPTS):
             code = run_inside(connect_or_start(layout, clusters), layout, clusters, sys.argv[1:], stops=stops)
+            if code is not None:
+                sys.exit(code)
+        raise CommandError(
+            f"the sandbox of {layout.root} ended {_ATTEMPTS} times before it accepted the command: "
+            f"{log_tail(layout.sandbox.log)}"
+        )
     finally:
         _remove_unused(layout)
-    sys.exit(code)
 
 
 def _remove_unused(layout: Layout) -> None:

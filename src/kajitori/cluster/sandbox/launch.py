@@ -74,8 +74,12 @@ def _start(layout: Layout, clusters: Path, lock: int, owner: int) -> None:
             os.close(writer)
         is_ready = b"ready\n" in output
     if not is_ready:
-        said = "; ".join(files.log.read_text(errors="replace").splitlines()[-3:]) if files.log.exists() else ""
-        raise CommandError(f"the cluster's namespaces cannot be created ({said}): see `kajitori doctor`")
+        raise CommandError(f"the cluster's namespaces cannot be created ({log_tail(files.log)}): see `kajitori doctor`")
+
+
+def log_tail(log: Path) -> str:
+    """The last lines of a sandbox's log, on one line."""
+    return "; ".join(log.read_text(errors="replace").splitlines()[-3:]) if log.exists() else ""
 
 
 def _scope() -> tuple[str, ...]:

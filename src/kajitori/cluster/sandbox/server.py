@@ -65,6 +65,10 @@ class Server:
                 await self._respond(client, message, descriptors)
             except OSError as error:
                 send(client, {"error": str(error)})
+            except Exception as error:
+                # Without a response, the client would take the sandbox for one that is ending, and try again.
+                logger.exception("a request failed")
+                send(client, {"error": f"{type(error).__name__}: {error} (see {self._files.log})"})
 
     async def _respond(self, client: socket.socket, message: Message, descriptors: list[int]) -> None:
         if "run" in message:
@@ -148,8 +152,9 @@ def _spawn(message: Message, descriptors: list[int]) -> int:
         os.umask(message["umask"])
         actions = [(os.POSIX_SPAWN_DUP2, *pair) for pair in zip(above, numbers, strict=True)]
         command, defaults = message["run"], (signal.SIGPIPE, signal.SIGHUP, signal.SIGINT, signal.SIGQUIT)
+        # A process group suffices, because this session has no terminal. The Pythons of conda and uv lack `setsid`.
         return os.posix_spawn(
-            command[0], command, message["environment"], file_actions=actions, setsid=True, setsigdef=defaults
+            command[0], command, message["environment"], file_actions=actions, setpgroup=0, setsigdef=defaults
         )
     finally:
         os.chdir("/")
