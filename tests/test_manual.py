@@ -15,6 +15,7 @@ from kajitori.controllers.run import ControllerManager
 from kajitori.images.spec import read_definition
 from kajitori.testing.simulated import simulated_cluster
 from tests.support.guides import matches_output
+from tools.harness.readme import shell_blocks
 from tools.site.pages import stable_names
 
 ROOT = Path(__file__).parents[1]
@@ -69,6 +70,12 @@ def test_the_readme_counts_conformance_tests_as_their_page_does():
     ).groups()
     total = int(passed) + int(failed) + int(left)
     assert f"{passed} of upstream's {total} conformance tests pass" in (ROOT / "README.md").read_text()
+
+
+def test_both_readmes_have_the_same_commands_and_no_placeholder():
+    blocks = shell_blocks(ROOT / "README.md")
+    assert shell_blocks(ROOT / "README.ja.md") == blocks
+    assert blocks and [command for block in blocks for command in block if "example.com" in command] == []
 
 
 def _public_names():

@@ -21,11 +21,9 @@ FIRST_TEST = "tests/e2e/test_images.py::test_a_saved_multi_platform_image_loads_
 
 def test_the_demo_the_tests_and_the_quick_start_work_one_after_another(tmp_path: Path) -> None:
     trial, install, quick_start = shell_blocks(ROOT / "README.md")
-    assert shell_blocks(ROOT / "README.ja.md") == [trial, install, quick_start]
     # The machine has no network, so it uses this checkout and environment. `./run test` would run this test again.
     instead = {
-        "git clone https://git.example.com/kajitori.git && cd kajitori": f"cd {shlex.quote(str(ROOT))}",
-        trial[0]: trial[0].replace("uvx --from git+https://git.example.com/kajitori.git ", f"{sys.prefix}/bin/"),
+        trial[0]: trial[0].replace("uvx --from . ", f"{sys.prefix}/bin/"),
         'pipx install ".[node]"': f". {shlex.quote(sys.prefix)}/bin/activate",
         "./run demo": "url=$(./run demo | tail -n 1); curl -fsS --resolve notes.localhost:80:127.0.0.1 $url",
         "./run test": f"./run e2e -p no:cacheprovider --basetemp {tmp_path}/tests {FIRST_TEST}",
@@ -37,7 +35,7 @@ def test_the_demo_the_tests_and_the_quick_start_work_one_after_another(tmp_path:
         subprocess.run([sys.executable, "-m", "kajitori", "image", "build", definition], check=True)
     busybox_archive()
     variables = (f"KAJITORI_VENV={sys.prefix}", f"KUBECONFIG={tmp_path}/kubeconfig", "BROWSER=true")
-    script = "\n".join(instead.get(command, command) for command in commands)
+    script = "\n".join([f"cd {shlex.quote(str(ROOT))}", *(instead.get(command, command) for command in commands)])
     with laboratory(tmp_path / f"readme-{os.getpid()}", a=1) as machines:
         shell = machines["a1"].command("env", *variables, "bash", "-exc", script)
         done = subprocess.run(shell, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=3 * LIMIT_S)

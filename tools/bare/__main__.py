@@ -1,4 +1,4 @@
-"""Types the README's commands in their order, then takes a new commit and checks that uvx runs it."""
+"""Types the README's commands in a new clone, then takes a new commit and checks that uvx runs it."""
 
 import argparse
 import os
@@ -27,7 +27,12 @@ trap "kill $!" EXIT
 def write_script() -> str:
     """The README's commands, each with what its reader does before it and expects after it."""
     trial, install, quick_start = shell_blocks(ROOT / "README.md")
-    steps = [(Path(__file__).parent / "readme.sh").read_text(), f"git config --global url.$HOME/origin.insteadOf {URL}"]
+    steps = [
+        (Path(__file__).parent / "readme.sh").read_text(),
+        f"git config --global url.$HOME/origin.insteadOf {URL}",
+        f"git clone -q {URL}",
+        "cd kajitori",
+    ]
     for line in (*trial, *install, *quick_start):
         if line.startswith("pipx "):
             steps.append("as_root apt-get install -q -y --no-install-recommends pipx")

@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 
 URL = "https://git.example.com/kajitori.git"
-"""The README's placeholder for this repository."""
+"""The installation page's placeholder for this repository."""
 
 
 def shell_blocks(page: Path) -> list[list[str]]:
