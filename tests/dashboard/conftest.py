@@ -1,10 +1,13 @@
 """One cluster, one dashboard and one browser for all tests. Tests that change objects use a namespace of their own."""
 
 import re
+import shutil
+from functools import partial
 
 import pytest
 from playwright.sync_api import expect
 
+from kajitori.app.playground.export import export
 from kajitori.testing.pool import ClusterPool
 from tests.support.dashboard import MARKUP_RULE, Api, watched
 from tests.support.needed_programs import need_programs
@@ -36,6 +39,14 @@ def viewer(cluster):
     cluster.kubectl("-n", "shop", "create", "rolebinding", "ada", "--clusterrole=admin", "--user=ada")
     with dashboard(cluster.kubeconfig, "--read-only", "--as=ada") as served:
         yield served
+
+
+@pytest.fixture(scope="session")
+def copy_playground(tmp_path_factory):
+    """Exports the playground once. Each module copies it into a directory, because some add a teacher's files."""
+    need_programs("npm")
+    export(exported := tmp_path_factory.mktemp("playground"))
+    return partial(shutil.copytree, exported)
 
 
 @pytest.fixture(scope="module")

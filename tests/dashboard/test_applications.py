@@ -21,8 +21,8 @@ HERE = Path(__file__).parent
 
 
 @pytest.fixture(scope="module")
-def site(browser):
-    with exported_site() as site:
+def site(browser, copy_playground):
+    with exported_site(copy_playground) as site:
         yield site
 
 

@@ -22,7 +22,7 @@ def config_map(name):
 
 
 @pytest.fixture(scope="module")
-def page(browser):
+def page(browser, copy_playground):
     added = {
         "files.txt": "第1章/a b.yaml\n",
         "files/第1章/a b.yaml": config_map("shipped"),
@@ -30,7 +30,7 @@ def page(browser):
         "lessons/a.yaml": lesson_text(title="Illustrated", summary=SUMMARY),
         "lessons/own.svg": (BUILT_IN / "rbac.svg").read_text(),
     }
-    with exported_site() as site, new_tab(browser) as page:
+    with exported_site(copy_playground) as site, new_tab(browser) as page:
         for name, text in added.items():
             (site.directory / name).parent.mkdir(parents=True, exist_ok=True)
             (site.directory / name).write_text(text, "utf-8")

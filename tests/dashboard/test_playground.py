@@ -48,8 +48,8 @@ spec:
 
 
 @pytest.fixture(scope="module")
-def site(browser):
-    with exported_site() as site:
+def site(browser, copy_playground):
+    with exported_site(copy_playground) as site:
         yield site
 
 

@@ -35,8 +35,8 @@ END_THE_TIME = """() => {
 
 
 @pytest.fixture(scope="module")
-def site(browser):
-    with exported_site() as site:
+def site(browser, copy_playground):
+    with exported_site(copy_playground) as site:
         yield site
 
 

@@ -28,6 +28,8 @@ class Site:
 
 @contextmanager
 def exported_site(build: Callable[[Path], object] = export) -> Iterator[Site]:
+    """Serves what `build` writes into the directory that it is given."""
+
     class Handler(SimpleHTTPRequestHandler):
         def send_header(self, keyword: str, value: str) -> None:
             if keyword == "Content-Length":
