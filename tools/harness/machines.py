@@ -34,14 +34,17 @@ takes away what other machines have mounted on it."""
 OWN = ("/var/lib/kajitori", "/var/lib/cni", "/var/lib/kubelet", "/var/lib/etcd", "/var/log/pods", "/var/log/containers")
 """Folders that every machine has for itself."""
 BOOT_MOUNTS = Path("/run/boot-mounts")
-"""On a machine: /proc/mounts after its boot, with its own disk and the copies of what was mounted on the host."""
+"""On a machine: /proc/mounts after its boot, with its own disk."""
 
 INIT = """\
 set -e
 hostname {name}
-# The mounts of a cluster on the host would stay in this machine, hidden under its own folders.
-for folder in {own}; do
-    findmnt -rno TARGET | grep "^$folder/" | sort -r | xargs -r -n 1 umount -l || true
+# The host's mounts below a folder that is covered here would stay in /proc/mounts, where `down` finds them, but
+# cannot reach them. The newest goes first, because it may cover another.
+for folder in /run {shared}; do
+    findmnt -rno TARGET | grep "^$folder/" | tac | while read -r target; do
+        umount -l "$(printf %b "$target")" || true
+    done
 done
 mount --make-rshared /
 mount -t proc proc /proc

@@ -35,7 +35,7 @@ def traces_on(machine: Machine, *data_dirs: str) -> dict[str, list[str]]:
 
 
 def _mounts() -> list[str]:
-    """This machine's mounts. One of `machines` boots with the mounts of a cluster that runs on the host meanwhile."""
+    """This machine's mounts, without those that one of `machines` boots with."""
     at_boot = BOOT_MOUNTS.read_text().splitlines() if BOOT_MOUNTS.exists() else []
     inherited = {tuple(mount.split()[:2]) for mount in at_boot}
     return [m for m in Path("/proc/mounts").read_text().splitlines() if tuple(m.split()[:2]) not in inherited]
