@@ -83,13 +83,21 @@ class Guest:
                     raise
                 print("the emulated kernel panicked while it patched itself; booting again ... ", end="", flush=True)
 
+    def _cpu_options(self) -> tuple[str, ...]:
+        """On a busy host, an emulated guest gets one CPU whose clock counts instructions. Its time then stands still
+        while QEMU waits for the host, so that its timeouts do not expire."""
+        cpus = os.cpu_count() or 1
+        if not self._has_kvm and os.getloadavg()[0] > cpus:
+            return ("-smp", "1", "-icount", "shift=0")
+        return ("-smp", str(min(cpus, 2)))
+
     def _boot(self) -> None:
         kind = self._architecture
         accelerator, cpu = ("kvm", "host") if self._has_kvm else ("tcg,tb-size=1024", kind.emulated_cpu)
         wanted = (f"systemd.wants={unit}" for unit in self._units)
         command = [
             *(f"qemu-system-{kind.machine}", "-accel", accelerator, "-cpu", cpu, "-machine", kind.board),
-            *("-smp", str(min(os.cpu_count() or 1, 2))),
+            *self._cpu_options(),
             *("-m", "4096", "-nodefaults", "-no-reboot", "-display", "none", "-serial", f"file:{self.console}"),
             *("-kernel", str(self._base / "vmlinuz"), "-initrd", str(self._base / "initrd")),
             *("-append", " ".join([_KERNEL, f"console={kind.console}", *wanted])),
