@@ -13,6 +13,8 @@ from kajitori.kit.version import served_version
 from kajitori.kubelet.runtime.cgroup_names import slice_of
 from kajitori.kubelet.runtime.containerd_config import CDI_DIR, ContainerdConfig
 
+MAX_PODS = 110
+
 
 class Verification(StrEnum):
     """The images for which a pod must show credentials (`imagePullCredentialsVerificationPolicy`)."""
@@ -69,7 +71,7 @@ class KubeletConfig:
     cluster_domain: str = CLUSTER_DOMAIN
     resolv_conf: Path | None = Path("/etc/resolv.conf")
     """The file with the node's own resolver settings, for pods that want them; None for none."""
-    max_pods: int = 110
+    max_pods: int = MAX_PODS
     restart_backoff_max_s: float = 300.0
     static_pod_path: Path | None = None
     """A file, or a directory of files, with pods that this node runs whatever the API server says."""

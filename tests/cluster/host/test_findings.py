@@ -8,7 +8,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from kajitori.cluster.host import bundled_programs, doctor, kernel_checks
+from kajitori.cluster.host import bundled_programs, doctor, kernel_checks, kernel_limits
 from kajitori.cluster.host.bundled_programs import envoy_finding
 from kajitori.cluster.host.doctor import CNI_PLUGINS, node_findings, reject_missing
 from kajitori.cluster.host.kernel_checks import bridge_netfilter, cgroups, privileges, security_module
@@ -24,7 +24,6 @@ VERSIONS = {"containerd": "1.7.15", "ctr": "1.6", "runc": "1.0", "nft": "1.0.1",
 FILES = {
     "proc/self/status": "CapEff:\t201000\n",
     "proc/sys/net/bridge/a": "",
-    "proc/sys/fs/inotify/max_user_instances": "128",
     "sys/fs/cgroup/cgroup.controllers": "cpu memory",
     "sys/kernel/security/apparmor/a": "",
     "sys/module/apparmor/parameters/enabled": "Y\n",
@@ -37,6 +36,7 @@ FILES = {
 def host(tmp_path, monkeypatch):
     """One that just meets every requirement."""
     reroot(monkeypatch, kernel_checks, write_files(tmp_path, FILES))
+    reroot(monkeypatch, kernel_limits, tmp_path)
     for check in (privileges, bridge_netfilter, cgroups, security_module):
         monkeypatch.setattr(check, "__defaults__", tuple(map(kernel_checks.Path, check.__defaults__)))
     for name, value in {
@@ -84,6 +84,7 @@ def test_a_sufficient_host_needs_no_fix(tmp_path):
         "cgroups",
         "AppArmor",
         "inotify",
+        "kernel keys",
         "disk",
         "image build",
         "buildah",
@@ -109,7 +110,6 @@ def test_a_sufficient_host_needs_no_fix(tmp_path):
         ("rm bin/apparmor_parser", "AppArmor", "unconfined", False),
         ("mkdir -p etc/apparmor.d/runc", "AppArmor", "1.7.16", False),
         ("mkdir sys/fs/selinux; echo 1 > sys/fs/selinux/enforce", "SELinux", "container-selinux", False),
-        ("echo 127 > proc/sys/fs/inotify/max_user_instances", "inotify", "sysctl -w fs.inotify", False),
         ("echo module > why", "overlayfs", "modprobe overlay", False),
         ("echo type > why", "overlayfs", "mount a volume", False),
     ],

@@ -12,6 +12,7 @@ from kajitori.api.errors import NotFound
 from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import annotations_of, condition_is, name_of
 from kajitori.api.objects.machines import MACHINE_IP
+from kajitori.app.commands.preflight import fit_kernel_limits
 from kajitori.app.commands.status import ask_api
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import read_kubeconfig
@@ -122,6 +123,7 @@ def _notify_supervisor(layout: Layout, record: ClusterRecord) -> None:
 
 def _give(layout: Layout, record: ClusterRecord, names: list[str]) -> None:
     reject_missing(layout.root)
+    fit_kernel_limits(layout, record)
     prepare(layout, record, time.time())
     try:
         asyncio.run(prepare_host(cluster_network(record), max(record.node_numbers), record.vacant))

@@ -7,6 +7,7 @@ from kajitori.app.settings.apiserver_processes import check_processes
 from kajitori.app.settings.features import checked_features
 from kajitori.app.settings.machine_addresses import check_new_virtual_ip, warn_of_other_servers
 from kajitori.app.settings.node_options import check_node_options
+from kajitori.app.settings.pod_capacity import pod_capacity
 from kajitori.app.settings.secure_defaults import kubelet_settings_file, placed
 from kajitori.app.wiring.ports import claims, reject_taken_ports
 from kajitori.cluster.datadir import data_dir
@@ -20,6 +21,7 @@ from kajitori.cluster.datadir.record import ETCD, ClusterRecord, read_record
 from kajitori.cluster.datadir.volume_disk import check_volume_dir
 from kajitori.cluster.etcd.member import program
 from kajitori.cluster.host.doctor import reject_missing
+from kajitori.cluster.host.kernel_limits import raise_limits
 from kajitori.cluster.host.linux_features import require_linux
 from kajitori.cluster.host.processes import end_orphans
 from kajitori.configuration.section import BadConfiguration
@@ -158,6 +160,7 @@ def check_host(layout: Layout, record: ClusterRecord) -> None:
             )
         reject_missing(layout.root, needs_cni=record.has_pod_network)
         data_dir.reject_unmountable(layout)
+        fit_kernel_limits(layout, record)
     if record.runs_etcd:
         program()
     if record.virtual_ip and record.role.is_server:
@@ -165,6 +168,12 @@ def check_host(layout: Layout, record: ClusterRecord) -> None:
 
         keepalived.find_program()
         keepalived.find_interface(record)
+
+
+def fit_kernel_limits(layout: Layout, record: ClusterRecord) -> None:
+    """Raise the kernel's limits so that full nodes fit, or print how to do that."""
+    if warning := raise_limits(pod_capacity(layout, record)):
+        warn(warning)
 
 
 def check_servers(layout: Layout, record: ClusterRecord) -> None:

@@ -12,12 +12,13 @@ from pathlib import Path
 
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import read_record
-from kajitori.cluster.host import kernel_checks
+from kajitori.cluster.host import kernel_checks, kernel_limits
 from kajitori.cluster.host.bundled_programs import envoy_finding, kubectl_finding
 from kajitori.cluster.reports import Finding
 from kajitori.kit.distribution import KEYRING, install_command
 from kajitori.kit.errors import CommandError
 from kajitori.kit.installation import extra_command
+from kajitori.kubelet.config import MAX_PODS
 
 CNI_FOLDERS = (Path("/usr/lib/cni"), Path("/opt/cni/bin"), Path("/usr/libexec/cni"))
 CNI_PLUGINS = ("bridge", "host-local", "loopback", "portmap")
@@ -40,9 +41,9 @@ _PROGRAMS = (
 )
 
 
-def node_findings(data_dir: Path, *, only_fatal: bool = False) -> list[Finding]:
+def node_findings(data_dir: Path, *, only_fatal: bool = False, pods: int = MAX_PODS) -> list[Finding]:
     """The results of all checks. Those that run programs do so in parallel, because every `up` waits for them. With
-    `only_fatal`, kubectl and Envoy are not run."""
+    `only_fatal`, kubectl and Envoy are not run. `pods` is the number that must fit on this machine."""
     with ThreadPoolExecutor() as pool:
         bundled = [
             pool.submit(envoy_finding, run=not only_fatal),
@@ -64,7 +65,7 @@ def node_findings(data_dir: Path, *, only_fatal: bool = False) -> list[Finding]:
         kernel_checks.overlayfs(data_dir),
         kernel_checks.cgroups(),
         kernel_checks.security_module(containerd.version),
-        kernel_checks.inotify(),
+        *kernel_limits.findings(pods),
         _disk(data_dir),
         _image_builder(),
         _dockerfile_builder(),

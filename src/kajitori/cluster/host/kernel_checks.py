@@ -128,10 +128,3 @@ def security_module(containerd: tuple[int, ...], sys: Path = Path("/sys")) -> Fi
         remedy = f"{install_command('containerd')}, for version 1.7.16 or newer"
         return Finding("AppArmor", "prevents this containerd from stopping containers: pods stay Terminating", remedy)
     return Finding("AppArmor", "enabled")
-
-
-def inotify() -> Finding:
-    instances = int(Path("/proc/sys/fs/inotify/max_user_instances").read_text())
-    if instances >= 128:
-        return Finding("inotify", f"{instances} instances")
-    return Finding("inotify", f"only {instances} instances", "sysctl -w fs.inotify.max_user_instances=512")
