@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 
 from kajitori.network.family import IPV4, IPFamily
+from kajitori.network.kernel.netlink import HEADER_BYTES, NetlinkHeader
 
 _NETLINK_NETFILTER = 12
 _GET, _DELETE = 0x101, 0x102
@@ -61,18 +62,18 @@ def _dump(link: socket.socket, family: IPFamily) -> Iterator[Flow]:
 
 
 def _message(kind: int, flags: int, sequence: int, family: IPFamily, attributes: bytes = b"") -> bytes:
-    """Encode a ctnetlink request: the netlink header (16 bytes), the netfilter header (4), and the attributes."""
-    netlink_header = struct.pack("=IHHII", 20 + len(attributes), kind, flags, sequence, 0)
+    """Encode a ctnetlink request: the netlink header, the netfilter header, and the attributes."""
     netfilter_header = struct.pack("BBH", family.socket, 0, 0)
-    return netlink_header + netfilter_header + attributes
+    body = netfilter_header + attributes
+    return NetlinkHeader(HEADER_BYTES + len(body), kind, flags, sequence).pack() + body
 
 
 def _messages(data: bytes) -> Iterator[tuple[int, bytes]]:
-    """Split received bytes into netlink messages, and yield each one's type and what follows its 16-byte header."""
-    while len(data) >= 16:
-        length, kind = struct.unpack_from("=IH", data)
-        yield kind, data[16:length]
-        data = data[(length + 3) & ~3 :]  # each message is padded to a multiple of 4 bytes
+    """Split received bytes into netlink messages, and yield each one's type and what follows its header."""
+    while len(data) >= HEADER_BYTES:
+        header = NetlinkHeader.parse(data)
+        yield header.kind, data[HEADER_BYTES : header.length]
+        data = data[(header.length + 3) & ~3 :]  # each message is padded to a multiple of 4 bytes
 
 
 def _attributes(data: bytes) -> dict[int, bytes]:

@@ -9,11 +9,11 @@ import asyncio
 import contextlib
 import logging
 import socket
-import struct
 from collections.abc import Callable, Iterable, Iterator
 
 from kajitori.kit.clock import Clock, within
 from kajitori.network.kernel.command import has_started
+from kajitori.network.kernel.netlink import NetlinkHeader
 
 logger = logging.getLogger(__name__)
 
@@ -87,7 +87,7 @@ class KernelChanges:
         try:
             while data := source.recv(READ_BYTES):
                 if source.proto == _NETFILTER:
-                    self._authors.add(struct.unpack_from("=IHHII", data)[4])
+                    self._authors.add(NetlinkHeader.parse(data).port_id)
                 else:
                     self._by_others = True
         except BlockingIOError:
