@@ -18,6 +18,7 @@ from kajitori.why.policies import End, policy_hop
 from kajitori.why.reader import Reader
 
 _PODS_MAX = 3
+_WORST_FIRST: tuple[State, ...] = ("broken", "unknown", "ok")
 
 
 class _Unread(Exception):
@@ -127,21 +128,33 @@ def _served(reader: Reader, pod: Object, port: int) -> Hop:
 
 
 async def _policy_hops(reader: Reader, serving: Sequence[tuple[Object, int]], client: str | None) -> list[Hop]:
-    """The worst verdict of each policy that decides for the pods."""
-    policies = await reader.listed(networking.NETWORK_POLICY, key_of(serving[0][0]).namespace)
+    """The NetworkPolicies that decide whether the client reaches these pods, each at its port. `client` is as in
+    `service_hops`."""
+    first_pod, _ = serving[0]
+    policies = await reader.listed(networking.NETWORK_POLICY, key_of(first_pod).namespace)
     if not policies:
         return []
     servers = [(End(pod, _ips(pod)[0]), port) for pod, port in serving]
     if client is None:
-        found = await ingress_hops(reader, policies, servers)
+        hops = await ingress_hops(reader, policies, servers)
     else:
-        found = [policy_hop(policies, Direction.INGRESS, server, None, ("TCP", port)) for server, port in servers]
-        found = [replace(hop, state="unknown", fix=client) if hop.reason == "Isolated" else hop for hop in found]
-    hops: dict[str, Hop] = {}
-    for hop in sorted(found, key=lambda hop: ("broken", "unknown", "ok").index(hop.state)):
+        hops = [_unknown_client_hop(policies, server, port, advice=client) for server, port in servers]
+    return _worst_of_each_policy(hops)[:_PODS_MAX]
+
+
+def _unknown_client_hop(policies: Sequence[Object], server: End, port: int, advice: str) -> Hop:
+    """The verdict for a client that is not known. An isolated pod may still admit it, so that is no failure."""
+    hop = policy_hop(policies, Direction.INGRESS, server, None, ("TCP", port))
+    return replace(hop, state="unknown", fix=advice) if hop.reason == "Isolated" else hop
+
+
+def _worst_of_each_policy(hops: Sequence[Hop]) -> list[Hop]:
+    """One hop for each policy that the hops name, the worst first."""
+    by_policy: dict[str, Hop] = {}
+    for hop in sorted(hops, key=lambda hop: _WORST_FIRST.index(hop.state)):
         if hop.name:
-            hops.setdefault(hop.name, hop)
-    return list(hops.values())[:_PODS_MAX]
+            by_policy.setdefault(hop.name, hop)
+    return list(by_policy.values())
 
 
 async def _fix_absence(reader: Reader, key: ObjectKey) -> str:

@@ -72,7 +72,9 @@ def apply(
     if live is not None and not managers:
         first_apply(resource, live, managers, now, subresource)
     owner = Owner(manager, APPLY, resource.api_version, subresource)
-    before, last, same_version = unmanaged(base), _last_applied(managers, owner), owner in managers
+    before = unmanaged(base)
+    last = _take_previous_apply(managers, owner)
+    same_version = owner in managers
     fields = fields_written_here(resource, subresource, applied_fields(node, config))
     managers[owner] = Owned(None, last.time if last else "", fields)
     said: Object = merge(node, before, config)
@@ -108,16 +110,26 @@ def apply(
     return merged
 
 
-def _last_applied(managers: Managers, owner: Owner) -> Owned | None:
-    """The fields that this manager applied before. It has one entry, whatever version it applies in, so entries for
-    other versions are removed from `managers`."""
-    earlier = [
-        o for o in managers if (o.manager, o.operation, o.subresource) == (owner.manager, APPLY, owner.subresource)
-    ]
-    found = [managers[each] if each == owner else managers.pop(each) for each in earlier]
-    if len(found) < 2:
-        return found[0] if found else None
-    return Owned(frozenset().union(*(owned.fields for owned in found)), max(owned.time for owned in found))
+def _take_previous_apply(managers: Managers, owner: Owner) -> Owned | None:
+    """Returns the fields that this manager applied before, in any API version, or None for its first apply.
+
+    A manager has one entry for all versions, so those for other versions than the owner's are removed from `managers`.
+    """
+    previous = {
+        other: owned
+        for other, owned in managers.items()
+        if other.manager == owner.manager and other.operation == APPLY and other.subresource == owner.subresource
+    }
+    for other in previous:
+        if other != owner:
+            del managers[other]
+    entries = list(previous.values())
+    if not entries:
+        return None
+    if len(entries) == 1:
+        return entries[0]
+    all_fields = frozenset(path for entry in entries for path in entry.fields)
+    return Owned(all_fields, max(entry.time for entry in entries))
 
 
 def _may_drop_fields(node: Node, config: Object, fields: Object, last: Object) -> bool:

@@ -5,6 +5,7 @@ import os
 import stat
 from contextlib import suppress
 from pathlib import Path
+from typing import NamedTuple
 
 from kajitori.kit.mounts import current_mounts_under, is_mount_in
 
@@ -30,37 +31,53 @@ def own_by_group(root: Path, group: int, *, on_mismatch_only: bool = False, read
     _own(None, str(root), group, file_bits)
 
 
+class _Level(NamedTuple):
+    """A directory on the path from the root to the open one."""
+
+    identity: os.stat_result
+    unvisited: list[str]
+    """The names of the subdirectories that the walk has yet to enter."""
+
+
 def _own_below(root: Path, group: int, file_bits: int) -> None:
-    """Walks by descriptors, at any depth, because a container may replace or move directories meanwhile."""
+    """Changes everything below `root`, depth first.
+
+    The walk uses descriptors, because a container may replace or move directories meanwhile. It keeps only the current
+    directory open and returns through `..`, so that no depth exhausts the descriptors."""
     mounted = {Path(point).name for point in current_mounts_under(root)}
+
+    def visit(directory: int) -> _Level:
+        return _Level(os.fstat(directory), _own_entries(directory, group, file_bits, mounted))
+
     here = os.open(root, _DIRECTORY)
     try:
-        inside = [(os.fstat(here), _own_entries(here, group, file_bits, mounted))]
-        while inside:
-            names = inside[-1][1]
-            if not names and len(inside) == 1:
-                return
-            is_down = bool(names)
-            try:
-                there = os.open(names.pop() if is_down else "..", _DIRECTORY, dir_fd=here)
-            except OSError:
-                if is_down:
+        levels = [visit(here)]
+        while levels[-1].unvisited or len(levels) > 1:
+            if unvisited := levels[-1].unvisited:
+                try:
+                    here = _change_directory(here, unvisited.pop())
+                except OSError:  # it is gone, or no longer a directory
                     continue
-                raise
-            os.close(here)
-            here = there
-            if is_down:
-                inside.append((os.fstat(here), _own_entries(here, group, file_bits, mounted)))
-                continue
-            inside.pop()
-            if not os.path.samestat(os.fstat(here), inside[-1][0]):
-                raise OSError("a directory was moved while fsGroup was being applied")
+                levels.append(visit(here))
+            else:
+                here = _change_directory(here, "..")
+                levels.pop()
+                if not os.path.samestat(os.fstat(here), levels[-1].identity):
+                    raise OSError("a directory was moved while fsGroup was being applied")
     finally:
         os.close(here)
 
 
+def _change_directory(directory: int, name: str) -> int:
+    """Opens `name` in the directory, and closes the directory if that succeeds."""
+    opened = os.open(name, _DIRECTORY, dir_fd=directory)
+    os.close(directory)
+    return opened
+
+
 def _own_entries(directory: int, group: int, file_bits: int, mounted: set[str]) -> list[str]:
-    """Returns the names of the subdirectories. Only entries with a name in `mounted` can be mount points."""
+    """Changes the directory's entries, and returns the names of its subdirectories. Mount points are skipped; only
+    entries with a name in `mounted` can be one."""
     found = []
     with suppress(OSError), os.scandir(directory) as entries:
         for entry in entries:

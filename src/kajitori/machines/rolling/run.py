@@ -270,7 +270,7 @@ class RollingRun:
         await wait_until(check, self._clock, goal=goal, limit_s=self._options.timeout_s)
 
     async def _undo_cordon(self, lock: RunLock) -> bool:
-        """Gives the begun machine its pods back, unless the command has taken it down. Returns whether it has."""
+        """Uncordon the current machine unless it is down. Returns whether it is uncordoned."""
         turn = self._progress.turn
         if turn is None:
             return True

@@ -7,6 +7,7 @@ other resolvers than the user chose: then it fails closed.
 import re
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
+from functools import partial
 
 from kajitori.configuration.support import Support
 from kajitori.network.dns.acl import Action, Policy, read_acl
@@ -47,36 +48,43 @@ def with_directives(
 ) -> ZoneRules:
     """The rules with these directives added."""
     for directive in directives:
-        rules = _with_directive(replace(rules, is_empty=False), directive, files, report, block_zones, domain)
+        name, *words = directive.words
+        place = f"line {directive.line}: {name}"
+        line = Line(
+            words=words,
+            children=directive.children,
+            zone=rules.zone,
+            files=files,
+            warn=partial(_warn, report, place),
+            block_zones=block_zones,
+            cluster_domain=domain,
+        )
+        plugin = "forward" if name == "proxy" else name
+        rules = _with_directive(replace(rules, is_empty=False), plugin, line, report, place)
     return rules
 
 
-def _with_directive(
-    rules: ZoneRules, directive: Directive, files: Mapping[str, str], report: Report, block_zones: Zones, domain: str
-) -> ZoneRules:
-    name, *words = directive.words
-    place = f"line {directive.line}: {name}"
-    line = Line(
-        words,
-        directive.children,
-        rules.zone,
-        files,
-        lambda text: report(f"{place}: {text}", False),
-        block_zones,
-        domain,
-    )
-    plugin = "forward" if name == "proxy" else name
+def _warn(report: Report, place: str, text: str) -> None:
+    report(f"{place}: {text}", False)
+
+
+def _with_directive(rules: ZoneRules, plugin: str, line: Line, report: Report, place: str) -> ZoneRules:
+    """The rules with one directive added. An invalid one is reported, and is either ignored or fails closed."""
     try:
         _require(plugin, "unknown plugin")
         line = _without_ignored_options(plugin, line)
         return _READERS[plugin](rules, line) if plugin in _READERS else rules
-    except (ValueError, IndexError) as wrong:
-        reason = str(wrong) if isinstance(wrong, ValueError) else "an argument is missing"
-    if (closed := _closed(plugin, rules, line)) is None:
+    except ValueError as error:
+        reason = str(error)
+    except IndexError:
+        reason = "an argument is missing"
+    closed = _closed(plugin, rules, line)
+    if closed is None:
         report(f"{place} is ignored: {reason}", False)
         return rules
-    report(f"{place} is rejected: {reason}; {closed[1]}", True)
-    return closed[0]
+    closed_rules, effect = closed
+    report(f"{place} is rejected: {reason}; {effect}", True)
+    return closed_rules
 
 
 def _require(name: str, if_unknown: str) -> None:

@@ -38,7 +38,9 @@ async def add_group(call: Call) -> int:
 async def add_user(call: Call) -> int:
     flags, files = options(call.name, _USER_OPTIONS[call.name], call.arguments, 1), call.machine.files
     uid, name = _choose_id(call, flags, "passwd", flags.number("uid")), flags.words[0]
-    group = flags.text("ingroup", flags.text("gid", "nobody" * ("system" in flags and call.name == "adduser")))
+    is_system_user = "system" in flags and call.name == "adduser"
+    default_group = "nobody" if is_system_user else ""
+    group = flags.text("ingroup", flags.text("gid", default_group))
     gid = user_named(files, f":{group}").gid if group else _append_group(call, flags, uid)
     home = flags.text("home", f"/home/{name}")
     files.write("/etc/passwd", f"{name}:x:{uid}:{gid}::{home}:{flags.text('shell', '/bin/sh')}\n", appends=True)
