@@ -103,7 +103,8 @@ def test_overlapping_port_ranges_of_a_network_policy_are_joined():
 async def test_other_tasks_run_while_log_lines_are_skipped(tmp_path):
     (tmp_path / "0.log").write_text("2027-01-01T00:00:00.000000000Z stdout F line\n" * 2000)
     other = asyncio.create_task(AsyncMock()())
-    assert [chunk async for chunk in read_log(tmp_path / "0.log", LogOptions(stream=b"stderr"), Mock(), Mock())] == []
+    log = read_log(tmp_path / "0.log", LogOptions(stream=b"stderr"), Mock(), Mock(), Mock())
+    assert [chunk async for chunk in log] == []
     assert other.done()
 
 

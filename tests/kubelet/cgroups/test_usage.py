@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from kajitori.kubelet.cgroups import usage
-from kajitori.kubelet.cgroups.usage import CgroupFiles, Swap
+from kajitori.kubelet.cgroups.usage import CgroupFiles, Memory, Swap
 from tests.support.doubles import reroot, write_files
 
 TICKS = os.sysconf("SC_CLK_TCK")
@@ -22,6 +22,8 @@ FIRST = {
     "memory.max_usage_in_bytes": "150",
     "memory.kmem.usage_in_bytes": "4",
     "memory.limit_in_bytes": str(2**63 - 4096),
+    "memory.memsw.limit_in_bytes": "50",
+    "memory.soft_limit_in_bytes": "7",
     "memory.oom_control": "oom_kill 2",
     "memory.stat": "rss 1\ntotal_rss 60\ncache 30\ninactive_file 10\ntotal_swap 5\npgfault 12\npgmajfault 11",
     "blkio.throttle.io_service_bytes_recursive": "8:0 Read 21\n8:0 Write 22\n8:0 Sync 1\nTotal 43",
@@ -39,6 +41,7 @@ SECOND = {
     "memory.max": "max",
     "memory.swap.current": "5",
     "memory.swap.max": "50",
+    "memory.min": "7",
     "memory.events": "max 3\noom_kill 2",
     "memory.stat": "anon 60\nfile 30\nkernel 4\ninactive_file 10\npgfault 12\npgmajfault 11",
     "io.stat": "8:0 rbytes=21 wbytes=22 rios=23 wios=24",
@@ -69,6 +72,8 @@ EXPECTED = {
     "memory_failcnt": 3,
     "oom_events_total": 2,
     "spec_memory_limit_bytes": 0,
+    "spec_memory_swap_limit_bytes": 50,
+    "spec_memory_reservation_limit_bytes": 7,
     **{
         f"memory_failures_total failure_type={kind} scope={scope}": count
         for kind, count in (("pgfault", 12), ("pgmajfault", 11))
@@ -115,6 +120,8 @@ def test_all_metrics_of_a_cgroup(tmp_path, monkeypatch, version):
     )
     files = CgroupFiles(tmp_path)
     assert by_name(files.metrics("/pod")) == pytest.approx(EXPECTED)
+    assert (files.memory("/pod"), files.cpu_total_ns("/pod")) == (Memory(90, 0, 100, 60, 12, 11), 3 * 10**9)
+    assert (files.memory("/gone"), files.cpu_total_ns("/gone")) == (Memory(0, 0), None)
     assert files.swap("/pod") == Swap(5, 50 if version == 2 else None)
     assert (list(files.metrics("/gone")), files.swap("/gone")) == ([], None)
 

@@ -48,7 +48,7 @@ async def test_allocatable_is_capacity_without_reservations_thresholds_and_huge_
         "pods": 8,
         "hugepages-2Mi": 2**22,
     }
-    assert pods_limits(machine, config) == {"cpu": 2000, "memory": 1004 * 2**20, "pids": 900}
+    assert pods_limits(machine, config) == {"cpu": 2000, "memory": 1004 * 2**20, "pids": 900, "hugepages-2Mi": 2**22}
     assert allocatable(machine, replace(config, kube_reserved={"cpu": "9"}))["cpu"] == "0"
 
 

@@ -87,3 +87,16 @@ async def test_a_read_only_mount_of_the_node_stays_so_through_host_paths_and_sub
     assert volumes.bind_sub_path.call_args.args[:2] == (source, "file")
     with pytest.raises(ConfigProblem, match="read-only mount"):
         await mount(volumes, "hostPath", subPath="new")
+
+
+@pytest.mark.parametrize(
+    ("kind", "filesystem", "maps_ids"),
+    [("image", "overlay", False), ("image", "ext4", True), ("hostPath", "overlay", True)],
+)
+async def test_only_an_image_of_several_layers_gets_no_id_mapping(volumes, monkeypatch, kind, filesystem, maps_ids):
+    monkeypatch.setattr("kajitori.kubelet.pods.container_mounts.filesystem_of", lambda *_: filesystem)
+    monkeypatch.setattr("kajitori.kubelet.pods.container_mounts.MOUNTINFO", Mock())
+    pod = {"spec": {"hostUsers": False, "volumes": [{"name": "v", kind: {}}]}}
+    mounts = ContainerMounts(pod, volumes, Path("/pod"), recursive_read_only=True)
+    (found,) = await mounts.mounts({"name": "c", "volumeMounts": [{"name": "v", "mountPath": "/v"}]}, {})
+    assert found.maps_ids is maps_ids

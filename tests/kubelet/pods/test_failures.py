@@ -10,7 +10,7 @@ import pytest
 from kajitori.api.kinds.core import POD
 from kajitori.api.kinds.node import RUNTIME_CLASS
 from kajitori.client.interface import Disconnected
-from kajitori.kubelet.pods import action_runner, tear_down
+from kajitori.kubelet.pods import own_cgroup, tear_down
 from kajitori.kubelet.pods import worker as pod_worker
 from kajitori.kubelet.pods.action_results import ActionFailed
 from kajitori.kubelet.pods.action_runner import PodActions
@@ -35,7 +35,7 @@ MAIN = "spec.containers{main} "
     ],
 )
 async def test_a_pod_starts_once_the_node_works_again(node, monkeypatch, method, reason, events):
-    owner, error = (action_runner, OSError) if method == "set_cgroup" else (node.runtime, RuntimeFailure)
+    owner, error = (own_cgroup, OSError) if method == "set_cgroup" else (node.runtime, RuntimeFailure)
     monkeypatch.setattr(owner, method, AsyncMock(side_effect=error("why")))
     await node.create(pod_object())
     assert (await node.container())["state"]["waiting"] == {"reason": reason} | (

@@ -8,7 +8,7 @@ from unittest.mock import ANY, AsyncMock, Mock, call
 import pytest
 
 from kajitori.kit.clock import VirtualClock
-from kajitori.kubelet.pods import resource_status
+from kajitori.kubelet.pods import resizing
 from kajitori.kubelet.pods.container_start import ContainerStarter, StartProblem
 from kajitori.kubelet.pods.resource_status import pod_resources
 from kajitori.kubelet.probes.http import BadResponse, HttpRequest, ProbeError, get
@@ -68,11 +68,11 @@ async def test_a_container_waits_for_its_sandbox_without_backoff():
 
 
 def test_overhead_adds_to_all_requests_and_only_to_existing_limits(monkeypatch):
-    stub(monkeypatch, resource_status, "outdated_amounts", {})
+    stub(monkeypatch, resizing, "outdated_amounts", {})
     _, spec = state_of(
         {"resources": {"requests": {"cpu": "1"}, "limits": {"cpu": "2"}}}, overhead={"cpu": "1", "a/b": "1"}
     )
-    assert pod_resources(SimpleNamespace(spec=spec)) == {
+    assert pod_resources(SimpleNamespace(spec=spec, held_memory_limit_bytes=None)) == {
         "allocatedResources": {"cpu": "2", "a/b": "1"},
         "resources": {"requests": {"cpu": "2"}, "limits": {"cpu": "3"}},
     }

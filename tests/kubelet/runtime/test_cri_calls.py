@@ -198,7 +198,7 @@ async def test_every_setting_of_a_container_reaches_the_runtime():
         attempt=1,
         image="i",
         env=(("A", "1"),),
-        mounts=(Mount("/c", "/h", True, "Bidirectional", True, True),),
+        mounts=(Mount("/c", "/h", True, "Bidirectional", True, True), Mount("/c", "/h", maps_ids=False)),
         devices=(Device("/c", "/h", "r"),),
         cdi_devices=("a=b",),
         resources=Resources(1),
@@ -222,7 +222,7 @@ async def test_every_setting_of_a_container_reaches_the_runtime():
         "metadata": {"name": "n", "attempt": 1},
         "image": {"image": "i"},
         "envs": [{"key": "A", "value": "MQ=="}],
-        "mounts": [paths | mount | dict.fromkeys(("readonly", "recursive_read_only", "selinux_relabel"), True)],
+        "mounts": [paths | mount | dict.fromkeys(("readonly", "recursive_read_only", "selinux_relabel"), True), paths],
         "devices": [paths | {"permissions": "r"}],
         "CDI_devices": [{"name": "a=b"}],
         "linux": {"resources": {"cpu_shares": "1"}, "security_context": context},
@@ -374,6 +374,12 @@ async def test_failures_keep_a_status_that_says_something(code, error, text):
     with pytest.raises(error, match=text):
         await Peer(RpcError(code, "why"), metrics=(metrics := Mock())).runtime.pull_image("i")
     assert metrics.mock_calls == [call.runtime_errors.add("pull_image"), call.runtime.add(ANY, "pull_image")]
+
+
+async def test_the_limit_of_kernel_keys_is_named_with_its_fix():
+    error = RpcError("Unknown", "unable to join session keyring: unable to create session key: disk quota exceeded")
+    with pytest.raises(RuntimeFailure, match=r"quota exceeded \(no kernel key is left: .*kernel\.keys\.maxkeys"):
+        await Peer(error).runtime.start_container("c")
 
 
 async def test_the_exit_of_an_exec_is_not_that_of_its_container():

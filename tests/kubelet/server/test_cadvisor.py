@@ -139,7 +139,14 @@ def test_a_file_system_without_a_block_device_is_labelled_rootfs():
 
 def test_the_machine_has_cadvisors_names_and_labels():
     machine = SimpleNamespace(
-        boot_id="b", machine_id="m", system_uuid="u", kernel="6.1", os_image="Debian", cpus=2, memory_bytes=9
+        boot_id="b",
+        machine_id="m",
+        system_uuid="u",
+        kernel="6.1",
+        os_image="Debian",
+        cpus=2,
+        memory_bytes=9,
+        swap_bytes=3,
     )
     assert read_samples(cadvisor._machine(machine, SimpleNamespace(version="v1"))) == {
         "cadvisor_version_info{cadvisorRevision=,cadvisorVersion=v1,dockerVersion=,"
@@ -147,6 +154,7 @@ def test_the_machine_has_cadvisors_names_and_labels():
         "container_scrape_error": 0,
         "machine_cpu_cores{boot_id=b,machine_id=m,system_uuid=u}": 2,
         "machine_memory_bytes{boot_id=b,machine_id=m,system_uuid=u}": 9,
+        "machine_swap_bytes{boot_id=b,machine_id=m,system_uuid=u}": 3,
     }
 
 

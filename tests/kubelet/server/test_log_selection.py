@@ -71,7 +71,7 @@ async def test_options_select_lines(query, shown):
 
 async def test_a_long_log_is_sent_in_bounded_chunks(tmp_path):
     (tmp_path / "log").write_bytes((LINES[0] + b"x" * 1020 + b"\n") * 130)
-    assert [len(chunk) async for chunk in read_log(tmp_path / "log", LogOptions(), Mock(), Mock())] == [
+    assert [len(chunk) async for chunk in read_log(tmp_path / "log", LogOptions(), Mock(), Mock(), Mock())] == [
         65536,
         65536,
         2048,

@@ -128,6 +128,29 @@ async def test_a_pods_summary_adds_up_its_layer_logs_and_volumes(measured):
     }
 
 
+async def test_a_pods_usage_is_that_of_its_cgroup_also_while_no_container_runs(measured, node):
+    files = {"cpu.stat": "usage_usec 7000000", "memory.current": "900", "memory.stat": "inactive_file 100\nanon 30"}
+    group = node.config.cgroup_root / node.runtime.sandbox_configs[0].cgroup_parent[1:]
+    write_files(group.parent.parent, files)
+    for containers in (1, 0):
+        write_files(group, files | {"memory.max": "1000", "memory.swap.current": "9"})
+        found = await measured.summary(only_cpu_and_memory=True)
+        (pod,), (all_pods,) = found["pods"], found["node"]["systemContainers"]
+        assert (len(pod["containers"]), pod["cpu"]["usageCoreNanoSeconds"]) == (containers, 7 * 10**9)
+        assert [pod["memory"][f"{key}Bytes"] for key in ("usage", "workingSet", "available")] == [900, 800, 200]
+        assert (all_pods["name"], all_pods["memory"]["workingSetBytes"]) == ("pods", 800)
+        text = (await measured.metrics("resource", ""))[0].decode()
+        assert re.findall(r"^pod_(\w+)\{.*\} (\d+)", text, re.MULTILINE) == [
+            ("cpu_usage_seconds_total", "7"),
+            ("memory_working_set_bytes", "800"),
+            ("swap_usage_bytes", "9"),
+        ]
+        node.runtime.used = []
+        for _ in range(2 * containers):  # the second restart waits
+            node.runtime.exit(node.runtime.running("main").id, 1)
+            await node.advance(2)
+
+
 async def test_the_short_summary_counts_no_files(measured):
     assert set((await measured.summary(only_cpu_and_memory=True))["pods"][0]) == {
         "podRef",
@@ -159,6 +182,8 @@ async def test_the_short_summary_counts_no_files(measured):
                 "node_cpu_usage_seconds_total 27",
                 'pod_memory_working_set_bytes{namespace="default",pod="web"} 4',
                 'container_cpu_usage_seconds_total{container="main",.*} 5',
+                "node_swap_usage_bytes 1024",
+                'container_swap_usage_bytes{container="main",.*} 8',
                 "resource_scrape_error 0",
             ],
         ),

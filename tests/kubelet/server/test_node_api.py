@@ -1,9 +1,11 @@
 """The node's own API without a network: requests, logs, usage."""
 
 import asyncio
+from unittest.mock import Mock
 
 import pytest
 
+from kajitori.kit.clock import SystemClock
 from kajitori.kit.exposition import exposition
 from kajitori.kubelet.cgroups.usage import Swap
 from kajitori.kubelet.config import KubeletConfig
@@ -34,7 +36,10 @@ def log(tmp_path):
 def shown(path, **options):
     async def read():
         return b"".join(
-            [chunk async for chunk in read_log(path, LogOptions(**options), lambda: True, lambda wake: list)]
+            [
+                chunk
+                async for chunk in read_log(path, LogOptions(**options), lambda: True, lambda wake: list, SystemClock())
+            ]
         )
 
     return asyncio.run(read()).decode()
@@ -72,7 +77,11 @@ def test_since_returns_only_newer_lines(log):
     assert shown(log, since_s=parse_timestamp("2026-11-22T10:00:01Z")) == "two\nthree\n"
 
 
-async def test_follow_streams_new_lines_and_survives_rotation(log):
+@pytest.mark.parametrize("has_inotify", [True, False])
+async def test_follow_streams_new_lines_and_survives_rotation(log, monkeypatch, has_inotify):
+    if not has_inotify:
+        monkeypatch.setattr("kajitori.kubelet.server.logs.DirectoryWatch", Mock(side_effect=OSError(24, "none left")))
+        monkeypatch.setattr("kajitori.kubelet.server.logs.POLL_S", 0.001)
     over = False
 
     async def follow():
@@ -84,7 +93,9 @@ async def test_follow_streams_new_lines_and_survives_rotation(log):
             return lambda: wakers.remove(wake)
 
         async def read():
-            async for chunk in read_log(log, LogOptions(follow=True, tail_lines=1), lambda: over, subscribe):
+            async for chunk in read_log(
+                log, LogOptions(follow=True, tail_lines=1), lambda: over, subscribe, SystemClock()
+            ):
                 found.put_nowait(chunk)
 
         task = asyncio.create_task(read())
@@ -151,7 +162,9 @@ def test_summary_reports_the_machines_total_memory(tmp_path):
 
 
 def test_metrics_are_prometheus_text():
-    text = exposition(resource_families(NODE, [POD], usage(1000.0, 2 * 10**9)), open_metrics=False).decode()
+    families = resource_families(NODE, [POD], usage(1000.0, 2 * 10**9), {"c1": Swap(2, 30), "u": Swap(2)})
+    text = exposition(families, open_metrics=False).decode()
+    assert 'container_swap_limit_bytes{container="main",namespace="d",pod="p"} 30 1000000\n' in text
     assert 'container_cpu_usage_seconds_total{container="main",namespace="d",pod="p"} 2 1000000\n' in text
     assert "resource_scrape_error 0\n" in text
 
@@ -159,7 +172,7 @@ def test_metrics_are_prometheus_text():
 def test_metrics_have_all_their_digits():
     late = PodContainers(POD.pod, {"c1": ("main", 1_797_634_215.25), "gone": ("other", 1.0)}, 890.0)
     used = [*usage(1_797_634_300.0, 1_234_567_890_123_456), ContainerUsage(container_id="gone", timestamp_s=0.0)]
-    text = exposition(resource_families(NODE, [late], used), open_metrics=False).decode()
+    text = exposition(resource_families(NODE, [late], used, {}), open_metrics=False).decode()
     place = '{container="main",namespace="d",pod="p"}'
     assert f"container_start_time_seconds{place} 1797634215.25 1797634300000\n" in text
     assert f"container_cpu_usage_seconds_total{place} 1234567.89012346 1797634300000\n" in text

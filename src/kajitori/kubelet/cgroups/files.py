@@ -6,12 +6,13 @@ import os
 from collections.abc import Iterator
 from pathlib import Path
 
+from kajitori.kubelet.runtime.cgroup_names import page_unit
 from kajitori.kubelet.runtime.interface import Resources
 
 logger = logging.getLogger(__name__)
 
 CGROUP_ROOT = Path("/sys/fs/cgroup")
-CONTROLLERS = ("cpu", "memory", "pids", "cpuset", "io")
+CONTROLLERS = ("cpu", "memory", "pids", "cpuset", "io", "hugetlb")
 INIT = "init"
 """The cgroup for the processes of a container in which the node runs. kind and Docker in Docker use the same name."""
 MOVE_TRIES = 100
@@ -40,6 +41,8 @@ def files_v1(resources: Resources) -> Iterator[tuple[str, str, str]]:
     yield "cpu", "cpu.cfs_quota_us", str(resources.cpu_quota or -1)
     yield "memory", "memory.limit_in_bytes", str(resources.memory_limit_bytes or -1)
     yield "pids", "pids.max", str(resources.pids_limit or "max")
+    for name, content in _huge_page_files(resources, "limit_in_bytes"):
+        yield "hugetlb", name, content
 
 
 def files_v2(resources: Resources) -> Iterator[tuple[str, str]]:
@@ -48,6 +51,14 @@ def files_v2(resources: Resources) -> Iterator[tuple[str, str]]:
     yield "cpu.max", f"{resources.cpu_quota or 'max'} {resources.cpu_period or 100_000}"
     yield "memory.max", str(resources.memory_limit_bytes or "max")
     yield "pids.max", str(resources.pids_limit or "max")
+    yield from _huge_page_files(resources, "max")
+
+
+def _huge_page_files(resources: Resources, suffix: str) -> Iterator[tuple[str, str]]:
+    """Reservations are limited too, so that a program gets an error from `mmap`, and not SIGBUS at its first access."""
+    for size_bytes, limit_bytes in resources.huge_pages.items():
+        yield f"hugetlb.{page_unit(size_bytes)}.{suffix}", str(limit_bytes)
+        yield f"hugetlb.{page_unit(size_bytes)}.rsvd.{suffix}", str(limit_bytes)
 
 
 def make_cgroup(cgroup: str, resources: Resources, root: Path) -> None:

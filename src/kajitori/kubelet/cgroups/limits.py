@@ -116,8 +116,11 @@ def huge_page_resource(size_bytes: int) -> str:
 
 def huge_pages(pod: Object) -> dict[int, int]:
     """Requested bytes, which are also the limit, by the size of a page in bytes."""
-    requests = pod_requests(pod)
-    return {value(name.removeprefix(HUGE_PAGES)): n for name, n in requests.items() if name.startswith(HUGE_PAGES)}
+    return _by_page_size(pod_requests(pod))
+
+
+def _by_page_size(resources: Mapping[str, int]) -> dict[int, int]:
+    return {value(name.removeprefix(HUGE_PAGES)): n for name, n in resources.items() if name.startswith(HUGE_PAGES)}
 
 
 def oom_score_adj(pod: Object, container: Object, memory_capacity_bytes: int) -> int:
@@ -172,17 +175,19 @@ def class_resources(pods: Iterable[Object], allocatable: Mapping[str, int]) -> d
             cpu_shares=cpu_shares(allocatable["cpu"]),
             memory_limit_bytes=allocatable["memory"],
             pids_limit=allocatable.get("pids", 0),
+            huge_pages=_by_page_size(allocatable),
         ),
         BURSTABLE: Resources(cpu_shares=cpu_shares(burstable)),
         BEST_EFFORT: Resources(cpu_shares=SHARES_MIN),
     }
 
 
-def pod_level_resources(pod: Object, pids_limit: int = 0) -> Resources:
+def pod_level_resources(pod: Object, pids_limit: int = 0, page_sizes: Iterable[int] = ()) -> Resources:
     """The settings of the pod's own cgroup: the sum over its containers, with a limit only if every container has
-    one."""
+    one. Of each of the `page_sizes`, the pod gets only the huge pages that it requests."""
+    pages = {size: huge_pages(pod).get(size, 0) for size in page_sizes}
     if qos_class(pod) == BEST_EFFORT:
-        return Resources(cpu_shares=SHARES_MIN, pids_limit=pids_limit)
+        return Resources(cpu_shares=SHARES_MIN, pids_limit=pids_limit, huge_pages=pages)
     requests, limits = pod_requests(pod), pod_limits(pod)
     containers = [*pod["spec"]["containers"], *(pod["spec"].get("initContainers") or ())]
 
@@ -196,4 +201,5 @@ def pod_level_resources(pod: Object, pids_limit: int = 0) -> Resources:
         cpu_period=PERIOD_US if quota else 0,
         memory_limit_bytes=limits.get("memory", 0) if limited("memory") else 0,
         pids_limit=pids_limit,
+        huge_pages=pages,
     )

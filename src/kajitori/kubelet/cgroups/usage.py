@@ -73,6 +73,10 @@ class Memory:
     working_set_bytes: int
     limit_bytes: int
     """0 without a limit."""
+    usage_bytes: int = 0
+    rss_bytes: int = 0
+    page_faults: int = 0
+    major_page_faults: int = 0
 
 
 class CgroupFiles:
@@ -93,14 +97,37 @@ class CgroupFiles:
         yield from self._processes(self.processes(cgroup))
 
     def memory(self, cgroup: str) -> Memory:
-        """The cgroup's working set and limit; zeros if it does not exist."""
+        """The memory of the cgroup with all below it; zeros if it does not exist."""
         name = cgroup.strip("/")
         if self._unified:
             metrics = self._second_memory(self._root / name)
         else:
             metrics = self._first_memory(self._root / "memory" / name)
-        values = {metric: int(value) for metric, _, value in metrics}
-        return Memory(values.get("memory_working_set_bytes", 0), values.get("spec_memory_limit_bytes", 0))
+        values = {
+            labels.get("failure_type", metric): int(value)
+            for metric, labels, value in metrics
+            if labels.get("scope") != "container"
+        }
+        return Memory(
+            working_set_bytes=values.get("memory_working_set_bytes", 0),
+            limit_bytes=values.get("spec_memory_limit_bytes", 0),
+            usage_bytes=values.get("memory_usage_bytes", 0),
+            rss_bytes=values.get("memory_rss", 0),
+            page_faults=values.get("pgfault", 0),
+            major_page_faults=values.get("pgmajfault", 0),
+        )
+
+    def cpu_total_ns(self, cgroup: str) -> int | None:
+        """The CPU time of the cgroup with all that is or was below it; None if it does not exist."""
+        name = cgroup.strip("/")
+        if not self._unified:
+            return _number(self._root / "cpuacct" / name / "cpuacct.usage")
+        used_us = _pairs(self._root / name / "cpu.stat").get("usage_usec")
+        return None if used_us is None else used_us * 1000
+
+    def oom_kills(self, cgroup: str) -> int:
+        """The number of OOM kills in the cgroup and all that is or was below it; 0 with version 1."""
+        return _pairs(self._root / cgroup.strip("/") / "memory.events").get("oom_kill", 0)
 
     def processes(self, cgroup: str) -> list[int]:
         """The processes directly in this cgroup."""
@@ -199,6 +226,8 @@ class CgroupFiles:
         yield "memory_failcnt", NOTHING, events.get("max", 0)
         yield "oom_events_total", NOTHING, events.get("oom_kill", 0)
         yield "spec_memory_limit_bytes", NOTHING, _limit(_number(directory / "memory.max"))
+        yield "spec_memory_swap_limit_bytes", NOTHING, _limit(_number(directory / "memory.swap.max"))
+        yield "spec_memory_reservation_limit_bytes", NOTHING, _limit(_number(directory / "memory.min"))
 
     def _second_io(self, directory: Path) -> Iterator[Metric]:
         for line in _text(directory / "io.stat").splitlines():

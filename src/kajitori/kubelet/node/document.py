@@ -64,7 +64,8 @@ def pods_limits(machine: Machine, config: KubeletConfig) -> dict[str, int]:
     """The limits for all pods together, in the form that `class_resources` needs."""
     whole = capacity(machine, config) | {"pid": str(machine.pids_max)}
     kept = _unreserved(whole, config) if config.limits_all_pods else whole
-    return {"cpu": milli(kept["cpu"]), "memory": value(kept["memory"]), "pids": value(kept["pid"])}
+    pages = {name: value(amount) for name, amount in kept.items() if name.startswith(HUGE_PAGES)}
+    return {"cpu": milli(kept["cpu"]), "memory": value(kept["memory"]), "pids": value(kept["pid"]), **pages}
 
 
 def _unreserved(amounts: Mapping[str, str], config: KubeletConfig) -> dict[str, str]:

@@ -30,7 +30,7 @@ def cgroup_traits(config: KubeletConfig, machine: Machine) -> CgroupTraits:
     return CgroupTraits(
         machine.memory_bytes,
         is_unified(root),
-        tuple(machine.huge_pages) if limits_huge_pages(root) else (),
+        tuple(machine.huge_pages) if config.containerd.has_cgroups and limits_huge_pages(root) else (),
         config.limits_cpu,
         swap_bytes if config.containerd.has_cgroups and limits_swap(config.cgroup, root) else None,
     )

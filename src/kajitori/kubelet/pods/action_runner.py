@@ -3,7 +3,6 @@
 import asyncio
 import logging
 from collections.abc import Mapping
-from dataclasses import replace
 
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.kinds.node import RUNTIME_CLASS
@@ -14,8 +13,7 @@ from kajitori.api.objects.resource_claims import (
 )
 from kajitori.client.interface import Disconnected
 from kajitori.kit.clock import within
-from kajitori.kubelet.cgroups.driver import set_cgroup
-from kajitori.kubelet.cgroups.limits import container_resources, pod_cgroup, pod_level_resources
+from kajitori.kubelet.cgroups.limits import container_resources, pod_level_resources
 from kajitori.kubelet.devices.edits import AllocationRejected, DeviceProblem
 from kajitori.kubelet.metrics import CONTAINER_TYPES
 from kajitori.kubelet.pods.action_results import ActionFailed, RecordEvent
@@ -29,6 +27,7 @@ from kajitori.kubelet.pods.actions import (
     RemoveContainer,
     RemoveSandbox,
     ResizeContainer,
+    ResizePod,
     StartContainer,
     StopContainer,
     StopSandbox,
@@ -39,8 +38,9 @@ from kajitori.kubelet.pods.context import NodeContext
 from kajitori.kubelet.pods.dns import pod_dns
 from kajitori.kubelet.pods.hosts_file import LongHostname
 from kajitori.kubelet.pods.log_links import make_pod_logs, remove_log
+from kajitori.kubelet.pods.own_cgroup import OwnCgroup
 from kajitori.kubelet.pods.resize_message import resize_message
-from kajitori.kubelet.pods.resizing import applied, exceeded, outdated_amounts, resizable, shrinks_memory
+from kajitori.kubelet.pods.resizing import applied, exceeded, resizable, shrinks_memory
 from kajitori.kubelet.pods.sandbox_spec import sandbox_config
 from kajitori.kubelet.pods.state import PodEnd, PodState, Waiting, container_named
 from kajitori.kubelet.pods.stop_notes import StopNotes
@@ -50,7 +50,7 @@ from kajitori.kubelet.pods.termination import STOP_MIN_S, spec_grace_s
 from kajitori.kubelet.pods.user_namespaces import NoUserNamespace, has_own_users, reject_without_support, user_range
 from kajitori.kubelet.pods.volume_actions import VolumeActions
 from kajitori.kubelet.probes.hooks import HookFailed, HookTarget, run_hook
-from kajitori.kubelet.runtime.interface import Resources, RuntimeFailure, RuntimeNotFound, UserRange
+from kajitori.kubelet.runtime.interface import RuntimeFailure, RuntimeNotFound, UserRange
 from kajitori.kubelet.volumes.pod_volumes import MountedVolume
 
 logger = logging.getLogger(__name__)
@@ -66,6 +66,7 @@ class PodActions:
         self._record_event = record_event
         self._volumes = VolumeActions(context, state, record_event)
         self._tear_down = TearDownActions(context, state, self._volumes, record_event)
+        self._cgroup = OwnCgroup(context, state, record_event)
         self._notes = StopNotes(context.config, state)
         self._notes.load()
         self.starter = ContainerStarter(context, state, self._volumes.volumes)
@@ -101,6 +102,8 @@ class PodActions:
                     await self._context.runtime.stop_container(action.container_id, action.grace_s)
                 case ResizeContainer():
                     await self._resize(action)
+                case ResizePod():
+                    self._fail_resize_on(await self._cgroup.update())
                 case RemoveContainer():
                     await self._remove_container(action.container_id)
                 case TearDown():
@@ -135,7 +138,8 @@ class PodActions:
         for omission in omissions:
             self._record_event("Warning", "DNSConfigForming", omission)
         self._warn_of_shared_processes()
-        await self._limit_pod(self._pod_resources())
+        self._cgroup.warn_of_unlimited_huge_pages()
+        await self._cgroup.update()
         began_s = context.clock.monotonic()
         try:
             await context.ensure_sandbox_image()
@@ -229,7 +233,8 @@ class PodActions:
 
         context = self._context
         make_pod_logs(context.config, self._state.pod)
-        await self._update_pod_cgroup_before_start()
+        # The pod may have been resized since its sandbox was created, and its old limits would cap the container.
+        await self._cgroup.update()
         await self._wait_for_guard(action.name)
         try:
             container_id = await self.starter.start(action, record_event)
@@ -256,29 +261,6 @@ class PodActions:
         self._record_event("Warning", "NetworkNotReady", f"network is not ready: {problem}")
         self._state.waiting[container] = Waiting("ContainerCreating", problem)
         raise ActionFailed
-
-    async def _update_pod_cgroup_before_start(self) -> None:
-        """Apply the pod's current resources to its cgroup, before a container starts.
-
-        The pod may have been resized since its sandbox was created, and its old limits would cap the container. If
-        other containers still run with their old resources, the pod's limits are lifted instead, because the new ones
-        could be too low for them.
-        """
-        state, resources = self._state, self._pod_resources()
-        if outdated_amounts(state):
-            resources = replace(resources, cpu_quota=0, memory_limit_bytes=0)
-        await self._limit_pod(resources)
-
-    async def _limit_pod(self, resources: Resources) -> None:
-        """Make or change the pod's own cgroup."""
-        config = self._context.config
-        if not config.containerd.has_cgroups:
-            return
-        try:
-            await set_cgroup(pod_cgroup(config.cgroup, self._state.pod), resources, config.cgroup_root)
-        except OSError as error:
-            self._record_event("Warning", "FailedCreatePodContainer", f"unable to ensure pod container exists: {error}")
-            raise ActionFailed from None
 
     async def _post_start(self, action: StartContainer, container_id: str) -> None:
         """Run the container's postStart hook, if it has one. If the hook fails, stop the container."""
@@ -318,39 +300,32 @@ class PodActions:
 
         await run_hook(handler, target, self._context.runtime, self._context.clock, warn)
 
-    def _pod_resources(self) -> Resources:
-        """The limits for the pod's cgroup: without a CPU quota if quotas are off, or the pod has exclusive CPUs."""
-        config = self._context.config
-        resources = pod_level_resources(self._state.pod, config.pod_pids_limit)
-        has_quota = config.limits_cpu and not self._context.devices.has_exclusive_cpus(self._state.pod)
-        return resources if has_quota else replace(resources, cpu_quota=0)
-
     async def _resize(self, action: ResizeContainer) -> None:
-        """Change the CPU and memory of a running container.
-
-        The pod's cgroup limits are lifted during the change. The new ones could be too low for a container that still
-        has its old resources, and the kernel would kill it.
-        """
+        """Change the CPU and memory of a running container. The pod's cgroup grows before that, and shrinks after the
+        last container."""
         context, state = self._context, self._state
         container = container_named(state.spec, action.name)
         if container is None:
             return
-        if problem := await self._memory_shrink_problem(action, container):
-            # The action is retried, so record an event only when the problem has changed.
-            if problem != state.resize_error:
-                message = resize_message("error", state.pod, state.resize_generation, problem)
-                self._record_event("Warning", "ResizeError", message)
-            state.resize_error = problem
-            raise ActionFailed
-        state.resize_error = ""
+        self._fail_resize_on(await self._memory_shrink_problem(action, container))
         wanted = resizable(state.pod, container)
-        await self._limit_pod(replace(self._pod_resources(), cpu_quota=0, memory_limit_bytes=0))
+        await self._cgroup.update()
         resources = context.devices.pinned(
             state.pod, action.name, container_resources(state.pod, container, context.cgroups)
         )
         await context.runtime.update_resources(action.container_id, resources)
-        await self._limit_pod(self._pod_resources())
         state.resized[action.container_id] = wanted
+
+    def _fail_resize_on(self, problem: str) -> None:
+        """Report the problem, or that there is none any more. Raises ActionFailed if there is one."""
+        state = self._state
+        # The action is retried, so record an event only when the problem has changed.
+        if problem and problem != state.resize_error:
+            message = resize_message("error", state.pod, state.resize_generation, problem)
+            self._record_event("Warning", "ResizeError", message)
+        state.resize_error = problem
+        if problem:
+            raise ActionFailed
 
     async def _memory_shrink_problem(self, action: ResizeContainer, container: Object) -> str:
         """Return an error message if the resize lowers a memory limit below the current usage; otherwise "".
@@ -366,8 +341,8 @@ class PodActions:
         if not lowers_container_limit and not lowers_pod_limit:
             return ""
         used = {usage.container_id: usage.memory_usage_bytes for usage in await self._context.runtime.usage()}
-        pod_usage = sum(used.get(each.id, 0) for each in running)
-        limit_and_usage = {"pod": (self._pod_resources().memory_limit_bytes, pod_usage)}
+        pod_usage = self._cgroup.memory().usage_bytes or sum(used.get(each.id, 0) for each in running)
+        limit_and_usage = {"pod": (pod_level_resources(self._state.pod).memory_limit_bytes, pod_usage)}
         if lowers_container_limit:
             container_limit = container_resources(self._state.pod, container, self._context.cgroups).memory_limit_bytes
             limit_and_usage[f'container "{action.name}"'] = (container_limit, used.get(action.container_id, 0))

@@ -106,6 +106,13 @@ class ResizeContainer:
 
 
 @dataclass(frozen=True, slots=True)
+class ResizePod:
+    """Give the pod's own cgroup its new limits, once all running containers have theirs."""
+
+    key = "resize pod"
+
+
+@dataclass(frozen=True, slots=True)
 class RemoveContainer:
     container_id: str
 
@@ -150,6 +157,7 @@ Action = (
     | PreStop
     | StopContainer
     | ResizeContainer
+    | ResizePod
     | RemoveContainer
     | TearDown
     | Finish

@@ -6,8 +6,11 @@ from dataclasses import replace
 from pathlib import Path
 
 from kajitori.api.meta import Object
+from kajitori.kit.mounts import MOUNTINFO
 from kajitori.kit.threads import in_own_thread
 from kajitori.kubelet.pods.environment import ConfigProblem
+from kajitori.kubelet.pods.user_namespaces import has_own_users
+from kajitori.kubelet.runtime.containerd_config import filesystem_of
 from kajitori.kubelet.runtime.interface import Device, Mount
 from kajitori.kubelet.volumes.pod_volumes import PodVolumes
 from kajitori.kubelet.volumes.sub_path import SUB_PATHS, WrongSubPath, sub_path_of
@@ -22,6 +25,7 @@ class ContainerMounts:
     def __init__(self, pod: Object, volumes: PodVolumes, pod_dir: Path, *, recursive_read_only: bool) -> None:
         """`recursive_read_only` says whether the pod's runtime supports such mounts."""
         self._kinds = {volume["name"]: volume for volume in pod["spec"].get("volumes") or ()}
+        self._has_own_users = has_own_users(pod)
         self._volumes = volumes
         self._pod_dir = pod_dir
         self._recursive_read_only = recursive_read_only
@@ -77,6 +81,7 @@ class ContainerMounts:
             mount.get("mountPropagation") or "None",
             is_recursively_read_only(mount, supported=self._recursive_read_only),
             relabel=not RELABELLED.isdisjoint(self._kinds.get(name, ())),
+            maps_ids=self._can_map_ids(name, path),
         )
         relative = sub_path_of(mount, environment)  # the `subPath`, or ""
         node_path = self._volumes.mounted[name].placement.node_path
@@ -92,6 +97,12 @@ class ContainerMounts:
                 lambda: self._sub_path(container, index, name, Path(base_mount.host_path), relative)
             )
         return [replace(base_mount, host_path=str(path))]
+
+    def _can_map_ids(self, volume: str, path: Path) -> bool:
+        """An image of several layers is an overlay, whose ids the kernel cannot map."""
+        if not self._has_own_users or "image" not in self._kinds.get(volume, ()):
+            return True
+        return filesystem_of(path.resolve(), MOUNTINFO.read_bytes()) != "overlay"
 
     def _sub_path(self, container: str, index: int, volume: str, root: Path, relative: str) -> Path:
         """Bind-mount the `subPath` (`relative`) of the volume at `root` into the pod's directory, and return that path.

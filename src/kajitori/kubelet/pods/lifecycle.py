@@ -15,6 +15,7 @@ from kajitori.kubelet.pods.actions import (
     RemoveSandbox,
     Report,
     ResizeContainer,
+    ResizePod,
     StartContainer,
     StopContainer,
     StopSandbox,
@@ -331,18 +332,20 @@ def _resize(state: PodState, plan: Plan) -> None:
         if container is None or current is None or not differs(state.pod, container, record, state.resized):
             state.resizing.discard(record.name)
             continue
-        if state.resize_generation is None:
-            # The resize was granted before the node agent restarted.
-            state.resize_generation = state.pod["metadata"].get("generation") or 0
+        state.note_resize()
         if needs_restart(state.pod, container, current):
             state.resizing.add(record.name)
             state.request_stop(record, StopReason.RESIZE)
         else:
             plan.actions.append(ResizeContainer(record.id, record.name))
             return
-    # No container is left to resize in place. The resize is complete once none waits for a restart either.
+    # No container is left to resize in place. Once none waits for a restart either, the pod's own cgroup follows.
+    is_last_step = state.resize_generation is not None and not state.resizing
+    if is_last_step and state.sandboxes and state.cgroup_spec != state.spec:
+        plan.actions.append(ResizePod())
+        return
     state.resize_error = ""
-    if state.resize_generation is not None and not state.resizing:
+    if is_last_step:
         message = resize_message("completed", state.pod, state.resize_generation)
         plan.actions.append(Report("Normal", "ResizeCompleted", message))
         state.resize_generation = None

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from kajitori.api.meta import Object
 from kajitori.api.objects.pods import amount, pod_requests
 from kajitori.api.values.quantity import value
-from kajitori.kubelet.pods.granted import as_reported
+from kajitori.kubelet.pods.granted import as_reported, with_resources
 from kajitori.kubelet.pods.state import PodState, container_named, reported_containers
 from kajitori.kubelet.runtime import labels
 from kajitori.kubelet.runtime.interface import ContainerRecord
@@ -112,6 +112,20 @@ def in_force(resources: Object | None, have: Amounts | None, prefix: str = "") -
         if amounts:
             result[side] = amounts
     return result
+
+
+def spec_in_force(state: PodState) -> Object:
+    """Return the pod's spec with the CPU and memory that its running containers actually have.
+
+    The pod-level resources keep their old values until all containers have been resized.
+    """
+    outdated = outdated_amounts(state)
+    if not outdated:
+        return state.spec
+    # Each container that is not resized yet also records the old pod-level values, so any of them will do.
+    pod_level = in_force(state.spec.get("resources"), next(iter(outdated.values())), "pod ") or None
+    pod = with_resources(state.pod, lambda c: in_force(c.get("resources"), outdated.get(c["name"])), pod_level)
+    return pod["spec"]  # type: ignore[no-any-return]
 
 
 def needs_restart(pod: Object, container: Object, have: Amounts) -> bool:

@@ -3,10 +3,9 @@
 
 from kajitori.api.meta import Object
 from kajitori.api.objects.pods import needed_together
-from kajitori.api.values.quantity import add
+from kajitori.api.values.quantity import add, from_value
 from kajitori.kubelet.cgroups.limits import container_limits
-from kajitori.kubelet.pods.granted import with_resources
-from kajitori.kubelet.pods.resizing import RESIZABLE, in_force, outdated_amounts
+from kajitori.kubelet.pods.resizing import RESIZABLE, spec_in_force
 from kajitori.kubelet.pods.state import PodState
 
 
@@ -14,32 +13,22 @@ def pod_resources(state: PodState) -> Object:
     """Return the pod-level `allocatedResources` and `resources` fields of the pod's status."""
     allocated = _of_pod(state.spec, "requests")
     # During a resize, `resources` shows what the containers have now, and not yet what was allocated.
-    spec = _spec_in_force(state)
+    spec = spec_in_force(state)
     requests, limits = _of_pod(spec, "requests"), _of_pod(spec, "limits")
     containers = [*spec["containers"], *(spec.get("initContainers") or ())]
     for name in RESIZABLE:
         # The pod has a limit for a resource only if every container is limited.
         if not all(name in container_limits({"spec": spec}, container) for container in containers):
             limits.pop(name, None)
+    if held_bytes := state.held_memory_limit_bytes:
+        limits["memory"] = from_value(held_bytes, "binary")
+    elif held_bytes == 0:
+        limits.pop("memory", None)
     shown = {"requests": {name: requests[name] for name in RESIZABLE if name in requests}, "limits": limits}
     fields: Object = {"resources": {side: amounts for side, amounts in shown.items() if amounts}}
     if allocated:
         fields["allocatedResources"] = allocated
     return fields
-
-
-def _spec_in_force(state: PodState) -> Object:
-    """Return the pod's spec with the CPU and memory that its running containers actually have.
-
-    The pod-level resources keep their old values until all containers have been resized.
-    """
-    outdated = outdated_amounts(state)
-    if not outdated:
-        return state.spec
-    # Each container that is not resized yet also records the old pod-level values, so any of them will do.
-    pod_level = in_force(state.spec.get("resources"), next(iter(outdated.values())), "pod ")
-    pod = with_resources(state.pod, lambda c: in_force(c.get("resources"), outdated.get(c["name"])), pod_level)
-    return pod["spec"]  # type: ignore[no-any-return]
 
 
 def _of_pod(spec: Object, side: str) -> dict[str, str]:

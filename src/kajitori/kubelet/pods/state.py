@@ -125,6 +125,10 @@ class PodState:
     """The generation of the object whose resources were granted last, until all running containers have them."""
     resize_error: str = ""
     """The reason why a granted resize could not be applied; empty if there is none."""
+    cgroup_spec: Object | None = None
+    """The spec whose resources the pod's own cgroup has; None if that is unknown, or if it lags behind a resize."""
+    held_memory_limit_bytes: int | None = None
+    """The old limit that the pod's own cgroup keeps, because the pod uses more than the new one. 0 is unlimited."""
     end: PodEnd | None = None
     ending_since_s: float | None = None
     was_initializing: bool = False
@@ -162,6 +166,11 @@ class PodState:
     def is_stopped_by_its_start(self, record: ContainerRecord) -> bool:
         """Whether the container's postStart hook has failed, and its start action is still stopping it."""
         return self.stops.get(record.id) is StopReason.POST_START and self.is_starting(record.name)
+
+    def note_resize(self) -> None:
+        """Record that a resize is in progress. It may have been granted before the node agent restarted."""
+        if self.resize_generation is None:
+            self.resize_generation = self.pod["metadata"].get("generation") or 0
 
     def request_stop(self, record: ContainerRecord, reason: StopReason) -> None:
         """Record that a running container must be stopped, unless this reason does not apply to its kind.

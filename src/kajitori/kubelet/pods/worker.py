@@ -35,6 +35,7 @@ from kajitori.kubelet.pods.actions import Action, RefreshVolume, Report, StartCo
 from kajitori.kubelet.pods.context import NodeContext
 from kajitori.kubelet.pods.lifecycle import decide, is_ending, needs_volumes
 from kajitori.kubelet.pods.log_links import link_log
+from kajitori.kubelet.pods.oom_kills import OomKills
 from kajitori.kubelet.pods.probing import PodProbes
 from kajitori.kubelet.pods.state import (
     PodEnd,
@@ -81,6 +82,7 @@ class PodWorker:
         self._failures: dict[str, int] = {}
         """Consecutive failures, by the key of the action."""
         self._pace = Throttle()
+        self._oom_kills = OomKills(context.config, self.state)
         self._messages: dict[str, str] = {}
         """Termination messages, by container id."""
         self._ended: dict[str, int] = {}
@@ -313,6 +315,7 @@ class PodWorker:
         self._observe_failures = 0
         if self._list_may_be_incomplete({*(box.id for box in sandboxes), *(record.id for record in containers)}):
             return False
+        containers = self._oom_kills.correct(containers)
         self.state.take_records(sandboxes, [self._with_message(record) for record in containers])
         ended = [record for record in containers if record.state is ContainerState.EXITED]
         # Each exit time is converted to the monotonic clock only once, so that a clock change moves no back-off.

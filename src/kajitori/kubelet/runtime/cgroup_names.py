@@ -37,6 +37,12 @@ def container_cgroup(pod_cgroup: str, container_id: str) -> str:
     )
 
 
+def page_unit(size_bytes: int) -> str:
+    """The size of a huge page as the kernel writes it in the names of hugetlb's files."""
+    unit, shift = next(((u, s) for u, s in (("GB", 30), ("MB", 20)) if size_bytes >> s), ("KB", 10))
+    return f"{size_bytes >> shift}{unit}"
+
+
 def as_on_one_node(node_cgroup: str, cgroup: str) -> str:
     """The name that the cgroup would have if the machine were this node alone."""
     below = cgroup.removeprefix(node_cgroup)

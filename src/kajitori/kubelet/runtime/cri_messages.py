@@ -2,6 +2,7 @@
 
 from kajitori.kubelet.cri import runtime_pb2 as pb
 from kajitori.kubelet.runtime import labels
+from kajitori.kubelet.runtime.cgroup_names import page_unit
 from kajitori.kubelet.runtime.interface import (
     ContainerConfig,
     ContainerRecord,
@@ -82,12 +83,6 @@ def resources(value: Resources) -> pb.LinuxContainerResources:
         hugepage_limits=[pb.HugepageLimit(page_size=page_unit(size), limit=n) for size, n in value.huge_pages.items()],
         unified=dict(value.unified),
     )
-
-
-def page_unit(size_bytes: int) -> str:
-    """The size as the kernel writes it in the names of hugetlb's files."""
-    unit, shift = next(((u, s) for u, s in (("GB", 30), ("MB", 20)) if size_bytes >> s), ("KB", 10))
-    return f"{size_bytes >> shift}{unit}"
 
 
 def sandbox_config(config: SandboxConfig) -> pb.PodSandboxConfig:
@@ -179,8 +174,8 @@ def container_config(config: ContainerConfig) -> pb.ContainerConfig:
                 propagation=_PROPAGATION[m.propagation],
                 recursive_read_only=m.recursive_read_only,
                 selinux_relabel=m.relabel,
-                uidMappings=_id_mappings(config.namespaces.users),
-                gidMappings=_id_mappings(config.namespaces.users),
+                uidMappings=_id_mappings(config.namespaces.users if m.maps_ids else None),
+                gidMappings=_id_mappings(config.namespaces.users if m.maps_ids else None),
             )
             for m in config.mounts
         ],

@@ -84,6 +84,13 @@ _FAILURES: Mapping[str, type[RuntimeFailure]] = {
 }
 
 
+def _with_remedy(message: str) -> str:
+    """runc's message for the limit of kernel keys reads as if a disk were full."""
+    if "session key: disk quota exceeded" not in message:
+        return message
+    return f"{message} (no kernel key is left: raise the sysctls kernel.keys.maxkeys and kernel.keys.maxbytes)"
+
+
 def _given(method: str, response: str) -> str:
     """Check that a call has returned the id of what it made, or nobody could find that again."""
     if not response:
@@ -120,7 +127,7 @@ class CriRuntime:
             return parse(getattr(pb, f"{name}Response"), response)
         except RpcError as error:
             self._metrics.runtime_errors.add(_OPERATIONS[name])
-            raise _FAILURES.get(error.code, RuntimeFailure)(str(error)) from None
+            raise _FAILURES.get(error.code, RuntimeFailure)(_with_remedy(str(error))) from None
         finally:
             self._metrics.runtime.add(time.monotonic() - began_s, _OPERATIONS[name])
 

@@ -167,6 +167,8 @@ class Mount:
     recursive_read_only: bool = False
     relabel: bool = False
     """Whether SELinux gives the files the container's label, so that it may use them."""
+    maps_ids: bool = True
+    """Whether a pod's user namespace sees the files with the owners that they have on the node."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -182,6 +182,7 @@ def _machine(machine: Machine, config: KubeletConfig) -> Iterator[Family]:
         ("container_scrape_error", "1 if there was an error while getting container metrics, 0 otherwise", {}, 0),
         ("machine_cpu_cores", "Number of logical CPU cores.", own, machine.cpus),
         ("machine_memory_bytes", "Amount of memory installed on the machine.", own, machine.memory_bytes),
+        ("machine_swap_bytes", "Amount of swap memory available on the machine.", own, machine.swap_bytes),
     )
     for name, help, labels, value in metrics:
         yield Family(name, "gauge", help, lambda labels=labels, value=value: [(labels, value)])  # type: ignore[misc]

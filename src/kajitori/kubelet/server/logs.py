@@ -4,17 +4,20 @@ import asyncio
 import os
 from collections import deque
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterator
-from contextlib import aclosing
+from contextlib import AbstractContextManager, aclosing, nullcontext, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.api.times import parse_timestamp
+from kajitori.kit.clock import Clock, within
 from kajitori.kit.http_messages import Request
 from kajitori.kit.inotify import DirectoryWatch
 from kajitori.kubelet.runtime.log_lines import LogEntry, parse_line
 
 LINES_AT_ONCE = 1000
 CHUNK_BYTES = 64 * 1024
+POLL_S = 0.25
+"""The polling interval when inotify is unavailable."""
 
 Subscribe = Callable[[Callable[[], None]], Callable[[], None]]
 """Takes a function to call upon a change, and returns one that ends the subscription."""
@@ -151,8 +154,32 @@ class _File:
         self._file.close()
 
 
+class _Poll:
+    """Replaces a `DirectoryWatch`."""
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._woken = asyncio.Event()
+
+    def wake(self) -> None:
+        self._woken.set()
+
+    async def wait(self) -> None:
+        with suppress(TimeoutError):
+            await within(self._clock, POLL_S, self._woken.wait())
+        self._woken.clear()
+
+
+def _watch_or_poll(directory: Path, clock: Clock) -> AbstractContextManager[DirectoryWatch | _Poll]:
+    """Polls only if the user has no inotify instance or watch left."""
+    try:
+        return DirectoryWatch(directory)
+    except OSError:
+        return nullcontext(_Poll(clock))
+
+
 async def read_log(
-    path: Path, options: LogOptions, is_over: Callable[[], bool], on_change: Subscribe
+    path: Path, options: LogOptions, is_over: Callable[[], bool], on_change: Subscribe, clock: Clock
 ) -> AsyncGenerator[bytes, None]:
     """`is_over` returns whether the container will write no more; `on_change(wake)` subscribes `wake` to changes of
     that."""
@@ -166,7 +193,7 @@ async def read_log(
         finally:
             file.close()
         return
-    with DirectoryWatch(path.parent) as watch:
+    with _watch_or_poll(path.parent, clock) as watch:
         forget = on_change(watch.wake)
         file = _File(path, offset)
         try:

@@ -5,15 +5,18 @@ from __future__ import annotations
 import asyncio
 import os
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.api.objects.pods import GUARANTEED
 from kajitori.api.times import timestamp
 from kajitori.client.http import HttpClient
 from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import exposed
-from kajitori.kubelet.cgroups.limits import pod_cgroup
+from kajitori.kubelet.cgroups.limits import class_cgroup, pod_cgroup
+from kajitori.kubelet.cgroups.usage import CgroupFiles, Metric, Swap, network_metrics, read_stalls
 from kajitori.kubelet.node.machine import read_machine
 from kajitori.kubelet.node.volume_stats import VolumeStats, disk_stats, usage_of
 from kajitori.kubelet.runtime.cgroup_names import container_cgroup
@@ -22,6 +25,7 @@ from kajitori.kubelet.server.agent_metrics import agent_families
 from kajitori.kubelet.server.node_view import NodeView
 from kajitori.kubelet.server.own_usage import OwnUsage
 from kajitori.kubelet.server.stats import (
+    CgroupUsage,
     CpuRates,
     NodeUsage,
     PodContainers,
@@ -31,7 +35,6 @@ from kajitori.kubelet.server.stats import (
 )
 
 if TYPE_CHECKING:
-    from kajitori.kubelet.cgroups.usage import Metric
     from kajitori.kubelet.server.cadvisor import Runs
     from kajitori.kubelet.server.summary import OtherStats
 
@@ -67,7 +70,9 @@ class Measurements:
             return exposed(self._node.metrics.probe_families(), accept)
         if of == "resource":
             node = self._node_usage()
-            return exposed(resource_families(node, self._pods(), await self._node.runtime.usage()), accept)
+            usage, pods = await self._node.runtime.usage(), await self._pods()
+            swap = await asyncio.to_thread(self._swap, pods)
+            return exposed(resource_families(node, pods, usage, swap), accept)
         if of == "cadvisor":
             disks = {usage.container_id: usage.disk_used_bytes for usage in await self._node.runtime.usage()}
             return await asyncio.to_thread(self._cadvisor, list(self._runs(disks)), now_s, accept)
@@ -84,9 +89,10 @@ class Measurements:
         from kajitori.kubelet.server.summary import OtherStats, summary
 
         node = self._node_usage()
-        usage, pods = await self._node.runtime.usage(), list(self._pods())
+        usage, pods = await self._node.runtime.usage(), await self._pods()
         around = OtherStats() if only_cpu_and_memory else await self._other_stats(pods)
-        return summary(self._config.node_name, node, pods, usage, self._rates, around)
+        all_pods = self._cgroup_usage(class_cgroup(self._config.cgroup, GUARANTEED), node.timestamp_s)
+        return summary(self._config.node_name, node, pods, usage, self._rates, around, all_pods)
 
     async def _other_stats(self, pods: list[PodContainers]) -> OtherStats:
         now_s, volumes = self._clock.now(), await self._volume_stats()
@@ -100,15 +106,13 @@ class Measurements:
         inside = {uid: box.id for uid, box in boxes.items() if box is not None}
 
         def read() -> OtherStats:
-            from kajitori.kubelet.cgroups.usage import CgroupFiles, read_stalls
             from kajitori.kubelet.server.summary import OtherStats
 
             groups = dict(self._groups(pods))
             files = CgroupFiles(self._config.cgroup_root)
-            swap = {key: found for key, group in groups.items() if (found := files.swap(group))}
             return OtherStats(
                 stalls={"": read_stalls(PRESSURE), **{key: files.stalls(group) for key, group in groups.items()}},
-                swap={"": node_swap(), **swap},
+                swap=self._swap(pods),
                 network=dict(self._networks(pods, inside)),
                 volumes=volumes,
                 logs=dict(self._logs(pods)),
@@ -117,6 +121,16 @@ class Measurements:
             )
 
         return await asyncio.to_thread(read)
+
+    def _swap(self, pods: list[PodContainers]) -> dict[str, Swap]:
+        """Swap by the uids of pods and the ids of containers, and "" for the node."""
+        files = CgroupFiles(self._config.cgroup_root)
+        return {"": node_swap(), **{key: found for key, group in self._groups(pods) if (found := files.swap(group))}}
+
+    def _cgroup_usage(self, cgroup: str, now_s: float) -> CgroupUsage | None:
+        files = CgroupFiles(self._config.cgroup_root)
+        cpu_ns = files.cpu_total_ns(cgroup)
+        return None if cpu_ns is None else CgroupUsage(now_s, cpu_ns, files.memory(cgroup))
 
     def _groups(self, pods: list[PodContainers]) -> Iterator[tuple[str, str]]:
         """Cgroups by the uids of pods and the ids of containers."""
@@ -129,8 +143,6 @@ class Measurements:
     def _networks(self, pods: list[PodContainers], sandboxes: Mapping[str, str]) -> Iterator[tuple[str, list[Metric]]]:
         """Network metrics of the node ("") and of each pod, but not of pods on the node's network, which have none of
         their own."""
-        from kajitori.kubelet.cgroups.usage import CgroupFiles, network_metrics
-
         yield "", list(network_metrics(os.getpid()))
         files = CgroupFiles(self._config.cgroup_root)
         for entry in pods:
@@ -150,11 +162,20 @@ class Measurements:
         workers = self._node.workers.items()
         return await self._volumes.of({uid: (worker.state.pod, worker.volumes) for uid, worker in workers})
 
-    def _pods(self) -> Iterator[PodContainers]:
+    async def _pods(self) -> list[PodContainers]:
+        """The pods that have a sandbox or running containers, each with the usage of its own cgroup."""
+        pods = []
         for worker in self._node.workers.values():
-            running = {record.id: (record.name, record.started_s) for record in worker.state.running()}
-            if running:
-                yield PodContainers(worker.state.pod, running, worker.state.started_s or 0.0)
+            state = worker.state
+            running = {record.id: (record.name, record.started_s) for record in state.running()}
+            if running or state.sandbox:
+                pods.append(PodContainers(state.pod, running, state.started_s or 0.0))
+
+        def measure(entry: PodContainers) -> PodContainers:
+            cgroup = pod_cgroup(self._config.cgroup, entry.pod)
+            return replace(entry, own=self._cgroup_usage(cgroup, self._clock.now()))
+
+        return await asyncio.to_thread(lambda: list(map(measure, pods)))
 
     def _runs(self, disk_bytes: dict[str, int]) -> Iterator[Runs]:
         from kajitori.kubelet.server.cadvisor import Runs

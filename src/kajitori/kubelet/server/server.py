@@ -243,7 +243,7 @@ class NodeServer:
         if not path.exists():
             raise Failure(HTTPStatus.INTERNAL_SERVER_ERROR, f"failed to try resolving symlinks in path {str(path)!r}")
         await body.begin()
-        async with contextlib.aclosing(read_log(path, options, is_over, worker.subscribe)) as log:
+        async with contextlib.aclosing(read_log(path, options, is_over, worker.subscribe, self._clock)) as log:
             async for chunk in log:
                 await body.send(chunk)
         await body.end()

@@ -1,24 +1,27 @@
 """Measures how much processor time and memory the node and its pods use."""
 
-from __future__ import annotations
-
 import os
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING
 
-from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.kit.exposition import Family, Labels, Sample, Timed
+from kajitori.kubelet.cgroups.usage import Memory, Swap
 from kajitori.kubelet.node.machine import memory_bytes
 from kajitori.kubelet.runtime.interface import ContainerUsage
 
-if TYPE_CHECKING:
-    from kajitori.kubelet.cgroups.usage import Swap
-
-
 NANOSECONDS = 10**9
+
+
+@dataclass(frozen=True, slots=True)
+class CgroupUsage:
+    """The usage of a cgroup. That of a pod includes its sandbox, its ended containers and its volumes in memory."""
+
+    timestamp_s: float
+    cpu_total_ns: int
+    memory: Memory
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,6 +31,23 @@ class PodContainers:
     pod: Object
     containers: Mapping[str, tuple[str, float]]
     started_s: float
+    own: CgroupUsage | None = None
+    """None if the pod has no cgroup."""
+
+    def usage(self, by_id: Mapping[str, ContainerUsage]) -> CgroupUsage | None:
+        """The usage of the pod's cgroup, or without one, that of its running containers together."""
+        used = [by_id[key] for key in self.containers if key in by_id]
+        if self.own or not used:
+            return self.own
+        memory = Memory(
+            working_set_bytes=sum(one.memory_working_set_bytes for one in used),
+            limit_bytes=0,
+            usage_bytes=sum(one.memory_usage_bytes for one in used),
+            rss_bytes=sum(one.memory_rss_bytes for one in used),
+            page_faults=sum(one.memory_page_faults for one in used),
+            major_page_faults=sum(one.memory_major_page_faults for one in used),
+        )
+        return CgroupUsage(used[0].timestamp_s, sum(one.cpu_total_ns for one in used), memory)
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,8 +100,6 @@ def read_node_usage(disk: Path, now_s: float) -> NodeUsage:
 
 
 def node_swap() -> Swap:
-    from kajitori.kubelet.cgroups.usage import Swap
-
     meminfo = Path("/proc/meminfo").read_text()
     total = memory_bytes(meminfo, "SwapTotal")
     return Swap(total - memory_bytes(meminfo, "SwapFree"), total)
@@ -120,33 +138,43 @@ _GAUGES = {
     "pod_memory_working_set_bytes": "[STABLE] Current working set of the pod in bytes",
     "container_memory_working_set_bytes": "[STABLE] Current working set of the container in bytes",
     "container_start_time_seconds": "[STABLE] Start time of the container since unix epoch in seconds",
+    "node_swap_usage_bytes": "[ALPHA] Current swap usage of the node in bytes",
+    "pod_swap_usage_bytes": "[ALPHA] Current amount of the pod swap usage in bytes",
+    "container_swap_usage_bytes": "[ALPHA] Current amount of the container swap usage in bytes",
+    "container_swap_limit_bytes": "[ALPHA] Current amount of the container swap limit in bytes",
     "resource_scrape_error": "[STABLE] 1 if there was an error while getting container metrics, 0 otherwise",
 }
 
 
 def resource_families(
-    node: NodeUsage, pods: Iterable[PodContainers], usage: Iterable[ContainerUsage]
+    node: NodeUsage, pods: Iterable[PodContainers], usage: Iterable[ContainerUsage], swap: Mapping[str, Swap]
 ) -> Iterator[Family]:
-    """/metrics/resource, which metrics-server reads. Containers without metrics in the runtime are left out."""
+    """/metrics/resource, which metrics-server reads. Containers without metrics in the runtime are left out.
+
+    `swap` is by the uids of pods and the ids of containers, and "" for the node.
+    """
     by_id = {entry.container_id: entry for entry in usage if entry.timestamp_s}
     found = defaultdict[str, list[Sample]](list)
 
-    def add(subject: str, labels: Labels, cpu_ns: int, memory_bytes: int, at_s: float) -> None:
+    def add(subject: str, key: str, labels: Labels, cpu_ns: int, memory_bytes: int, at_s: float) -> None:
         found[f"{subject}_cpu_usage_seconds_total"].append((labels, Timed(cpu_ns / NANOSECONDS, at_s)))
         found[f"{subject}_memory_working_set_bytes"].append((labels, Timed(memory_bytes, at_s)))
+        if key in swap:
+            found[f"{subject}_swap_usage_bytes"].append((labels, Timed(swap[key].used_bytes, at_s)))
 
-    add("node", {}, node.cpu_total_ns, node.memory_working_set_bytes, node.timestamp_s)
+    add("node", "", {}, node.cpu_total_ns, node.memory_working_set_bytes, node.timestamp_s)
     for entry in pods:
         place = {"namespace": namespace_of(entry.pod), "pod": name_of(entry.pod)}
-        used = [(by_id[key], name, started_s) for key, (name, started_s) in entry.containers.items() if key in by_id]
-        for one, name, started_s in used:
+        for key, (name, started_s) in entry.containers.items():
+            if (one := by_id.get(key)) is None:
+                continue
             labels = {"container": name, **place}
-            add("container", labels, one.cpu_total_ns, one.memory_working_set_bytes, one.timestamp_s)
+            add("container", key, labels, one.cpu_total_ns, one.memory_working_set_bytes, one.timestamp_s)
             found["container_start_time_seconds"].append((labels, Timed(started_s, one.timestamp_s)))
-        if used:
-            cpu_ns = sum(one.cpu_total_ns for one, _, _ in used)
-            memory = sum(one.memory_working_set_bytes for one, _, _ in used)
-            add("pod", place, cpu_ns, memory, used[0][0].timestamp_s)
+            if key in swap and (limit_bytes := swap[key].limit_bytes) is not None:
+                found["container_swap_limit_bytes"].append((labels, Timed(limit_bytes, one.timestamp_s)))
+        if whole := entry.usage(by_id):
+            add("pod", uid_of(entry.pod), place, whole.cpu_total_ns, whole.memory.working_set_bytes, whole.timestamp_s)
     found["resource_scrape_error"].append(({}, 0))
     for name, help in _COUNTERS.items():
         yield Family(name, "counter", help, lambda name=name: found.get(name, ()))  # type: ignore[misc]

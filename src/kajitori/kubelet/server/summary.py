@@ -7,7 +7,7 @@ from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.api.times import timestamp
 from kajitori.kubelet.cgroups.usage import Metric, Stalls, Swap
 from kajitori.kubelet.runtime.interface import ContainerUsage
-from kajitori.kubelet.server.stats import CpuRates, NodeUsage, PodContainers
+from kajitori.kubelet.server.stats import CgroupUsage, CpuRates, NodeUsage, PodContainers
 
 _IN_MEMORY = "Memory"
 
@@ -35,7 +35,9 @@ def summary(
     usage: Iterable[ContainerUsage],
     rates: CpuRates,
     around: OtherStats | None = None,
+    all_pods: CgroupUsage | None = None,
 ) -> Object:
+    """`all_pods` is the usage of the cgroup that contains them."""
     around = around or OtherStats()
     by_id = {entry.container_id: entry for entry in usage if entry.timestamp_s}
     now = timestamp(node.timestamp_s)
@@ -71,7 +73,10 @@ def summary(
     if around.image_disk:
         shown["runtime"] = {"imageFs": around.image_disk, "containerFs": around.image_disk}
     found = [_pod(entry, by_id, rates, around) for entry in pods]
-    rates.keep({"node", *by_id})
+    if all_pods:
+        together = _cpu_and_memory(all_pods, rates.rate("pods", all_pods.timestamp_s, all_pods.cpu_total_ns))
+        shown["systemContainers"] = [{"name": "pods", "startTime": shown["startTime"], **together}]
+    rates.keep({"node", "pods", *by_id, *(pod["podRef"]["uid"] for pod in found)})
     return {"node": shown, "pods": found}
 
 
@@ -112,14 +117,9 @@ def _pod(entry: PodContainers, usage: Mapping[str, ContainerUsage], rates: CpuRa
         "startTime": timestamp(entry.started_s),
         "containers": containers,
     }
-    if containers:
-        now = containers[0]["cpu"]["time"]
-        cpu = {key: sum(c["cpu"][key] for c in containers) for key in ("usageNanoCores", "usageCoreNanoSeconds")}
-        keys = ("usageBytes", "workingSetBytes", "rssBytes", "pageFaults", "majorPageFaults")
-        total |= {
-            "cpu": {"time": now, **cpu},
-            "memory": {"time": now, **{key: sum(c["memory"][key] for c in containers) for key in keys}},
-        }
+    if whole := entry.usage(usage):
+        now = timestamp(whole.timestamp_s)
+        total |= _cpu_and_memory(whole, rates.rate(uid, whole.timestamp_s, whole.cpu_total_ns, entry.started_s))
         _add_waits(total, around, uid, now)
         if around.disk:
             total["ephemeral-storage"] = _ephemeral(pod, containers, around, now)
@@ -128,6 +128,23 @@ def _pod(entry: PodContainers, usage: Mapping[str, ContainerUsage], rates: CpuRa
     if volumes := around.volumes.get(uid):
         total["volume"] = volumes
     return total
+
+
+def _cpu_and_memory(usage: CgroupUsage, nanocores: int) -> Object:
+    now, memory = timestamp(usage.timestamp_s), usage.memory
+    available = {"availableBytes": max(memory.limit_bytes - memory.working_set_bytes, 0)} if memory.limit_bytes else {}
+    return {
+        "cpu": {"time": now, "usageNanoCores": nanocores, "usageCoreNanoSeconds": usage.cpu_total_ns},
+        "memory": {
+            "time": now,
+            **available,
+            "usageBytes": memory.usage_bytes,
+            "workingSetBytes": memory.working_set_bytes,
+            "rssBytes": memory.rss_bytes,
+            "pageFaults": memory.page_faults,
+            "majorPageFaults": memory.major_page_faults,
+        },
+    }
 
 
 def _ephemeral(pod: Object, containers: list[Object], around: OtherStats, now: str) -> Object:
