@@ -91,7 +91,7 @@ def test_the_data_directory_comes_from_the_environment(monkeypatch: pytest.Monke
     monkeypatch.setenv("KAJITORI_DATA_DIR", "/somewhere")
     fake = Recorded()
     assert _run(fake, "down", "--purge") == 0
-    assert fake.calls == [("down", (Path("/somewhere"), True, False, False, False))]
+    assert fake.calls == [("down", (Path("/somewhere"), True, False, False, False, None))]
 
 
 @pytest.mark.parametrize(

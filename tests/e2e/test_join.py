@@ -72,7 +72,7 @@ def test_the_server_gives_a_token_no_certificate_of_a_live_node(machines: Labora
 
 
 def test_a_node_joins_again_while_it_still_counts_as_alive(machines: Laboratory) -> None:
-    machines["a2"].kajitori("down")
+    machines["a2"].kajitori("down", "--grace-period=0")
     line = machines["a1"].run("kajitori", "token").stdout.split()
     assert "waiting up to" not in machines["a2"].run(*line, "--detach", "--wait").stderr
 

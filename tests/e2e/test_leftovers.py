@@ -32,7 +32,7 @@ for node in record.node_names:
     asyncio.run(envoy(layout, record, node, clock).stop())
     asyncio.run(halt_node(kubelet.containerd, kubelet.cgroup, clock))
 """
-SERVE = "echo $0 >> /kept/name; exec httpd -f -p 8080 -h /kept"
+SERVE = "echo $0 >> /kept/name; trap 'echo $0 >> /kept/stops; exit' TERM; httpd -f -p 8080 -h /kept & wait"
 
 
 class Site:
@@ -76,6 +76,9 @@ class Site:
 
         eventually(lambda: page() == [self.name] * starts, f"the page of {self.name} after {starts} start(s)")
 
+    def graceful_stops(self) -> int:
+        return self.machine.run("curl", "-sm5", f"{self.machine.address}:8099/stops").stdout.split().count(self.name)
+
     def crash(self) -> None:
         self.machine.run("sh", "-c", f"kill -9 $(cat {self.root}/supervisor.pid); flock {self.root}/lock true")
 
@@ -102,9 +105,10 @@ def test_down_leaves_nothing_active_and_keeps_the_data(machine: Machine) -> None
     assert machine.run(*state).stdout == before
     site.up()
     site.serves(starts=2)
+    assert site.graceful_stops() == 1
     machine.run("rm", "-rf", site.root, check=False)
     machine.run("touch", f"{site.root}/store.revision")  # as the API server's next write does
-    site.kajitori("down")
+    site.kajitori("down", "--grace-period=0")
     assert traces_on(machine, site.root) == NOTHING
 
 
@@ -117,10 +121,10 @@ def test_up_clears_what_an_older_or_crashed_cluster_has_left(machine: Machine) -
     crashed.serves(starts=1)
 
     crashed.crash()
-    older.kajitori("down")
+    older.kajitori("down", "--grace-period=0")
     crashed.serves(starts=1)
 
     assert f"the cluster in {crashed.root} left" in older.up()
     older.serves(starts=2)
-    older.kajitori("down")
+    older.kajitori("down", "--grace-period=0")
     assert traces_on(machine, older.root, crashed.root) == NOTHING

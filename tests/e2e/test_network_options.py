@@ -72,7 +72,7 @@ def test_the_domain_reaches_a_joined_machine_and_is_remembered(machines: Laborat
     assert json.loads(base64.urlsafe_b64decode(payload + "=="))["iss"] == "https://kubernetes.default.svc.corp.test"
     assert server.kubectl("get", "--raw=/livez", "--tls-server-name=kubernetes.default.svc.corp.test") == "ok"
 
-    server.kajitori("down")
+    server.kajitori("down", "--grace-period=0")
     assert "was created with corp.test" in server.kajitori("up", "--cluster-domain", "cluster.local", check=False)
 
 

@@ -163,7 +163,7 @@ def test_two_clusters_of_an_ordinary_user_run_side_by_side_and_leave_nothing(use
     dev.run("image", "load", "busybox.tar")
     dev.shows("kept", "exec", "web", "--", "cat", "/data/file")
     assert list(user.home.glob("disk/kajitori-volumes/pvc-*/file"))
-    dev.run("down")
+    dev.run("down", "--grace-period=0")
     assert "stopped" in user.run("kajitori", "list").stdout
     dev.run("down", "--purge", "--yes")
     user.run("rmdir", "disk")

@@ -171,9 +171,9 @@ def test_a_restore_keeps_volumes_even_at_new_addresses(servers: Laboratory) -> N
     second.kajitori("backup", archive)
     first.kubectl("create", "configmap", "too-late")
 
-    first.kajitori("down")
+    first.kajitori("down", "--grace-period=0")
     assert "other servers are still running" in first.kajitori("restore", archive, check=False)
-    second.kajitori("down")
+    second.kajitori("down", "--grace-period=0")
     first.renumber(21)
     second.renumber(22)
     assert "kajitori store rejoin" in first.kajitori("restore", archive)

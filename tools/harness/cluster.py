@@ -108,7 +108,7 @@ class Cluster:
         self.kajitori("up", "--detach", "--wait", *ports, *options)
 
     def down(self, *options: str) -> None:
-        self.kajitori("down", *options)
+        self.kajitori("down", "--grace-period=0", *options)
 
     @property
     def kubectl_command(self) -> tuple[str, ...]:

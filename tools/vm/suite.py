@@ -8,7 +8,7 @@ import shlex
 import time
 from collections.abc import Callable, Mapping
 
-from kajitori.cluster.nodes.power_off import GRACE_S
+from kajitori.cluster.host.processes import GRACE_S
 from tools.vm.disks import VmError
 from tools.vm.guest import Guest
 from tools.vm.images import IMAGE, REGISTRY_IMAGE

@@ -356,7 +356,7 @@ def test_containers_are_stopped_before_their_volumes_are_replaced(
     async def stop_node(_layout: Layout, _record: ClusterRecord, node: str, *, purge: bool) -> None:
         seen.append((node, purge, (layout.volumes / "pvc-1" / "orders").read_text()))
 
-    monkeypatch.setattr("kajitori.cluster.nodes.teardown.stop_node", stop_node)
+    monkeypatch.setattr("kajitori.cluster.nodes.pod_shutdown.stop_node", stop_node)
     layout.node("node-1").root.mkdir(parents=True)
     archive.unlink()
     back_up(layout.root, archive, volumes=True)

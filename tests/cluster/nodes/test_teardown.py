@@ -7,20 +7,23 @@ from unittest.mock import ANY, AsyncMock
 
 import pytest
 
+from kajitori.app.commands.down import down
 from kajitori.cluster.credentials.prepare import kubelet_serving
 from kajitori.cluster.datadir import locks
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import hold_host, lock_host
 from kajitori.cluster.datadir.record import ClusterRecord, write_record
-from kajitori.cluster.nodes import host_nodes, power_off, teardown
+from kajitori.cluster.nodes import host_nodes, pod_shutdown, teardown
 from kajitori.cluster.nodes.configurations import kubelet_config
 from kajitori.cluster.nodes.host_nodes import HostNode, nodes_on_host
 from kajitori.cluster.nodes.leftovers import clear_leftovers
 from kajitori.cluster.nodes.power_off import stop_containers
 from kajitori.cluster.nodes.teardown import remove_node_traces, stop_node, stop_nodes
+from kajitori.kit.clock import VirtualClock
 from kajitori.kit.errors import CommandError
+from kajitori.kubelet.node import container_shutdown
 from kajitori.network.layout import POD_BRIDGE
-from tests.support.doubles import stub, write_files
+from tests.support.doubles import running, stub, write_files
 
 RECORD = ClusterRecord(nodes=2)
 STEPS = ("tidy_netns_mounts", "release_node", "purge_node", "purge_logs", "remove_pod_networks", "release_root")
@@ -128,11 +131,60 @@ def test_a_bridge_is_a_leftover_unless_a_cluster_runs(host, layout, monkeypatch)
         clear_leftovers(layout, RECORD, [])
 
 
-async def test_a_power_off_gives_containers_the_default_grace_period_and_keeps_data(host, layout, monkeypatch):
-    terminate = stub(monkeypatch, power_off, "terminate_containers")
-    await stop_containers(layout)
-    assert [each.args[3] for each in terminate.mock_calls] == [30, 30]
+@pytest.fixture
+def shut_down(host, monkeypatch):
+    """Every node has containers. Returns the function that stops those of one node."""
+    stub(monkeypatch, pod_shutdown, "task_ids", ["task"])
+    monkeypatch.setattr("kajitori.kubelet.runtime.cri_runtime.CriRuntime", lambda _: AsyncMock())
+    return stub(
+        monkeypatch, container_shutdown, "shut_down_containers", effect=lambda *_: host.release_node.assert_not_called()
+    )
+
+
+@pytest.mark.parametrize(
+    ("stop", "limit_s"),
+    [
+        (stop_containers, 30),
+        (lambda layout: clear_leftovers(layout, RECORD, []), 30),
+        (lambda layout: down(layout.root, purge=False), 30),
+        (lambda layout: down(layout.root, purge=False, grace_s=7), 7),
+        (lambda layout: down(layout.root, purge=False, grace_s=0), None),
+        (lambda layout: down(layout.root, purge=True), None),
+        (lambda layout: down(layout.root, purge=True, keep_volumes=True), 30),
+    ],
+)
+def test_every_stop_that_keeps_volumes_is_graceful(host, layout, shut_down, monkeypatch, stop, limit_s):
+    monkeypatch.setattr("kajitori.app.commands.down.is_root", lambda: True)
+    write_files(layout.runtime, {"node-1/a": "", "node-2/a": ""})
+    stop(layout)
+    assert [each.args[3] for each in shut_down.mock_calls] == [limit_s] * 2 * bool(limit_s)
+    assert host.release_node.call_count + host.purge_node.call_count == 2
+
+
+def test_an_interrupt_or_a_closed_terminal_does_not_leave_a_node_running(host, layout, shut_down, monkeypatch):
+    stub(monkeypatch, pod_shutdown, "progress", effect=BrokenPipeError)
+    stub(monkeypatch, pod_shutdown, "_shut_down", effect=KeyboardInterrupt)
+    stop_containers(layout)
     assert stopped(host) == ["own/node-1", "own/node-2"]
+
+
+async def test_a_slow_stop_names_its_pods_and_those_that_were_killed(layout, shut_down, capsys):
+    async def slowly(_config, _runtime, clock, _limit_s, state):
+        state.stopping |= set("abcde")
+        await clock.sleep(2)
+        state.stopping -= set("abcd")
+        await clock.sleep(5)
+        state.killed["e"] = 7
+
+    shut_down.side_effect, clock = slowly, VirtualClock()
+    async with running(pod_shutdown._shut_down([kubelet_config(layout, RECORD, "node-1")], 30, clock)):
+        await clock.advance(60)
+    assert capsys.readouterr().err.splitlines() == [
+        "stopping pods, for up to 30 s",
+        "waiting for a, b, c and 2 more to stop; Ctrl-C skips this",
+        "waiting for e to stop; Ctrl-C skips this",
+        "killed after the grace period: e (7 s)",
+    ]
 
 
 async def test_a_purge_stops_pods_through_a_running_containerd_and_closes_the_connection(host, layout, monkeypatch):

@@ -14,7 +14,7 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import host_holder, is_running, lock_data_dir
 from kajitori.cluster.datadir.record import ClusterRecord, require_record, write_record
 from kajitori.cluster.host.processes import Component, ComponentState
-from kajitori.cluster.supervisor import program
+from kajitori.cluster.supervisor import final_stop, program
 from kajitori.cluster.supervisor.program import main
 from kajitori.cluster.supervisor.supervise import StartLimits
 from kajitori.cluster.supervisor.systemd import STOP_SCOPE
@@ -36,6 +36,7 @@ def world(tmp_path, monkeypatch):
     for name in ("log", "signals", "subprocess"):
         setattr(world, name, Mock())
         monkeypatch.setattr(program, name, getattr(world, name))
+    monkeypatch.setattr(final_stop, "subprocess", world.subprocess)
 
     def run(options="", notes=""):
         monkeypatch.setattr("sys.argv", ["supervisor", str(tmp_path), *options.split()])
@@ -90,9 +91,47 @@ def test_a_start_needs_only_the_api_unless_it_waits(world, option, awaited):
 def test_containers_that_ran_before_survive_all_but_a_shutdown(world, tmp_path, option, failure, is_shutdown, command):
     world.supervisor.failure, world.machine_is_stopping.return_value = failure, is_shutdown
     assert world.run(option) == bool(failure)
-    assert [" ".join(each.args[0]).partition(" -m ")[2] for each in world.subprocess.mock_calls] == [
-        f"{command} {tmp_path}"
-    ] * bool(command)
+    assert commands_of(world) == [f"{command} {tmp_path}"] * bool(command)
+
+
+def commands_of(world):
+    return [" ".join(each.args[0]).partition(" -m ")[2] for each in world.subprocess.method_calls]
+
+
+@pytest.mark.parametrize(
+    ("deleted", "stops"), [(["supervisor.foreground"], 0), (["supervisor.foreground", "cluster.json"], 1)]
+)
+def test_in_the_foreground_containers_are_left_to_a_command_that_stops_the_supervisor(world, tmp_path, deleted, stops):
+    world.supervisor.run.side_effect = lambda: [(tmp_path / name).unlink() for name in deleted]
+    assert (world.run("--foreground"), len(commands_of(world))) == (0, stops)
+
+
+@pytest.mark.parametrize(
+    ("names", "option"),
+    [
+        ("INT", ""),
+        ("TERM TERM HUP", ""),
+        ("USR2 INT", ""),
+        ("INT INT", " --grace-period=0"),
+        ("TERM INT", " --grace-period=0"),
+    ],
+)
+def test_only_a_second_interrupt_skips_the_grace_periods(world, tmp_path, names, option):
+    def send():
+        for name in names.split():
+            world.signals.on_signal.call_args.args[1](signal.Signals[f"SIG{name}"])
+
+    world.supervisor.run.side_effect = send
+    assert world.run("--foreground") == 0
+    assert commands_of(world) == [f"kajitori down --data-dir {tmp_path}{option}"]
+
+
+def test_an_interrupt_during_the_grace_periods_ends_them(world):
+    graceful, before = Mock(wait=lambda: signal.raise_signal(signal.SIGINT) or -15), signal.getsignal(signal.SIGINT)
+    world.subprocess.Popen.side_effect = [graceful, Mock()]
+    assert world.run("--foreground") == 0 and graceful.terminate.called
+    assert [each.endswith("--grace-period=0") for each in commands_of(world)] == [False, True]
+    assert signal.getsignal(signal.SIGINT) == before
 
 
 def test_signals_stop_reload_and_renew(world):

@@ -10,7 +10,7 @@ import pytest
 
 from tests.support.cluster.one_node import busybox_archive
 from tests.support.cluster.own_namespace import obj
-from tests.support.cluster.owner import UP, WAIT_S, Owner
+from tests.support.cluster.owner import DOWN, UP, WAIT_S, Owner
 from tests.support.cluster.releases import Release
 from tools.benchmarks.against import export_source
 from tools.harness.cluster import ROOT, eventually
@@ -54,7 +54,7 @@ def test_another_disk_that_is_full_or_missing(owner: Owner) -> None:
     owner.sh(fill)
     assert "the disk is full" in owner.fails("backup --volumes /mnt/ssd/backup")
     assert "full: " in owner.fails("status")
-    owner.succeeds("backup --volumes /mnt/full", "down")
+    owner.succeeds("backup --volumes /mnt/full", DOWN)
     assert re.search("/mnt/ssd.*the disk is full", owner.fails("restore --yes /mnt/moved"))
 
     owner.sh("rm /mnt/ssd/filler; umount /mnt/ssd")
@@ -80,7 +80,7 @@ def test_another_disk_that_is_full_or_missing(owner: Owner) -> None:
     owner.install("copy", dataSource={"apiGroup": group, "kind": "VolumeSnapshot", "name": "one"})
     assert owner.last_row("copy") == "limited"
     owner.sh("touch /mnt/ssd/photo")
-    owner.succeeds("down", "backup --volumes /mnt/all", "down --purge --yes")
+    owner.succeeds(DOWN, "backup --volumes /mnt/all", "down --purge --yes")
     assert owner.sh("ls -A /mnt/ssd").split() == ["lost+found", "photo"]
     owner.succeeds("restore --volume-dir /mnt/ssd /mnt/all")
     owner.sh("echo mistake | tee -a $(dirname /mnt/ssd/kajitori-volumes/*/large)/rows")
@@ -103,7 +103,7 @@ def test_rejecting_admission_and_a_copied_directory(owner: Owner) -> None:
     with pytest.raises(AssertionError, match="denied request"):
         owner.install("other")
 
-    owner.succeeds("down")
+    owner.succeeds(DOWN)
     owner.sh("cp -a /var/lib/kajitori /mnt/larger")
     owner.data_dir = "/mnt/larger"
     assert "exist twice" in owner.fails("backup --volumes /mnt/never")
@@ -143,7 +143,7 @@ def test_the_volumes_and_the_backup_of_a_release_open_whole(owner: Owner, commit
         owner.write("mistake")
     if has_backup:
         owner.kubectl("delete", "pod", "app")
-        owner.succeeds("down", "restore --yes /mnt/backup", UP)
+        owner.succeeds(DOWN, "restore --yes /mnt/backup", UP)
         assert_whole()
 
 
@@ -167,8 +167,8 @@ def test_a_cluster_that_the_previous_release_has_copied_is_reported_and_can_roll
         assert owner.last_row() == "later"
         owner.prove_backup("last")
         owner.sh("mkdir /mnt/ssd")
-        owner.succeeds("down", f"{UP} --volume-dir /mnt/ssd")
+        owner.succeeds(DOWN, f"{UP} --volume-dir /mnt/ssd")
         owner.write("moved")
-        owner.succeeds("down")
+        owner.succeeds(DOWN)
         release(*UP.split(), "--data-dir", owner.data_dir)
         assert owner.last_row() == "moved"

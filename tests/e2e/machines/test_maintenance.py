@@ -11,7 +11,7 @@ import pytest
 from tests.e2e.machines.test_networks import join_command
 from tests.support.cluster.one_node import IMAGE, busybox_archive
 from tests.support.cluster.own_namespace import obj
-from tests.support.cluster.owner import UP, WAIT_S, Owner, application
+from tests.support.cluster.owner import DOWN, UP, WAIT_S, Owner, application
 from tests.support.cluster.sshd import SSHD, Ssh
 from tests.support.needed_programs import need_programs
 from tools.harness.cluster import ROOT, TIMEOUT, eventually
@@ -160,7 +160,7 @@ def test_rejecting_admission_and_a_full_disk(site: Site) -> None:
 
 def test_a_missing_disk(site: Site) -> None:
     server, worker, missing = site.server, site.worker, "the disk of its volumes is missing"
-    worker.succeeds("down", f"{UP} --volume-dir {DISKS}/second")
+    worker.succeeds(DOWN, f"{UP} --volume-dir {DISKS}/second")
     site.assert_recovers()
     worker.sh(f"umount -l {DISKS}/second")
     site.await_text("status --all", missing)
@@ -176,7 +176,7 @@ def test_a_missing_disk(site: Site) -> None:
 
 def test_a_moved_directory_and_a_move_to_a_full_disk(site: Site) -> None:
     server, worker = site.server, site.worker
-    worker.succeeds("down")
+    worker.succeeds(DOWN)
     worker.sh(f"mv {worker.data_dir} {DISKS}/system/moved")
     worker.data_dir = f"{DISKS}/system/moved"
     worker.sh(worker.fails(UP).split("`")[-2])

@@ -8,6 +8,7 @@ from tools.harness.cluster import eventually
 from tools.harness.machines import Machine
 
 UP = "up --disable ingress,dns --detach --wait"
+DOWN = "down --grace-period=0"
 WAIT_S = 240
 
 
@@ -65,7 +66,7 @@ class Owner:
         self.write(row)
         self.succeeds(f"backup --volumes /mnt/{row}")
         self.write("mistake")
-        self.succeeds("down", f"restore --yes /mnt/{row}", UP)
+        self.succeeds(DOWN, f"restore --yes /mnt/{row}", UP)
         assert self.last_row() == row
 
     def start(self) -> None:

@@ -6,6 +6,7 @@ It works on any state that `up` left: without a supervisor, without a readable r
 import asyncio
 import os
 import time
+from contextlib import suppress
 from pathlib import Path
 
 from kajitori.cluster.datadir import data_dir
@@ -22,7 +23,7 @@ from kajitori.cluster.datadir.locks import (
 )
 from kajitori.cluster.datadir.record import BrokenRecord, ClusterRecord, read_record
 from kajitori.cluster.datadir.volume_disk import purge_disk
-from kajitori.cluster.host.processes import STOP_LIMIT_S, end_orphans, end_process, stop_limit_s
+from kajitori.cluster.host.processes import GRACE_S, STOP_LIMIT_S, end_orphans, end_process, stop_limit_s
 from kajitori.cluster.host.service_unit import Service
 from kajitori.cluster.reports import Stopped
 from kajitori.kit.console import confirm, progress
@@ -31,11 +32,22 @@ from kajitori.kit.system.console import kill_command
 from kajitori.kit.system.users import is_root
 
 
-def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, keep_volumes: bool = False) -> Stopped:  # noqa: C901
+def down(  # noqa: C901
+    root: Path,
+    purge: bool,
+    *,
+    force: bool = False,
+    yes: bool = False,
+    keep_volumes: bool = False,
+    grace_s: float | None = None,
+) -> Stopped:
+    """`grace_s` limits the grace periods of pods. By default, they get none if their volumes are deleted."""
     layout = Layout(root)
     began = time.monotonic()
+    if grace_s is None:
+        grace_s = 0 if purge and not keep_volumes else GRACE_S
     if not data_dir.entries(layout) or not data_dir.is_ours(layout) or _was_deleted_while_running(layout):
-        _stop_deleted(layout)
+        _stop_deleted(layout, grace_s)
         return Stopped(time.monotonic() - began, None, [])
     record = _record(layout)
     nodes = sorted({*layout.node_folders(), *record.node_names})
@@ -64,7 +76,7 @@ def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, kee
             Service(layout).remove()
         end_orphans(layout)
         # A failure on the host must not leave keys on the disk. The record is kept for another attempt.
-        failure = _stop_nodes(layout, record, nodes, purge=purge) if nodes else ""
+        failure = _stop_nodes(layout, record, nodes, grace_s, purge=purge) if nodes else ""
         if leaves:
             from kajitori.cluster.nodes.self_removal import delete_itself
 
@@ -92,14 +104,14 @@ def _was_deleted_while_running(layout: Layout) -> bool:
     return not has_own_files and is_root() and any(layout.runtime.glob("*/"))
 
 
-def _stop_deleted(layout: Layout) -> None:
+def _stop_deleted(layout: Layout, grace_s: float) -> None:
     """Stop the nodes of a cluster whose data directory was deleted while they ran. Raises CommandError."""
     nodes = [path.name for path in layout.runtime.glob("*/")] if is_root() else []
     if not nodes:
         raise CommandError(f"there is no cluster in {layout.root}, so there is nothing to stop: check --data-dir")
     if last_on_host() == layout.root and (pid := host_holder()) is not None:
-        _end_supervisor(pid, 2 * STOP_LIMIT_S)
-    if failure := _stop_nodes(layout, ClusterRecord(), nodes, purge=False):
+        _end_supervisor(pid, 2 * STOP_LIMIT_S + GRACE_S)  # in the foreground, it stops the pods first
+    if failure := _stop_nodes(layout, ClusterRecord(), nodes, grace_s, purge=False):
         raise CommandError(f"the cluster in {layout.root} was not stopped completely: {failure}; run this again")
 
 
@@ -150,6 +162,8 @@ def stop_supervisor(layout: Layout, record: ClusterRecord) -> None:
         raise CommandError(
             f"{layout.lock} is held by a process that has not written its pid yet: try again in a second"
         )
+    with suppress(OSError):  # without this file, a supervisor in the foreground leaves the containers to this command
+        layout.foreground_pid.unlink()
     _end_supervisor(pid, stop_limit_s(record) + STOP_LIMIT_S)
 
 
@@ -165,13 +179,15 @@ def _end_supervisor(pid: int, limit_s: float) -> None:
         )
 
 
-def _stop_nodes(layout: Layout, record: ClusterRecord, nodes: list[str], *, purge: bool) -> str:
+def _stop_nodes(layout: Layout, record: ClusterRecord, nodes: list[str], grace_s: float, *, purge: bool) -> str:
     """Stop all nodes, even if one fails. Returns the errors in one line, empty when all are stopped."""
     # Imported here, because a control plane without nodes needs nothing of this.
     from kajitori.cluster.nodes.host_nodes import HostNode, nodes_on_host
+    from kajitori.cluster.nodes.pod_shutdown import shut_down_pods
     from kajitori.cluster.nodes.teardown import node_is_running, stop_nodes
 
     own = {HostNode(layout.root, name) for name in nodes}
+    shut_down_pods(own, grace_s)
     with hold_host() as is_held:
         # The network belongs to the host. Another cluster uses it while its containers run, even without a supervisor.
         others = {node for node in nodes_on_host() if node.root != layout.root}

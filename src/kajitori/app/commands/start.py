@@ -61,12 +61,9 @@ def start(
 def _halt_dropped(layout: Layout, record: ClusterRecord) -> None:
     """Stop the containers that a killed cluster left on nodes that are no longer wanted. Their data is kept."""
     if dropped := sorted(set(layout.node_folders()) - set(record.node_names)):
-        from kajitori.cluster.nodes.teardown import stop_node
+        from kajitori.cluster.nodes.pod_shutdown import shut_down_nodes
 
-        async def stop() -> None:
-            await asyncio.gather(*(stop_node(layout, record, name, purge=False) for name in dropped))
-
-        asyncio.run(stop())
+        shut_down_nodes(layout, record, dropped)
 
 
 def _prepare_network(record: ClusterRecord) -> None:

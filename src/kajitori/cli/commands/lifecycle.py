@@ -95,8 +95,14 @@ for _table in _STORED:
 @click.option("--purge", is_flag=True, help="Also delete data, containers, images, the service and merged contexts.")
 @click.option("--force", is_flag=True, help="Purge a server even if the other servers lose quorum.")
 @click.option("--keep-volumes", is_flag=True, help="With --purge, keep the data of PersistentVolumes.")
+@click.option(
+    "--grace-period",
+    type=click.IntRange(0, 86400),
+    metavar="SECONDS",
+    help="Limit the pods' grace periods; 0 kills them at once. [default: 30; 0 if volumes are deleted]",
+)
 @yes_option
-def down(data_dir: Path, purge: bool, force: bool, keep_volumes: bool, yes: bool) -> None:
+def down(data_dir: Path, purge: bool, force: bool, keep_volumes: bool, grace_period: int | None, yes: bool) -> None:
     """Stop the cluster on this machine, or delete it with --purge.
 
     --purge lists the PersistentVolumes that it deletes, and asks for confirmation on a terminal.
@@ -105,7 +111,7 @@ def down(data_dir: Path, purge: bool, force: bool, keep_volumes: bool, yes: bool
     from kajitori.app.commands.down import down as run_down
 
     with releasing_name(data_dir):
-        stopped = run_down(data_dir, purge, force=force, yes=yes, keep_volumes=keep_volumes)
+        stopped = run_down(data_dir, purge, force=force, yes=yes, keep_volumes=keep_volumes, grace_s=grace_period)
     progress(f"{'removed' if purge else 'stopped'} {data_dir} in {stopped.seconds:.1f} s")
     if stopped.kept_volumes:
         progress(f"kept the data of PersistentVolumes in {stopped.kept_volumes}")

@@ -173,9 +173,8 @@ def unpack_volumes(layout: Layout, packed: Path) -> list[Path]:
 def release_volumes(layout: Layout, record: ClusterRecord) -> None:
     """End the containers and mounts that a killed cluster left: they would keep using the replaced data."""
     if nodes := layout.node_folders():
-        from kajitori.cluster.nodes.teardown import stop_node
+        from kajitori.cluster.nodes.pod_shutdown import shut_down_nodes
 
         if _containers_run(layout):
             progress("stopping the containers that are still running")
-        for node in nodes:
-            asyncio.run(stop_node(layout, record, node, purge=False))
+        shut_down_nodes(layout, record, nodes)

@@ -27,6 +27,8 @@ RENEW_NOW = signals.SIGUSR2
 """Signals the supervisor to renew certificates now."""
 STOP_LIMIT_S = 15.0
 """The limit for a stop, in addition to the time that the API server was configured to continue serving."""
+GRACE_S = 30.0
+"""The longest grace period of a pod when its node stops: the default `terminationGracePeriodSeconds`."""
 SAVE_AGAIN_S = 5.0
 
 logger = logging.getLogger("kajitori.supervisor")

@@ -24,6 +24,7 @@ def clear_leftovers(layout: Layout, record: ClusterRecord, adopted: Collection[s
     if not nodes_on_host(layout.root) and not _has_bridge():
         return
     # Imported here, because a start on a clean host needs nothing of this.
+    from kajitori.cluster.nodes.pod_shutdown import shut_down_pods
     from kajitori.cluster.nodes.teardown import node_is_running, stop_nodes
 
     with hold_host() as is_held:
@@ -33,6 +34,7 @@ def clear_leftovers(layout: Layout, record: ClusterRecord, adopted: Collection[s
         kept = {node for node in found if node.root == layout.root and node.name in adopted and node_is_running(node)}
         for root in sorted({node.root for node in found} - {layout.root}):
             progress(f"stopping what the cluster in {root} left on this host; its data is kept")
+        shut_down_pods(found - kept)
         if failures := asyncio.run(stop_nodes(found - kept, None if kept else record)):
             why = one_line(BaseExceptionGroup("stopping", failures))
             raise CommandError(f"an earlier cluster could not be stopped completely: {why}; run this again, or reboot")

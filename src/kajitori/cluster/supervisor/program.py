@@ -24,6 +24,7 @@ from kajitori.cluster.host.open_files import open_as_many_files_as_allowed
 from kajitori.cluster.host.processes import NOTIFY, READ_AGAIN, RENEW_NOW, Component, ComponentState, components_of
 from kajitori.cluster.host.stopped import forget_stops
 from kajitori.cluster.stalls.own_loop import logging_own_stalls
+from kajitori.cluster.supervisor.final_stop import FinalStop
 from kajitori.cluster.supervisor.first_start import import_shared
 from kajitori.cluster.supervisor.progress import (
     Event,
@@ -49,7 +50,12 @@ OOM_SCORE_ADJ = -997
 logger = logging.getLogger("kajitori.supervisor")
 
 
-async def _supervise(supervisor: Supervisor, layout: Layout, *, detached: bool) -> None:
+async def _supervise(supervisor: Supervisor, layout: Layout, final_stop: FinalStop, *, detached: bool) -> None:
+    def receive(number: int) -> None:
+        if number in stops:
+            final_stop.note_signal(number)
+        handlers[number]()
+
     def follow() -> None:
         try:
             supervisor.follow(require_record(layout))
@@ -64,7 +70,7 @@ async def _supervise(supervisor: Supervisor, layout: Layout, *, detached: bool) 
         READ_AGAIN: follow,
         RENEW_NOW: supervisor.certificates.check_now,
     }
-    signals.on_signal(handlers, lambda number: handlers[number]())
+    signals.on_signal(handlers, receive)
     signals.unblock_all()  # release d4ccf4ad hands over with its signals blocked
     with logging_own_stalls("the supervisor"):
         await supervisor.run()
@@ -116,19 +122,23 @@ def _take_over(layout: Layout, report: Reporter, notes: str) -> tuple[Supervisor
 
 def _run(supervisor: Supervisor, locks: list[int], layout: Layout, options: argparse.Namespace) -> str:
     """Run the cluster. Returns the reason why it did not start; empty when it ran until it was asked to stop."""
+    final_stop = FinalStop(layout)
     try:
-        asyncio.run(_supervise(supervisor, layout, detached=not (options.foreground or options.service)))
+        asyncio.run(_supervise(supervisor, layout, final_stop, detached=not (options.foreground or options.service)))
+        # A command that stops this supervisor deletes the file, and then decides about the containers itself.
+        owns_containers = options.foreground and (layout.foreground_pid.exists() or not layout.record.exists())
     finally:
         layout.supervisor_pid.unlink(missing_ok=True)
         layout.foreground_pid.unlink(missing_ok=True)
         for lock in locks:
             os.close(lock)
     has_nodes = len(locks) > 1  # the second lock is the host's
-    if has_nodes and machine_is_stopping():
-        subprocess.run(module_command("kajitori.cluster.nodes.power_off", str(layout.root)), check=False)
-    elif options.foreground or (supervisor.failure and not (options.adopting or options.service)):
-        # Stop what would otherwise keep running without a supervisor: containers, their containerd, Envoy.
-        subprocess.run(module_command("kajitori", "down", "--data-dir", str(layout.root)), check=False)
+    with final_stop.noting_interrupts():
+        if has_nodes and machine_is_stopping():
+            subprocess.run(module_command("kajitori.cluster.nodes.power_off", str(layout.root)), check=False)
+        elif owns_containers or (supervisor.failure and not (options.adopting or options.service)):
+            # Stop what would otherwise keep running without a supervisor: containers, their containerd, Envoy.
+            final_stop.run()
     return supervisor.failure
 
 

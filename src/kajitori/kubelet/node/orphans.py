@@ -58,7 +58,7 @@ class Orphans:
             is_of_pod = bool(sandbox.labels.get(labels.POD_UID))
             if is_of_pod and sandbox.uid not in self._known and not self._is_awaited(sandbox):
                 logger.info("pod %s/%s is no longer known; removing it", sandbox.namespace, sandbox.name)
-                self._end(_pod_of(sandbox))
+                self._end(pod_of_sandbox(sandbox))
 
     def end_without_sandbox(self, uids: Iterable[str]) -> None:
         """Do the same for pods that have only a directory: their volumes are mounted before they get a sandbox."""
@@ -84,7 +84,7 @@ class Orphans:
         )
 
 
-def _pod_of(sandbox: SandboxRecord) -> Object:
+def pod_of_sandbox(sandbox: SandboxRecord) -> Object:
     """The pod from the note on its sandbox, complete enough to end it."""
     try:
         pod: Any = json.loads(sandbox.annotations[labels.POD_MANIFEST])

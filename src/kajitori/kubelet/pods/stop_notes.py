@@ -21,12 +21,17 @@ POWER_OFF = "power-off-stops"
 
 
 def note_power_off(config: KubeletConfig, container_ids: Iterable[str]) -> None:
-    """Record the containers that the machine's shutdown is about to stop. Call this before they get SIGTERM.
+    """Record the containers that `down` or a shutdown is about to stop. Call this before they get SIGTERM.
 
     After the next boot, they count as having lost their sandbox, whatever their exit codes were.
     """
+    # An interrupted stop may have ended some already. This copy is deleted with the runtime's state, after a stop.
+    so_far = config.containerd.state / POWER_OFF
     try:
-        replace_file(config.root_dir / POWER_OFF, " ".join(container_ids).encode(), durable=True)
+        earlier = so_far.read_text().split() if so_far.exists() else []
+        note = " ".join(sorted({*earlier, *container_ids})).encode()
+        replace_file(config.root_dir / POWER_OFF, note, durable=True)
+        replace_file(so_far, note)
     except OSError as error:
         logger.warning("cannot note the containers that the shutdown stops: %s", error)
 

@@ -91,11 +91,11 @@ def kill_all(state: PodState, deadline_s: float, plan: Plan, now_s: float) -> No
     for record in state.running():
         if state.is_stopped_by_its_start(record):  # after a failed postStart hook, it is being stopped already
             continue
-        waits_for_others = any(name in running for name in _before(state.spec, record.name))
+        waits_for_others = any(name in running for name in containers_to_stop_before(state.spec, record.name))
         kill(state, record, deadline_s, "", plan, now_s, is_its_turn=not waits_for_others)
 
 
-def _before(spec: Object, name: str) -> Iterator[str]:
+def containers_to_stop_before(spec: Object, name: str) -> Iterator[str]:
     """The containers that must end before this one."""
     # Only sidecars wait: for the main containers, and for the sidecars that were started after them.
     if kind_of(spec, name) is not ContainerKind.SIDECAR:
