@@ -8,6 +8,11 @@ KAJITORI=$PREFIX/bin/kajitori
 UNIT=kajitori-laptop.service
 UNIT_FILE=/etc/systemd/system/$UNIT
 READY_LIMIT_S=600
+# What a rootless node with 110 pods needs. `kajitori doctor` computes the same values from maxPods.
+KERNEL_LIMITS='fs/inotify/max_user_instances=1024 kernel/keys/maxkeys=1024 kernel/keys/maxbytes=102400'
+# At a shutdown, Lima cuts the power after 30 s and WSL after 10 s. The pods get most of that.
+GRACE_S=20
+WSL_GRACE_S=5
 
 say() { printf '== %s\n' "$*" >&2; }
 die() { printf 'provision.sh: %s\n' "$*" >&2; exit 1; }
@@ -54,6 +59,7 @@ read_options() {
 }
 
 has_systemd() { [ -d /run/systemd/system ]; }
+is_wsl() { grep -qi microsoft /proc/sys/kernel/osrelease; }
 
 check_machine() {
     command -v apt-get >/dev/null || die "this system is not Debian: see docs/tutorials/laptop.md"
@@ -111,7 +117,7 @@ pip() {
         die "pip failed (see its message above): check the network and the free disk space, and run this again"
 }
 
-# The cluster stops only after everything is downloaded and built.
+# The cluster stops only after everything is installed, so that the new release's `down` stops it.
 install_kajitori() {
     commit=$(git -C "$work/source" rev-parse HEAD)
     say "installing commit $commit in $PREFIX"
@@ -119,8 +125,8 @@ install_kajitori() {
     rm -f $PREFIX/commit
     pip install --no-deps --require-hashes -r "$work/source/requirements/demo.txt"
     pip wheel --no-deps --no-build-isolation --wheel-dir "$work" "$work/source"
-    stop_cluster
     pip install --no-deps --force-reinstall "$work"/kajitori-*.whl
+    stop_cluster
     sync -f $PREFIX
     echo "$commit" > $PREFIX/commit
 }
@@ -131,10 +137,19 @@ link_programs() {
     done
 }
 
+# Prints the unit's lines that raise the kernel's limits. Unlike a file in /etc/sysctl.d, they never lower one.
+limit_commands() {
+    for limit in $KERNEL_LIMITS; do
+        file=/proc/sys/${limit%=*} needed=${limit#*=}
+        echo "ExecStartPre=-+sh -c '[ \$\$(cat $file) -ge $needed ] || echo $needed > $file'"
+    done
+}
+
 # The cluster runs in a scope of the user's manager, which delegates a cgroup. A unit of the system stops before that
-# manager kills the scope, so the control plane shuts down cleanly. Unlike a user's unit, it can also load modules.
+# manager kills the scope, so that everything shuts down cleanly. Unlike a user's unit, it can also prepare the kernel.
 # The data directory is the user's default one, so that no command needs --name.
 install_service() {
+    if is_wsl; then grace_s=$WSL_GRACE_S; else grace_s=$GRACE_S; fi
     cat > $UNIT_FILE <<TEXT
 [Unit]
 Description=Kajitori, the Kubernetes cluster of $user
@@ -149,10 +164,11 @@ WorkingDirectory=~
 Environment=XDG_RUNTIME_DIR=/run/user/$uid
 EnvironmentFile=-/etc/environment
 ExecStartPre=-+modprobe -a br_netfilter overlay tun
+$(limit_commands)
 # This also fails if the cluster already runs, or is still starting on a slow machine. ExecStop must run then too.
 ExecStart=-$KAJITORI up --name kajitori --data-dir .local/state/kajitori --detach --wait
 ExecStart=$KAJITORI kubeconfig --merge
-ExecStop=-$KAJITORI down
+ExecStop=-$KAJITORI down --grace-period $grace_s
 SyslogIdentifier=kajitori
 TimeoutSec=15min
 LimitNOFILE=1048576
@@ -168,15 +184,23 @@ TEXT
 stop_cluster() {
     has_systemd && [ -e $UNIT_FILE ] || return 0
     say "stopping the cluster"
-    # The user may have started it without the service.
-    systemctl is-active --quiet $UNIT || kajitori down || true
+    # The user may have started it without the service, whose own stop also leaves the pods less time.
+    kajitori down || true
     systemctl stop $UNIT
 }
 
 is_running() { kajitori status -o json 2>/dev/null | grep -q '^  "running": true'; }
 
+start_user_manager() {
+    systemctl start "user@$uid.service" && return
+    journalctl --unit "user@$uid.service" --lines 10 --output cat --no-pager >&2
+    is_wsl || die "user@$uid.service, which the cluster needs for its cgroups, did not start: fix what is reported above, and run this again"
+    die "user@$uid.service did not start. WSL's distributions share their cgroups, so it fails while another one runs with the uid $uid. Run 'wsl --shutdown' in PowerShell, open this distribution first, and run this again"
+}
+
 start_cluster() {
     say "starting the cluster of $user"
+    start_user_manager
     systemctl start $UNIT || report_failure
     # After the user's own `down`, the service is still active.
     is_running || systemctl restart $UNIT || report_failure

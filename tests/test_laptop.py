@@ -9,11 +9,13 @@ from types import SimpleNamespace
 import pytest
 
 from kajitori.cluster.host import doctor
+from kajitori.cluster.host.kernel_limits import needed_limits
 from kajitori.cluster.host.linux_features import require_linux_for_nodes
 from kajitori.cluster.sandbox import requirements
 from kajitori.kit import installation
 from kajitori.kit.errors import CommandError
 from kajitori.kit.system import support
+from kajitori.kubelet.config import MAX_PODS
 
 ROOT = Path(__file__).parents[1]
 
@@ -55,6 +57,12 @@ def test_the_script_and_the_manual_install_what_doctor_asks_for(monkeypatch, tmp
     # Rootless clusters use no AppArmor profiles.
     assert {"containerd", "uidmap", "buildah"} <= asked.keys() - {"apparmor"} <= installed
     assert {name for name, finding in asked.items() if finding.fatal} <= documented
+
+
+def test_the_script_raises_the_limits_that_a_full_node_needs():
+    raised = re.search(r"^KERNEL_LIMITS='(.*)'", (ROOT / "laptop/provision.sh").read_text(), re.M)[1]
+    needed = needed_limits(MAX_PODS, rootless=True, cgroup_v2=True)
+    assert raised.replace("/", ".").split() == [f"{limit.sysctl}={limit.needed}" for limit in needed]
 
 
 @pytest.mark.parametrize(
