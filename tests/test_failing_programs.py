@@ -26,7 +26,6 @@ STATUS_NOT_NEEDED = {
     "cluster/virtual_ip/process.py:run_keepalived": "any exit is a failure, which `_forward_log` reports",
     "kit/system/foreground.py:_killing_tree": "taskkill fails for a process that has already ended",
     "cluster/etcd/local_members.py:start": "a server, whose health is checked",
-    "cluster/etcd/temporary_member.py:brief_member": "a server, whose health is checked",
     "cluster/etcd/versions.py:installed_version": "no output is an unknown version",
     "cluster/host/kubectl.py:kubectl_completions": "no output is no completion",
     "cluster/sandbox/launch.py:_start": "success is a line of output",

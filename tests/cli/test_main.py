@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from pathlib import Path
+from subprocess import TimeoutExpired
 from typing import Any
 
 import click
@@ -98,6 +99,7 @@ def test_the_data_directory_comes_from_the_environment(monkeypatch: pytest.Monke
     ("error", "line"),
     [
         (PermissionError(13, "Permission denied", "/data"), "kajitori: /data: Permission denied\n"),
+        (TimeoutExpired(["/sbin/nft", "-f"], 120), "kajitori: nft did not finish within 120 s, and was killed\n"),
         (KeyError("x"), "kajitori: KeyError: 'x': this is a bug in Kajitori; report it with the traceback above\n"),
     ],
 )

@@ -9,9 +9,9 @@ import kajitori
 ROOT = Path(kajitori.__file__).parent
 
 
-def find_functions(text: str) -> Iterator[tuple[str, ast.AST]]:
+def find_functions(text: str, below: str = "") -> Iterator[tuple[str, ast.AST]]:
     """The functions and methods of the modules that contain a text, each with a name such as `kit/tar.py:pack`."""
-    for path in sorted(ROOT.rglob("*.py")):
+    for path in sorted((ROOT / below).rglob("*.py")):
         if text in (source := path.read_text("utf-8")):
             for node in ast.walk(ast.parse(source)):
                 if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):

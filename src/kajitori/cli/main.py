@@ -169,6 +169,12 @@ def run(command: click.Command | None = None) -> int:
         if isinstance(error, OSError) and error.filename:
             click.echo(f"kajitori: {error.filename}: {error.strerror}", err=True)
             return 1
+        from subprocess import TimeoutExpired
+
+        if isinstance(error, TimeoutExpired):
+            program = os.path.basename(error.cmd[0])  # noqa: PTH119 - pathlib is slow to import
+            click.echo(f"kajitori: {program} did not finish within {error.timeout:.0f} s, and was killed", err=True)
+            return 1
         traceback.print_exc()
         what = f"{type(error).__name__}: {error}"
         click.echo(f"kajitori: {what}: this is a bug in Kajitori; report it with the traceback above", err=True)

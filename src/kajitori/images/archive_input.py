@@ -18,6 +18,7 @@ from typing import IO, Any
 from kajitori.cluster.datadir.failure import about_file
 from kajitori.kit.distribution import install_command
 from kajitori.kit.errors import CommandError
+from kajitori.kit.waiting import TRANSFER_S
 
 STANDARD_INPUT = Path("-")
 SKIPPED_BYTES_MIN = 1 << 20
@@ -70,7 +71,9 @@ def _copied(source: IO[bytes], copy: IO[bytes]) -> IO[bytes]:
 def _unzstd(archive: Path, source: IO[bytes], copy: IO[bytes]) -> IO[bytes]:
     if shutil.which("zstd") is None:
         raise CommandError(f"{shown(archive)} is compressed with zstd, which is missing: {install_command('zstd')}")
-    done = subprocess.run(("zstd", "-dc"), stdin=source, stdout=copy, stderr=subprocess.PIPE, text=True, check=False)
+    done = subprocess.run(
+        ("zstd", "-dc"), stdin=source, stdout=copy, stderr=subprocess.PIPE, text=True, check=False, timeout=TRANSFER_S
+    )
     if done.returncode:
         raise EOFError(done.stderr.strip())
     return copy

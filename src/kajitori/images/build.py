@@ -18,6 +18,7 @@ from kajitori.images.oci import Layer, write_archive
 from kajitori.images.spec import ImageDefinition, read_definition
 from kajitori.kit.console import progress, warn
 from kajitori.kit.errors import CommandError
+from kajitori.kit.waiting import TRANSFER_S, waiting_for
 
 # Files that no container reads, and leftovers of the build.
 _LEFT_OUT = ("/usr/share/doc/*", "/usr/share/man/*", "/usr/share/locale/*", "/usr/share/info/*")
@@ -82,15 +83,20 @@ def _packages_layer(definition: ImageDefinition, cache: Path) -> Path:
         str(staged),
     ]
     sources = host_sources(definition.suite)
-    result = subprocess.run([*command, *sources], capture_output=True, text=True, check=False)
+    result = _bootstrap([*command, *sources])
     if result.returncode and sources and _RUNNING not in result.stderr and _NO_SUITE.search(result.stderr):
         progress(f"the host's mirror does not provide {definition.suite}; using Debian's default mirror")
-        result = subprocess.run(command, capture_output=True, text=True, check=False)
+        result = _bootstrap(command)
     if result.returncode:
         staged.unlink(missing_ok=True)
         raise CommandError(_failure(definition, result.stderr))
     staged.rename(layer)
     return layer
+
+
+def _bootstrap(command: list[str]) -> subprocess.CompletedProcess[str]:
+    with waiting_for("mmdebstrap to install the packages", "check the network and the lines of `run`"):
+        return subprocess.run(command, capture_output=True, text=True, timeout=TRANSFER_S)
 
 
 def _build_exclusion_hook() -> str:

@@ -9,6 +9,7 @@ from kajitori.api.values.images import full_repository, parse_image
 from kajitori.images.archive_input import STANDARD_INPUT
 from kajitori.kit.console import progress
 from kajitori.kit.errors import CommandError
+from kajitori.kit.waiting import TRANSFER_S, waiting_for
 
 ENGINES = ("docker", "podman")
 
@@ -36,9 +37,13 @@ def save_image(name: str, archive: Path) -> None:
     failures = []
     for engine in filter(shutil.which, ENGINES):
         progress(f"reading {tagged} from {engine}")
-        with archive.open("wb") as output:
+        with archive.open("wb") as output, waiting_for(f"`{engine} save {tagged}`", f"check `{engine} info`"):
             done = subprocess.run(
-                (engine, "save", tagged), stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.PIPE, check=False
+                (engine, "save", tagged),
+                stdin=subprocess.DEVNULL,
+                stdout=output,
+                stderr=subprocess.PIPE,
+                timeout=TRANSFER_S,
             )
         if done.returncode == 0:
             return

@@ -25,6 +25,7 @@ from kajitori.images.repair import discard_damaged_layers
 from kajitori.kit.console import progress, warn
 from kajitori.kit.durability import syncing_file_system
 from kajitori.kit.errors import CommandError
+from kajitori.kit.waiting import TRANSFER_S, waiting_for
 from kajitori.kubelet.runtime.ctr import ctr_command, own_platform
 
 LOADS_AT_ONCE = 2
@@ -128,8 +129,8 @@ def _import_missing(directory: Path, node: NodeImages, archive: Path, source: Pa
 def _import(node: NodeImages, source: Path) -> subprocess.CompletedProcess[str]:
     def attempt(*options: str) -> subprocess.CompletedProcess[str]:
         command = ctr_command(node.socket, ("images", "import", *options, "-"))
-        with source.open("rb") as archive:
-            return subprocess.run(command, stdin=archive, capture_output=True, text=True, check=False)
+        with source.open("rb") as archive, waiting_for(f"{node.node} to import the image", "see `kajitori status`"):
+            return subprocess.run(command, stdin=archive, capture_output=True, text=True, timeout=TRANSFER_S)
 
     result = attempt("--all-platforms")
     # `image save` and Docker's containerd image store write indexes that list platforms whose content is missing.

@@ -14,6 +14,7 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import require_running
 from kajitori.cluster.datadir.record import require_record
 from kajitori.kit.errors import CommandError
+from kajitori.kit.waiting import TRANSFER_S, waiting_for
 from kajitori.kubelet.images.loaded import pulled_digests
 from kajitori.kubelet.runtime.ctr import ctr_command
 
@@ -109,7 +110,10 @@ class NodeImages:
 
     def _ctr(self, *arguments: str, output: IO[bytes] | None = None) -> str:
         command = ctr_command(self.socket, arguments)
-        done = subprocess.run(command, stdout=output or subprocess.PIPE, stderr=subprocess.PIPE, text=True, check=False)
+        with waiting_for(f"{self.node} to {arguments[1]} {arguments[0]}", "see `kajitori status`"):
+            done = subprocess.run(
+                command, stdout=output or subprocess.PIPE, stderr=subprocess.PIPE, text=True, timeout=TRANSFER_S
+            )
         if done.returncode:
             reason = " ".join(done.stderr.split()).removeprefix("ctr: ")
             raise CommandError(f"cannot {arguments[1]} {arguments[0]} on {self.node} ({reason}): see `kajitori status`")

@@ -87,8 +87,8 @@ def _describe_checkout(root: Path) -> str:
         return ""
     command = ("git", "describe", "--always", "--dirty", "--abbrev=8", "--exclude=*")
     try:
-        return subprocess.run(command, cwd=root, capture_output=True, text=True, check=False).stdout.strip()
-    except OSError:
+        return subprocess.run(command, cwd=root, capture_output=True, text=True, timeout=60).stdout.strip()
+    except (OSError, subprocess.TimeoutExpired):
         return ""
 
 

@@ -34,6 +34,7 @@ from kajitori.testing.waiting import Condition
 __all__ = ["CHAOS_RULES", "Cluster", "ClusterPool", "Condition"]
 
 _ENDS_WITHIN_S = 30.0
+_RESPONDS_WITHIN_S = 900.0
 
 
 class ClusterPool:
@@ -139,8 +140,16 @@ class ClusterPool:
 
     def _respond(self) -> dict[str, Any]:
         assert self._process.stdout is not None
-        line = self._process.stdout.readline()
-        found: dict[str, Any] = json.loads(line) if line else {"error": "its process exited"}
+        # A fork that is killed never responds. The pipe ends with the fork server, whose forks end with it.
+        limit = threading.Timer(_RESPONDS_WITHIN_S, self._process.kill)
+        limit.start()
+        try:
+            line = self._process.stdout.readline()
+        finally:
+            limit.cancel()
+            limit.join()
+        why = f"its process exited, or did not respond within {_RESPONDS_WITHIN_S:.0f} s"
+        found: dict[str, Any] = json.loads(line) if line else {"error": why}
         return found
 
 

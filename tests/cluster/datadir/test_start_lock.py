@@ -8,6 +8,7 @@ import pytest
 from kajitori.cluster.datadir import locks
 from kajitori.cluster.datadir.data_dir import reject_foreign
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.kit.errors import CommandError
 from tests.support.doubles import stub
 
 
@@ -24,6 +25,13 @@ def test_a_rejected_start_leaves_no_directory(tmp_path: Path) -> None:
     with locks.hold_start(layout := Layout(tmp_path / "state" / "kajitori")):
         reject_foreign(layout)
     assert list(tmp_path.iterdir()) == []
+
+
+def test_up_does_not_wait_for_another_without_end(tmp_path, monkeypatch):
+    monkeypatch.setattr(locks, "OTHER_START_S", -1)
+    stub(monkeypatch, locks, "_lock", "held")
+    with pytest.raises(CommandError, match="another `kajitori up`"), locks.hold_start(Layout(tmp_path)):
+        pytest.fail("two commands start the cluster")
 
 
 @pytest.mark.parametrize(

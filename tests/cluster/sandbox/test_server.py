@@ -22,6 +22,7 @@ from kajitori.cluster.sandbox.control import connect, host_socket, receive, send
 from kajitori.cluster.sandbox.entry import run_inside
 from kajitori.cluster.sandbox.launch import connect_or_start, wait_for_end
 from kajitori.cluster.sandbox.server import Server
+from kajitori.kit import waiting
 from kajitori.kit.errors import CommandError
 from tests.support.doubles import reroot, running, stub, write_files
 
@@ -177,15 +178,35 @@ def test_a_truncated_or_oversized_message_is_rejected(data, reason):
 
 
 def test_a_sandbox_that_holds_its_lock_is_not_started_twice(layout, tmp_path, monkeypatch):
-    monkeypatch.setattr(launch, "time", SimpleNamespace(monotonic=itertools.count().__next__, sleep=float))
+    for module in (launch, waiting):
+        monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=itertools.count().__next__, sleep=float))
     start = stub(monkeypatch, launch, "_start")
     with layout.sandbox.lock.open() as own:
         with layout.sandbox.lock.open() as held:
             fcntl.flock(held, fcntl.LOCK_EX)
-            with pytest.raises(CommandError, match="does not respond"):
+            with pytest.raises(CommandError, match="waiting for the sandbox"):
                 connect_or_start(layout, tmp_path)
             assert not start.called and not wait_for_end(own.fileno())
         assert wait_for_end(own.fileno())
+
+
+def test_a_sandbox_that_hangs_while_it_starts_ends_the_wait(layout, tmp_path, monkeypatch):
+    kept = []
+    monkeypatch.setattr(launch, "LIMIT_S", 0.05)
+    monkeypatch.setattr(launch, "BOOTED", tmp_path / "absent")
+    stub(monkeypatch, launch, "reject_missing")
+    monkeypatch.setattr("subprocess.run", lambda *_, stdout, **__: kept.append(os.dup(stdout)))
+    with pytest.raises(CommandError, match=r"waiting for the sandbox of .*: see .*sandbox.log"):
+        connect_or_start(layout, tmp_path)
+    for descriptor in kept:
+        os.close(descriptor)
+
+
+def test_a_frozen_sandbox_ends_the_wait_for_its_response(layout, tmp_path, monkeypatch):
+    monkeypatch.setattr(entry, "RESPONSE_S", 0.01)
+    near, far = socket.socketpair()
+    with far, pytest.raises(CommandError, match="to start the command"):
+        run_inside(near, layout, tmp_path, ["status"])
 
 
 def test_signals_go_to_the_command_only_while_it_runs(monkeypatch):

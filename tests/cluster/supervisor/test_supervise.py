@@ -91,6 +91,16 @@ async def test_it_reports_done_when_every_component_is_ready(tmp_path: Path, mon
             os.kill(int(harness.state(component)["pid"]), 0)
 
 
+async def test_a_slow_start_names_what_it_waits_for(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(supervise, "FIRST_REPORT_S", 0.02)
+    monkeypatch.setattr(supervise, "REPORT_S", 0.02)
+    harness = _Harness(tmp_path, monkeypatch, {"a": READY, "b": "import signal; signal.pause()"})
+    running = asyncio.ensure_future(harness.supervisor.run())
+    await harness.reports("waiting for b (")
+    harness.supervisor.stop()
+    await asyncio.wait_for(running, 60)
+
+
 async def test_a_killed_component_is_started_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The first run of `b` never becomes ready, the second does."""
     program = f"""

@@ -1,7 +1,6 @@
 """The command lines for buildah, after buildah-build(1) and buildah-unshare(1)."""
 
 import contextlib
-import fcntl
 import json
 import resource
 import sys
@@ -112,17 +111,15 @@ def test_the_cache_is_emptied_only_above_five_gibibytes(install, tmp_path, exces
 
 def test_a_second_build_waits_for_the_lock(install, monkeypatch, capsys):
     buildah, _ = install()
-    asked = []
-
-    def lock(file, operation):
-        asked.append((file.name, operation))
-        if operation & fcntl.LOCK_NB:
-            raise BlockingIOError
-
-    monkeypatch.setattr(fcntl, "flock", lock)
+    monkeypatch.setattr("kajitori.images.buildah.program.TRANSFER_S", 0)
+    with (
+        buildah.exclusively(),
+        pytest.raises(CommandError, match=r"gave up .* another `kajitori image build`"),
+        buildah.exclusively(),
+    ):
+        pytest.fail("two builds run at once")
     with buildah.exclusively():
-        assert asked[1:] == [(str(buildah.directory / "lock"), fcntl.LOCK_EX)]
-    assert "waiting for another" in capsys.readouterr().err
+        assert "waiting for another" in capsys.readouterr().err
 
 
 def test_root_follows_an_images_links_in_the_mount_of_its_container(install, tmp_path, monkeypatch):

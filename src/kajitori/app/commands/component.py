@@ -1,6 +1,5 @@
 """`kajitori component` stops and starts the scheduler, the controller manager or a kubelet."""
 
-import time
 from contextlib import suppress
 from pathlib import Path
 
@@ -19,6 +18,7 @@ from kajitori.cluster.host.stopped import Stoppable, stoppable_components
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
 from kajitori.kit.system import signals
+from kajitori.kit.waiting import poll, waiting_for
 
 LIMIT_S, POLL_S = 60.0, 0.05
 
@@ -68,14 +68,9 @@ def _request(layout: Layout, component: Stoppable, *, is_stopped: bool) -> None:
             return state is not None and state.pid != signalled
         return (_ready_state(layout, component.key) is None) == is_stopped
 
-    deadline_s = time.monotonic() + LIMIT_S
-    while not is_done():
-        if time.monotonic() > deadline_s:
-            raise CommandError(
-                f"the {component.name} has not {'stopped' if is_stopped else 'started'} within {LIMIT_S:.0f} s: see "
-                f"`kajitori logs {component.process}`"
-            )
-        time.sleep(POLL_S)
+    goal = f"the {component.name} to {'stop' if is_stopped else 'start'}"
+    with waiting_for(goal, f"see `kajitori logs {component.process}`"):
+        poll(is_done, LIMIT_S, POLL_S)
 
 
 def _write_request(layout: Layout, component: Stoppable, *, is_stopped: bool) -> int | None:

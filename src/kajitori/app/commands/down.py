@@ -30,6 +30,7 @@ from kajitori.kit.console import confirm, progress
 from kajitori.kit.errors import CommandError
 from kajitori.kit.system.console import kill_command
 from kajitori.kit.system.users import is_root
+from kajitori.kit.waiting import waiting_for
 
 
 def down(  # noqa: C901
@@ -169,7 +170,8 @@ def stop_supervisor(layout: Layout, record: ClusterRecord) -> None:
 
 def _end_supervisor(pid: int, limit_s: float) -> None:
     try:
-        gone = asyncio.run(end_process(pid, limit_s, kill=False))
+        with waiting_for(f"the supervisor (pid {pid}) to stop the components"):
+            gone = asyncio.run(end_process(pid, limit_s, kill=False))
     except PermissionError as error:
         raise CommandError(f"the cluster belongs to another user (pid {pid}): run this as root (sudo)") from error
     if not gone:
@@ -192,7 +194,8 @@ def _stop_nodes(layout: Layout, record: ClusterRecord, nodes: list[str], grace_s
         # The network belongs to the host. Another cluster uses it while its containers run, even without a supervisor.
         others = {node for node in nodes_on_host() if node.root != layout.root}
         is_last = is_held and not any(map(node_is_running, others))
-        failures = asyncio.run(stop_nodes(own, record if is_last else None, purge=purge))
+        with waiting_for("the nodes' processes, mounts and networks to be removed"):
+            failures = asyncio.run(stop_nodes(own, record if is_last else None, purge=purge))
         if is_last and not others and not failures:
             remove_host_lock()
     return one_line(BaseExceptionGroup("stopping", failures)) if failures else ""

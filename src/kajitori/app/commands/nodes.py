@@ -39,6 +39,7 @@ from kajitori.kit.errors import CommandError
 from kajitori.kit.linux import process_exit
 from kajitori.kit.system.locks import locked_directory
 from kajitori.kit.system.users import is_root
+from kajitori.kit.waiting import waiting_for
 from kajitori.network.errors import NetworkError
 from kajitori.network.podnet.host import prepare_host
 from kajitori.sim.node import NAME_PREFIX
@@ -132,14 +133,15 @@ def _give(layout: Layout, record: ClusterRecord, names: list[str]) -> None:
     began_s = time.monotonic()
     _notify_supervisor(layout, record)
     waiting = set(names)
-    while waiting:
-        _, nodes = asyncio.run(ask_api(layout))
-        for name in sorted(name for name in waiting if nodes.get(name) == "Ready"):
-            progress(f"{name} ready after {time.monotonic() - began_s:.1f} s")
-            waiting.remove(name)
-        if waiting and time.monotonic() - began_s > READY_LIMIT_S:
-            raise _not_ready(layout, min(waiting))
-        time.sleep(READY_LOOK_S if waiting else 0)
+    with waiting_for(lambda: f"{', '.join(sorted(waiting))} to become Ready"):
+        while waiting:
+            _, nodes = asyncio.run(ask_api(layout))
+            for name in sorted(name for name in waiting if nodes.get(name) == "Ready"):
+                progress(f"{name} ready after {time.monotonic() - began_s:.1f} s")
+                waiting.remove(name)
+            if waiting and time.monotonic() - began_s > READY_LIMIT_S:
+                raise _not_ready(layout, min(waiting))
+            time.sleep(READY_LOOK_S if waiting else 0)
 
 
 def _not_ready(layout: Layout, name: str) -> CommandError:

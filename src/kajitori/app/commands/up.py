@@ -39,6 +39,7 @@ from kajitori.configuration.option import renewed
 from kajitori.kit.console import progress, warn
 from kajitori.kit.errors import CommandError
 from kajitori.kit.system.locks import locked_directory
+from kajitori.kit.waiting import poll, waiting_for
 from kajitori.upstream.features import use
 
 READY_LIMIT_S, READY_CHECK_S = 300.0, 0.5
@@ -69,11 +70,14 @@ def _runs_as_wanted(layout: Layout, options: UpOptions) -> bool:
 def _await_other_start(layout: Layout, *, wait: bool) -> None:
     from kajitori.app.commands.status import cluster_status
 
-    deadline_s = time.monotonic() + READY_LIMIT_S
-    while wait and not (status := cluster_status(layout.root)).is_ready:
-        if not status.running or time.monotonic() > deadline_s:
-            raise CommandError(f"the cluster in {layout.root} has not become ready: see `kajitori status`")
-        time.sleep(READY_CHECK_S)
+    def is_ready() -> bool:
+        if not (status := cluster_status(layout.root)).running:
+            raise CommandError(f"the cluster in {layout.root} stopped before it was ready: see `kajitori logs`")
+        return status.is_ready
+
+    if wait:
+        with waiting_for(f"the cluster in {layout.root} to become ready", "see `kajitori status`"):
+            poll(is_ready, READY_LIMIT_S, READY_CHECK_S)
     progress(f"the other `kajitori up` has started the cluster; kubeconfig: {layout.kubeconfig}")
 
 

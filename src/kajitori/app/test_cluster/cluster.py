@@ -44,6 +44,7 @@ from kajitori.storage.interface import Storage
 from kajitori.upstream.features import active
 
 ADDRESS = "127.0.0.1"
+START_LIMIT_S, _POLL_S = 300.0, 0.005
 
 
 @dataclass(frozen=True, slots=True)
@@ -141,9 +142,7 @@ async def scratch_cluster(
     components = [asyncio.ensure_future(component.run()) for component in (loops, scheduler, simulation)]
     try:
         found = await server.serve(ADDRESS, port, tls.front)
-        await simulation.ready.wait()
-        while not await _has_account(client):
-            await clock.sleep(0.005)
+        await _await_start(simulation, client, components, clock)
         yield ScratchCluster(found, client, server)
     finally:
         for component in components:
@@ -153,6 +152,21 @@ async def scratch_cluster(
         await guard.stop()
         await server.stop()
         await storage.close()
+
+
+async def _await_start(
+    simulation: SimulatedNodes, client: LocalClient, components: Sequence[asyncio.Future[None]], clock: Clock
+) -> None:
+    """Raises the exception of a component that fails meanwhile, and CommandError after the limit."""
+    deadline_s = clock.monotonic() + START_LIMIT_S
+    while not (simulation.ready.is_set() and await _has_account(client)):
+        for component in components:
+            if component.done():
+                component.result()
+        if clock.monotonic() > deadline_s:
+            missing = "the default ServiceAccount" if simulation.ready.is_set() else "the simulated nodes"
+            raise CommandError(f"the test cluster gave up after {START_LIMIT_S:.0f} s of waiting for {missing}")
+        await clock.sleep(_POLL_S)
 
 
 async def _has_account(client: LocalClient) -> bool:

@@ -17,6 +17,7 @@ from kajitori.cluster.host.kubectl import kubectl_path
 from kajitori.cluster.reports import Finding
 from kajitori.kit.console import progress
 from kajitori.kit.errors import CommandError
+from kajitori.kit.waiting import PROGRAM_S
 from kajitori.kubelet.runtime.pause_image import PAUSE_ALIAS
 
 _TIMEOUT = "--timeout=60s"
@@ -43,7 +44,7 @@ def pod_findings(external_name: str) -> Iterator[Finding]:
 
 def _kubectl(layout: Layout, *arguments: str, stdin: str = "") -> str:
     command = (str(kubectl_path()), f"--kubeconfig={layout.kubeconfig}", f"--cache-dir={layout.root}/cache", *arguments)
-    done = subprocess.run(command, input=stdin, capture_output=True, text=True)
+    done = subprocess.run(command, input=stdin, capture_output=True, text=True, timeout=PROGRAM_S)
     if done.returncode:
         raise CommandError(done.stderr.strip())
     return done.stdout

@@ -10,6 +10,7 @@ from functools import cache
 
 from kajitori.kit.errors import CommandError
 from kajitori.kit.interpreter import module_command
+from kajitori.kit.waiting import PROGRAM_S
 
 
 @cache
@@ -18,7 +19,7 @@ def certificate_with_key() -> bytes:
     if "cryptography" in sys.modules:
         return _create()
     command = module_command(__name__)
-    made = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=False)
+    made = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=False, timeout=PROGRAM_S)
     if made.returncode:
         lines = made.stderr.decode(errors="replace").splitlines() or [f"exit code {made.returncode}"]
         raise CommandError(f"no certificate for the health and metrics port ({lines[-1]}): check the installation")

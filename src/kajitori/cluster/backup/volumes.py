@@ -28,6 +28,7 @@ from kajitori.kit import durability, tar
 from kajitori.kit.console import progress, warn
 from kajitori.kit.errors import CommandError
 from kajitori.kit.mounts import current_mounts_under, is_mount
+from kajitori.kit.waiting import PROGRAM_S
 
 
 def pack_volumes(layout: Layout, volumes: Sequence[Volume], packed: Path, *, skips_busy: bool = False) -> list[Volume]:
@@ -127,7 +128,9 @@ def _try_lock(descriptor: int) -> bool:
 
 
 def _is_mounted(image: Path) -> bool:
-    done = subprocess.run(["losetup", "--associated", str(image)], capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        ["losetup", "--associated", str(image)], capture_output=True, text=True, check=False, timeout=PROGRAM_S
+    )
     if done.returncode:
         reason = done.stderr.strip() or f"exit code {done.returncode}"
         raise CommandError(f"cannot check whether volume {image.parent.name} is in use ({reason}): check `losetup`")

@@ -11,9 +11,11 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.kit.console import progress
 from kajitori.kit.errors import CommandError
 from kajitori.kit.system.locks import holder_of, lock, open_lock_file
+from kajitori.kit.waiting import waiting_for
 
 HOST_LOCK = Path("/run/kajitori/host.lock")
 LOOKING_S = 0.02
+OTHER_START_S = 900.0
 
 
 def _lock(path: Path, note: str | None) -> int | str:
@@ -71,12 +73,17 @@ def hold_start(layout: Layout) -> Iterator[bool]:
     created for the lock are removed again if they stay empty."""
     missing = [path for path in (layout.root, *layout.root.parents) if not os.path.lexists(path)]
     owner, taken, has_waited = os.getpid(), None, False
-    with contextlib.suppress(CommandError):  # `up` explains what is wrong with the directory
+    deadline_s = time.monotonic() + OTHER_START_S
+    other = f"another `kajitori up`, which is starting the cluster in {layout.root}"
+    # The suppressed errors are about the directory, which `up` explains itself.
+    with waiting_for(other, "interrupt that command"), contextlib.suppress(CommandError):
         while isinstance(taken := _lock(layout.start_lock, None), str):
             if layout.foreground_pid.exists() and is_running(layout):  # that `up` never returns
                 break
+            if time.monotonic() > deadline_s:
+                raise TimeoutError
             if not has_waited:
-                progress(f"waiting for another `kajitori up`, which is starting the cluster in {layout.root}")
+                progress(f"waiting for {other}")
             has_waited = True
     try:
         yield has_waited

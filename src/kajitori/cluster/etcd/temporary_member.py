@@ -12,8 +12,9 @@ from kajitori.cluster.datadir.locks import is_running
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.etcd.member import CLIENT_PORT, LOOPBACK, store_url
 from kajitori.cluster.etcd.process import command
-from kajitori.kit.clock import Clock
+from kajitori.kit.clock import Clock, within
 from kajitori.kit.errors import CommandError
+from kajitori.kit.waiting import waiting_for
 from kajitori.storage.etcd import EtcdStorage
 from kajitori.storage.etcd_channel import EtcdAddress
 from kajitori.storage.interface import Unavailable
@@ -36,16 +37,20 @@ async def brief_member(
     store = EtcdStorage(EtcdAddress.parse(f"etcd://{LOOPBACK}:{CLIENT_PORT}?{query}"), clock)
     try:
         until_s = clock.monotonic() + RESPONSE_LIMIT_S
-        while not await _responds(store):
-            if process.returncode is not None or clock.monotonic() > until_s:
-                raise CommandError(f"etcd does not respond: {last_words(log)} (see {log})")
-            await clock.sleep(LOOK_S)
+        with waiting_for("etcd to respond"):
+            while not await _responds(store):
+                if process.returncode is not None or clock.monotonic() > until_s:
+                    raise CommandError(f"etcd does not respond: {last_words(log)} (see {log})")
+                await clock.sleep(LOOK_S)
         yield store
     finally:
         await store.close()
         if process.returncode is None:
             process.send_signal(signal.SIGTERM)
-        await process.wait()
+        try:
+            await within(clock, RESPONSE_LIMIT_S, process.wait())
+        except TimeoutError:
+            process.kill()
 
 
 @asynccontextmanager

@@ -6,13 +6,16 @@ from collections.abc import Iterable
 
 from kajitori.cluster.etcd.member import program
 from kajitori.kit.errors import CommandError
+from kajitori.kit.waiting import PROGRAM_S
 
 _RELEASE = re.compile(r"(\d+)\.(\d+)\.\d+")
 
 
 def installed_version() -> str:
     """The first line of `etcd --version`. Raises CommandError."""
-    printed = subprocess.run((program(), "--version"), capture_output=True, text=True, check=False).stdout
+    printed = subprocess.run(
+        (program(), "--version"), capture_output=True, text=True, check=False, timeout=PROGRAM_S
+    ).stdout
     return printed.partition("\n")[0]
 
 

@@ -11,6 +11,7 @@ from kajitori.cluster.reports import Finding
 from kajitori.kit.distribution import install_command
 from kajitori.kit.kernel_modules import load_module
 from kajitori.kit.user_namespace import in_user_namespace
+from kajitori.kit.waiting import PROGRAM_S
 
 KERNEL_MIN = (5, 13)
 """kube-proxy requires the same for its nftables mode."""
@@ -73,7 +74,11 @@ def nftables() -> Finding:
     remedy = "use a kernel with nft_fib, nft_ct, nft_numgen and nft_masq (on WSL 2: wsl --update, or a custom kernel)"
     for family in ("ip", "ip6"):
         done = subprocess.run(
-            ["nft", "--check", "-f", "-"], input=_RULES.format(family=family), capture_output=True, text=True
+            ["nft", "--check", "-f", "-"],
+            input=_RULES.format(family=family),
+            capture_output=True,
+            text=True,
+            timeout=PROGRAM_S,
         )
         if done.returncode and "Error: " in done.stderr:  # otherwise nft itself is broken, which another check reports
             why = done.stderr.partition("Error: ")[2].partition("\n")[0]

@@ -18,6 +18,7 @@ from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
 from kajitori.kit.interpreter import module_command
 from kajitori.kit.system.users import is_root
+from kajitori.kit.waiting import waiting_for
 
 UNITS = Path("/etc/systemd/system")
 BOOTED = Path("/run/systemd/system")
@@ -25,6 +26,8 @@ BOOTED = Path("/run/systemd/system")
 WITHIN_SERVICE = "KAJITORI_SERVICE"
 """The unit sets this variable for its own command, which therefore starts the cluster itself."""
 USUAL = Path("/var/lib/kajitori")
+_JOB_S = 600.0
+"""A restart may take the unit's TimeoutStopSec, and as long again to start."""
 _PROXIES = ("http_proxy", "https_proxy", "no_proxy")
 _INHERITED = (
     "PATH",
@@ -66,7 +69,8 @@ WantedBy=multi-user.target
 
 def _systemctl(*arguments: str) -> None:
     """Raises CommandError with systemd's reason."""
-    done = subprocess.run(("systemctl", *arguments), capture_output=True, text=True)
+    with waiting_for(f"`systemctl {' '.join(arguments)}`", "see `systemctl list-jobs`"):
+        done = subprocess.run(("systemctl", *arguments), capture_output=True, text=True, timeout=_JOB_S)
     if done.returncode:
         reason = " ".join(done.stderr.split()) or f"exit code {done.returncode}"
         raise CommandError(f"systemctl {' '.join(arguments)}: {reason}")
@@ -119,10 +123,8 @@ class Service:
         try:
             self._systemctl("restart", self.name)
         except CommandError as error:
-            said = last_words(self._layout.log("supervisor"))
-            raise CommandError(
-                f"{self.name} did not start{f' ({said})' if said else ''}: see `journalctl -u {self.name}`"
-            ) from error
+            said = last_words(self._layout.log("supervisor")) or str(error)
+            raise CommandError(f"{self.name} did not start ({said}): see `journalctl -u {self.name}`") from error
 
     def remove(self) -> None:
         """Stop and remove the service; containers continue. Raises CommandError."""

@@ -1,6 +1,7 @@
 """Drains a node with the bundled kubectl."""
 
 import subprocess
+import time
 from contextlib import suppress
 
 from kajitori.api.errors import NotFound
@@ -11,6 +12,7 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.host.kubectl import kubectl_path
 from kajitori.kit.console import progress
 from kajitori.kit.errors import CommandError
+from kajitori.kit.waiting import waiting_for
 
 DRAIN_LIMIT_S, LOOK_S = 120, 2.0
 
@@ -24,9 +26,15 @@ def drain_node(layout: Layout, name: str) -> bool:
     )
     options = ("--ignore-daemonsets", "--delete-emptydir-data", "--force", f"--timeout={DRAIN_LIMIT_S}s")
     command = [str(kubectl_path()), "--kubeconfig", str(layout.kubeconfig), "drain", name, *options]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as kubectl:
+    with (
+        waiting_for(f"the pods of {name} to end", "see `kajitori status`"),
+        subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as kubectl,
+    ):
         try:
+            deadline_s = time.monotonic() + 2 * DRAIN_LIMIT_S  # kubectl's own limit does not cover its first requests
             while (printed := _output(kubectl)) is None:
+                if time.monotonic() > deadline_s:
+                    raise TimeoutError
                 if _has_died(layout, name):
                     progress(f"{name} is no longer Ready: removing it without waiting for its pods")
                     return False

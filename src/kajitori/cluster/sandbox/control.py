@@ -18,6 +18,7 @@ from kajitori.kit.system.sockets import short_path
 
 Message = dict[str, Any]
 DESCRIPTORS_MAX = 64
+RESPONSE_S = 120.0
 MESSAGE_BYTES_MAX = 4 << 20
 _LENGTH_BYTES = 4
 
@@ -63,6 +64,7 @@ def request(files: SandboxLayout, message: Message) -> tuple[Message, list[int]]
     if (connection := connect(files)) is None:
         raise ConnectionRefusedError(f"the sandbox does not respond at {files.socket}")
     with connection:
+        connection.settimeout(RESPONSE_S)
         send(connection, message)
         response, descriptors = receive(connection)
     if "error" in response:

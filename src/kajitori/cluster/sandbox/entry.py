@@ -8,10 +8,11 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.sandbox.control import DESCRIPTORS_MAX, receive, send
+from kajitori.cluster.sandbox.control import DESCRIPTORS_MAX, RESPONSE_S, receive, send
 from kajitori.cluster.sandbox.launch import wait_for_end
 from kajitori.kit.errors import CommandError
 from kajitori.kit.interpreter import module_command
+from kajitori.kit.waiting import waiting_for
 
 _PASSED_ON = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT)
 
@@ -33,11 +34,15 @@ def run_inside(
     }
     with connection, layout.sandbox.lock.open("rb") as lock:
         try:
-            send(connection, request, numbers)
-            if error := receive(connection)[0].get("error"):
+            with waiting_for(f"the sandbox of {layout.root} to start the command", f"see {layout.sandbox.log}"):
+                connection.settimeout(RESPONSE_S)
+                send(connection, request, numbers)
+                error = receive(connection)[0].get("error")
+            if error:
                 raise CommandError(f"the command cannot run in the sandbox of {layout.root}: {error}")
         except ConnectionError:
             return None
+        connection.settimeout(None)  # the command has its own limits, or runs until it is interrupted
         try:
             with _passing_signals(connection):
                 response, _ = receive(connection)

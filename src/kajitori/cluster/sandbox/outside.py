@@ -8,6 +8,7 @@ from concurrent.futures import Executor
 from contextlib import suppress
 
 from kajitori.cluster.sandbox.network import apply_rules
+from kajitori.kit.waiting import PROGRAM_S
 from kajitori.network.layout import FORWARDED_LINK
 
 CLIENT, CLIENT_IPV6 = "10.0.2.200", "fd00:10:0:2::200"
@@ -34,6 +35,8 @@ def _add_client(outside: Executor, family: str, address: str, everywhere: str) -
 
 
 def _ip(*commands: str) -> None:
-    done = subprocess.run(("ip", "-batch", "-"), input="\n".join(commands), text=True, capture_output=True, check=False)
+    done = subprocess.run(
+        ("ip", "-batch", "-"), input="\n".join(commands), text=True, capture_output=True, check=False, timeout=PROGRAM_S
+    )
     if done.returncode:
         raise OSError(f"cannot create the link for forwarded ports: {done.stderr.strip()}")

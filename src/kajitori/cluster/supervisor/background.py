@@ -17,6 +17,8 @@ from kajitori.kit.errors import CommandError
 
 TIMEOUT_S = 20.0
 """How long a joined machine is watched. After a power failure it may start before any server does."""
+LIMIT_S = 300.0
+"""For a supervisor that hangs. One that works reports a failure before."""
 
 
 def start_in_background(
@@ -41,7 +43,7 @@ def start_in_background(
 def _show_until_ready(reader: int, layout: Layout, errors: Path, timeout_s: float | None, *, wait: bool) -> None:
     show = TerminalReporter(layout)
     try:
-        for line in _lines(reader, timeout_s):
+        for line in _lines(reader, LIMIT_S if timeout_s is None else timeout_s):
             event, text = read_report(line)
             if event is Event.FAILED:
                 raise CommandError(text)
@@ -52,6 +54,10 @@ def _show_until_ready(reader: int, layout: Layout, errors: Path, timeout_s: floa
                 show(Event.DONE)
                 return
     except TimeoutError:
+        if timeout_s is None:
+            raise CommandError(
+                f"the supervisor has not reported within {LIMIT_S:.0f} s: see {errors} and {layout.log('supervisor')}"
+            ) from None
         progress("not ready yet; startup continues in the background: see `kajitori status`")
         return
     raise CommandError(
@@ -59,11 +65,11 @@ def _show_until_ready(reader: int, layout: Layout, errors: Path, timeout_s: floa
     )
 
 
-def _lines(reader: int, timeout_s: float | None) -> Iterator[str]:
+def _lines(reader: int, timeout_s: float) -> Iterator[str]:
     """Lines from a pipe until its other end is closed. Raises TimeoutError when they take longer than `timeout_s`."""
-    rest, until_s = b"", None if timeout_s is None else time.monotonic() + timeout_s
+    rest, until_s = b"", time.monotonic() + timeout_s
     while True:
-        if until_s is not None and not select.select([reader], [], [], max(until_s - time.monotonic(), 0.0))[0]:
+        if not select.select([reader], [], [], max(until_s - time.monotonic(), 0.0))[0]:
             raise TimeoutError
         if not (piece := os.read(reader, 4096)):
             return

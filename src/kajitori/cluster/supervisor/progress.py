@@ -26,6 +26,8 @@ class Event(StrEnum):
     """A component is ready; the text is its name."""
     ENDED = "ended"
     """A component ended before it was ready; the text is a sentence."""
+    WAITING = "waiting"
+    """The start takes long; the text is a sentence."""
     DONE = "done"
     """All components are ready."""
     FAILED = "failed"
@@ -113,6 +115,8 @@ class ServiceReporter:
             self._send("READY=1\nSTATUS=the cluster is running")
         elif event is Event.READY:
             self._send(f"STATUS={text} is ready")
+        elif event is Event.WAITING:
+            self._send(f"STATUS={text}")
         else:
             line = " ".join(text.split())
             progress(f"kajitori: {line}")

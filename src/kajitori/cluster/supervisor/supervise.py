@@ -37,6 +37,7 @@ from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.system import signals
 from kajitori.kit.system.children import Process, exit_code_of, reading
+from kajitori.kit.waiting import FIRST_REPORT_S, REPORT_S
 
 BETWEEN_COMPONENTS_S = 10.0
 STABLE_AFTER_S = 10.0
@@ -155,6 +156,7 @@ class Supervisor:
         """Run the components; returns when all have ended after `stop`."""
         limit = asyncio.get_running_loop().call_later(self._limits.ready_within_s, self._check_ready)
         chores = (
+            self._report_waiting(),
             self.certificates.run(),
             keep_outputs_small(self._layout),
             schedule_backups(self._layout, SystemClock()),
@@ -178,6 +180,16 @@ class Supervisor:
             with contextlib.suppress(ProcessLookupError):
                 signals.send(state.pid, signals.SIGTERM)
             await asyncio.sleep(BETWEEN_COMPONENTS_S)
+
+    async def _report_waiting(self) -> None:
+        """Name the components that the start still waits for, until its time limit."""
+        waited_s, pause_s = 0.0, FIRST_REPORT_S
+        while (waited_s := waited_s + pause_s) < self._limits.ready_within_s:
+            await asyncio.sleep(pause_s)
+            if self._stopping or not (waiting := sorted({each.name for each in self._components} - self._ready)):
+                return
+            self._report(Event.WAITING, f"waiting for {', '.join(waiting)} ({waited_s:.0f} s)")
+            pause_s = REPORT_S
 
     def _check_ready(self) -> None:
         """Called when the time limit for the whole start has passed."""

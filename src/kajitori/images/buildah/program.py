@@ -1,6 +1,5 @@
 """Runs buildah with a storage of Kajitori's own, apart from the user's Podman images."""
 
-import fcntl
 import glob
 import json
 import os
@@ -20,10 +19,13 @@ from kajitori.images.dockerfile.steps import Image
 from kajitori.kit.console import progress
 from kajitori.kit.distribution import install_command
 from kajitori.kit.errors import CommandError
+from kajitori.kit.system.locks import try_lock
+from kajitori.kit.waiting import PROGRAM_S, TRANSFER_S, poll, waiting_for
 
 VERSION_MIN = (1, 27)
 """The first version with `--build-context`."""
 _LINE_BYTES_MAX = 1 << 20
+_OTHER_BUILD, _LOCK_POLL_S = "another `kajitori image build`", 0.05
 _EXISTING = """
 import glob, os, sys
 os.chroot(os.environ["ROOT"])
@@ -70,7 +72,7 @@ class Buildah:
         if not os.geteuid() or os.environ.get("STORAGE_DRIVER"):
             return
         storage, with_overlay = self.directory / "storage", (*self._command, "--storage-driver=overlay")
-        if subprocess.run((*with_overlay, "images"), capture_output=True, check=False).returncode:
+        if subprocess.run((*with_overlay, "images"), capture_output=True, check=False, timeout=PROGRAM_S).returncode:
             self._command = (*self._command, "--storage-driver=vfs")
             return
         self._command = with_overlay
@@ -78,7 +80,8 @@ class Buildah:
             self.run("unshare", "--", "rm", "-rf", *earlier_cache)
 
     def run(self, *arguments: str) -> str:
-        done = subprocess.run((*self._command, *arguments), capture_output=True, text=True, check=False)
+        with waiting_for(f"`buildah {arguments[0]}`"):
+            done = subprocess.run((*self._command, *arguments), capture_output=True, text=True, timeout=TRANSFER_S)
         if done.returncode:
             raise CommandError(f"buildah {arguments[0]} failed: {' '.join(done.stderr.split())}")
         return done.stdout.strip()
@@ -148,7 +151,8 @@ class Buildah:
         command = (sys.executable, "-I", "-S", "-c", script, *arguments)
         if os.geteuid():
             return self.run("unshare", f"--mount=ROOT={container}", "--", *command)
-        return subprocess.check_output(command, env=os.environ | {"ROOT": self.run("mount", container)}, text=True)
+        environment = os.environ | {"ROOT": self.run("mount", container)}
+        return subprocess.check_output(command, env=environment, text=True, timeout=TRANSFER_S)
 
     def diff_ids(self, image_id: str) -> list[str]:
         """The digests of an image's uncompressed layers."""
@@ -166,11 +170,10 @@ class Buildah:
     def exclusively(self) -> Iterator[None]:
         """One build at a time, because a build may empty the cache or replace a base image."""
         with (self.directory / "lock").open("w") as lock:
-            try:
-                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            except BlockingIOError:
-                progress("waiting for another `kajitori image build`")
-                fcntl.flock(lock, fcntl.LOCK_EX)
+            if not try_lock(lock.fileno()):
+                progress(f"waiting for {_OTHER_BUILD}")
+                with waiting_for(_OTHER_BUILD, "run this again when it has ended"):
+                    poll(lambda: try_lock(lock.fileno()), TRANSFER_S, _LOCK_POLL_S)
             yield
 
     def trim(self) -> None:

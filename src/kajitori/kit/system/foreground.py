@@ -15,6 +15,7 @@ from pathlib import Path
 
 from kajitori.kit.system.children import exit_code_of, spawn
 from kajitori.kit.system.processes import end_with_parent
+from kajitori.kit.waiting import PROGRAM_S
 
 PassOn = Callable[[int, int], None]
 """Takes a pid, and a signal that this process has just received."""
@@ -87,7 +88,9 @@ def _killing_tree(pid: int) -> Iterator[None]:
             try:
                 yield
             finally:
-                subprocess.run(["taskkill", "/F", "/T", "/PID", str(pid)], capture_output=True, check=False)
+                subprocess.run(
+                    ["taskkill", "/F", "/T", "/PID", str(pid)], capture_output=True, check=False, timeout=PROGRAM_S
+                )
     else:
         try:
             yield

@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from kajitori.kit.linux import memfd_create
 from kajitori.kit.system.processes import cpu_time_s
+from kajitori.kit.waiting import PROGRAM_S
 
 _WINDOWS_DUMP_AFTER_S = 20.0
 
@@ -64,7 +65,9 @@ def read_usage(pid: int) -> Usage | None:
             return Usage(RunState.UNKNOWN, kernel32.cpu_time_s(pid))
         else:
             command = ("/bin/ps", "-o", "stat=", "-o", "time=", "-p", str(pid))
-            return parse_ps(subprocess.run(command, capture_output=True, text=True, env={"LC_ALL": "C"}).stdout)
+            return parse_ps(
+                subprocess.run(command, capture_output=True, text=True, env={"LC_ALL": "C"}, timeout=PROGRAM_S).stdout
+            )
     return None
 
 

@@ -7,6 +7,11 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from kajitori.kit.waiting import poll, waiting_for
+
+DIRECTORY_LIMIT_S = 600.0
+_RETRY_S = 0.02
+
 if sys.platform == "win32":
     import _winapi
     import errno
@@ -16,7 +21,6 @@ if sys.platform == "win32":
     _LOCKED_BYTE = 1 << 30
     """Other processes cannot read a locked byte, so it lies far beyond the content."""
     _SHARE_ALL, _OPEN_EXISTING, _OPEN_ALWAYS = 7, 3, 4
-    _RETRY_S = 0.02
 
     def open_lock_file(path: Path, *, create: bool = True) -> int:
         access, how = _winapi.GENERIC_READ | _winapi.GENERIC_WRITE, _OPEN_ALWAYS if create else _OPEN_EXISTING
@@ -73,11 +77,25 @@ def holder_of(path: Path) -> int | None:
         return None
 
 
+def try_lock(descriptor: int) -> bool:
+    """Returns whether this descriptor now has the lock."""
+    try:
+        lock(descriptor, wait=False)
+    except BlockingIOError:
+        return False
+    return True
+
+
 @contextmanager
 def locked_directory(path: Path, *, wait: bool = True) -> Iterator[None]:
+    """With `wait`, raises CommandError if the lock stays taken."""
     descriptor = _open_for_directory(path)
     try:
-        lock(descriptor, wait=wait)
+        if not wait:
+            lock(descriptor, wait=False)
+        elif not try_lock(descriptor):
+            with waiting_for(f"another process, which has locked {path}", "see `lslocks`, and end that process"):
+                poll(lambda: try_lock(descriptor), DIRECTORY_LIMIT_S, _RETRY_S)
         yield
     finally:
         os.close(descriptor)

@@ -11,12 +11,15 @@ from pathlib import Path
 
 from kajitori.kit.system import signals
 from kajitori.kit.system.processes import signal_until_exit, start_time
+from kajitori.kit.waiting import PROGRAM_S
 
 
 async def end_tree(pid: int, limit_s: float) -> None:
     """Sends SIGTERM to all, and SIGKILL after the limit. Daemons and other users' processes are out of reach."""
     if sys.platform == "win32":
-        await asyncio.to_thread(subprocess.run, ["taskkill", "/F", "/T", "/PID", str(pid)], capture_output=True)
+        await asyncio.to_thread(
+            subprocess.run, ["taskkill", "/F", "/T", "/PID", str(pid)], capture_output=True, timeout=PROGRAM_S
+        )
     else:
         roots = [pid]
         for number in (signals.SIGTERM, signals.SIGKILL):
@@ -47,6 +50,8 @@ def _read_parents() -> Iterator[tuple[int, int]]:
             with suppress(OSError):
                 yield int(path.name), int((path / "stat").read_bytes().rpartition(b")")[2].split()[1])
     else:
-        printed = subprocess.run(("/bin/ps", "-A", "-o", "pid=", "-o", "ppid="), capture_output=True, check=True).stdout
+        printed = subprocess.run(
+            ("/bin/ps", "-A", "-o", "pid=", "-o", "ppid="), capture_output=True, check=True, timeout=PROGRAM_S
+        ).stdout
         for pid, parent in map(bytes.split, printed.splitlines()):
             yield int(pid), int(parent)

@@ -17,6 +17,7 @@ from pathlib import Path
 from kajitori.kit.linux import pidfd_open, pidfd_send_signal
 from kajitori.kit.system import signals
 from kajitori.kit.system.libc import libc
+from kajitori.kit.waiting import PROGRAM_S
 
 PARENT = "KAJITORI_PARENT_PID"
 """`children.spawn` sets this variable on Windows, where Wine lacks the call behind `os.getppid`."""
@@ -45,7 +46,9 @@ def start_time(pid: int) -> int | None:
         from calendar import timegm
 
         command = ("/bin/ps", "-o", "stat=", "-o", "lstart=", "-p", str(pid))
-        printed = subprocess.run(command, capture_output=True, text=True, env={"LC_ALL": "C", "TZ": "UTC0"}).stdout
+        printed = subprocess.run(
+            command, capture_output=True, text=True, env={"LC_ALL": "C", "TZ": "UTC0"}, timeout=PROGRAM_S
+        ).stdout
         state, *started = printed.split() or ["Z"]
         return None if state.startswith("Z") else timegm(time.strptime(" ".join(started)))
 

@@ -40,6 +40,7 @@ RESTART = Backoff(initial_s=0.1, max_s=30.0)
 READY_TIMEOUT_S = 60.0
 READY_TRY_S = 0.03
 STOP_TIMEOUT_S = 15.0
+KILL_TIMEOUT_S = 60.0
 OUTPUT_BYTES_MAX = 1 << 20
 LONG_ENOUGH_S = 60.0
 """A containerd that ran this long counts as having started well."""
@@ -192,7 +193,12 @@ class Containerd:
             await within(self._clock, STOP_TIMEOUT_S, process_exit(identity.pid))
         except TimeoutError:
             os.kill(identity.pid, signal.SIGKILL)
-            await process_exit(identity.pid)
+            try:
+                await within(self._clock, KILL_TIMEOUT_S, process_exit(identity.pid))
+            except TimeoutError:
+                raise OSError(
+                    f"containerd did not exit after SIGKILL (pid {identity.pid}); it may wait for a disk"
+                ) from None
         self._reap()
         self._config.pid_file.unlink(missing_ok=True)
 

@@ -6,6 +6,7 @@ netlink library would stay resident for good (measured: pyroute2 11 MB).
 
 import asyncio
 import os
+import signal
 from collections import deque
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -23,6 +24,8 @@ _PACKAGES = {
 }
 
 
+LIMIT_S = 600.0
+"""nft takes minutes for the rules of a very large cluster on a slow machine."""
 _started: deque[int] = deque(maxlen=1024)
 
 
@@ -42,11 +45,13 @@ async def run(*argv: str, stdin: str = "") -> str:
         raise CommandMissing(argv[0], _PACKAGES.get(argv[0], argv[0])) from None
     _started.append(process.pid)
     try:
-        stdout, stderr = await process.communicate()
-    except asyncio.CancelledError:
+        async with asyncio.timeout(LIMIT_S):
+            stdout, stderr = await process.communicate()
+    except TimeoutError:
+        raise CommandFailed(argv, -signal.SIGKILL, f"it did not finish within {LIMIT_S:g} s") from None
+    finally:
         if process.returncode is None:
             process.kill()
-        raise
     if process.returncode:
         raise CommandFailed(argv, process.returncode, stderr.decode(errors="replace"))
     return stdout.decode(errors="replace")

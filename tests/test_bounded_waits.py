@@ -1,0 +1,61 @@
+"""Every wait of a command has a limit. `kit/waiting.py` has the means for it."""
+
+import ast
+import re
+
+from tests.support.sources import find_functions
+
+RUNS = ("subprocess.run", "subprocess.check_output")
+PROGRAMS_WITHOUT_LIMIT = {
+    "app/test_cluster/containers.py:_kajitori": "a command of Kajitori, which has its own limits",
+    "cluster/supervisor/program.py:_run": "a command of Kajitori, which has its own limits",
+    "images/buildkit.py:build": "the user's own build, whose output is shown",
+}
+COMMANDS = ("app/commands/", "app/test_cluster/", "cli/", "cluster/", "images/", "machines/", "testing/")
+HAS_LIMIT = re.compile(r"monotonic\(\)|deadline|now_s")
+BACKGROUND = "a task of a running component, which no command waits for"
+LOOPS_WITHOUT_LIMIT = {
+    "app/commands/logs.py:logs": "--follow runs until it is interrupted",
+    "app/test_cluster/explore/runs.py:_run_programs": "the whole run has a limit, whose error names the stage",
+    "cluster/api_balancer/relay.py:_connect": BACKGROUND,
+    "cluster/certificates/ca_followers.py:follow": BACKGROUND,
+    "cluster/etcd/process.py:_other_address": BACKGROUND,
+    "cluster/etcd/trust.py:turn_to_restart": BACKGROUND,
+    "cluster/nodes/deregistration.py:forget_departed": BACKGROUND,
+    "cluster/sandbox/relay.py:_copy": BACKGROUND,
+    "cluster/stalls/watchdog.py:_follow_silence": BACKGROUND,
+    "cluster/stalls/watchdog.py:_watch": BACKGROUND,
+    "cluster/supervisor/supervise.py:_report_waiting": "it counts its pauses up to the limit of the start",
+    "cluster/virtual_ip/process.py:_watch_address": BACKGROUND,
+    "images/distribution.py:_listed": "its caller has the limit",
+}
+
+
+def test_every_program_that_is_awaited_has_a_timeout():
+    unlimited = {
+        name
+        for runs in RUNS
+        for name, function in find_functions(f"{runs}(")
+        for call in ast.walk(function)
+        if isinstance(call, ast.Call) and isinstance(call.func, ast.Attribute) and ast.unparse(call.func) == runs
+        if not any(keyword.arg == "timeout" for keyword in call.keywords)
+    }
+    assert unlimited == set(PROGRAMS_WITHOUT_LIMIT), "pass a timeout, or give the reason in PROGRAMS_WITHOUT_LIMIT"
+
+
+def awaits_something(loop):
+    """Whether the loop pauses and is meant to end, unlike that of a background task."""
+    ends = ast.unparse(loop.test) != "True" or any(isinstance(node, ast.Return | ast.Break) for node in ast.walk(loop))
+    return ends and "sleep(" in ast.unparse(loop)
+
+
+def test_every_loop_that_awaits_something_has_a_deadline():
+    unlimited = {
+        name
+        for package in COMMANDS
+        for name, function in find_functions("sleep(", package)
+        for loop in ast.walk(function)
+        if isinstance(loop, ast.While) and awaits_something(loop)
+        if not HAS_LIMIT.search(ast.unparse(loop))
+    }
+    assert unlimited == set(LOOPS_WITHOUT_LIMIT), "add a deadline, or give the reason in LOOPS_WITHOUT_LIMIT"
