@@ -22,6 +22,7 @@ pytestmark = [pytest.mark.e2e, pytest.mark.machines, pytest.mark.skipif(os.geteu
 
 EXAMPLE = ROOT / "examples" / "operator-image"
 SERVE = "echo hello > /dev/shm/index.html; exec httpd -f -p 8080 -h /dev/shm"
+OLD_GLIBC = ROOT / "tests/support/old_glibc"
 
 
 @pytest.fixture
@@ -57,7 +58,7 @@ class Named:
         self.user, self.name, self.option = user, name, [f"--name={name}"] * bool(name)
 
     def run(self, *arguments: str, **options: object) -> subprocess.CompletedProcess[str]:
-        return self.user.run("kajitori", *arguments, *self.option, **options)
+        return self.user.run("env", f"PYTHONPATH={OLD_GLIBC}", "kajitori", *arguments, *self.option, **options)
 
     def kubectl(self, *arguments: str, **options: object) -> str:
         return self.user.run("kajitori", "kubectl", *self.option, *arguments, **options).stdout
