@@ -18,7 +18,6 @@ LOOPS_WITHOUT_LIMIT = {
     "app/commands/logs.py:logs": "--follow runs until it is interrupted",
     "app/test_cluster/explore/runs.py:_run_programs": "the whole run has a limit, whose error names the stage",
     "cluster/api_balancer/relay.py:_connect": BACKGROUND,
-    "cluster/certificates/ca_followers.py:follow": BACKGROUND,
     "cluster/etcd/process.py:_other_address": BACKGROUND,
     "cluster/etcd/trust.py:turn_to_restart": BACKGROUND,
     "cluster/nodes/deregistration.py:forget_departed": BACKGROUND,

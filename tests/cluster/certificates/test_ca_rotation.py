@@ -146,6 +146,18 @@ def test_rotation_does_not_terminate_an_older_supervisor(tmp_path: Path, monkeyp
         old.wait()
 
 
+async def test_a_rotation_gives_up_when_no_node_has_followed_for_a_long_time(tmp_path, monkeypatch):
+    monkeypatch.setattr(ca_followers, "POLL_S", 1000)
+    pki_files.ensure(tmp_path, (), (clock := SkippingClock()).now())
+    lists = [
+        ObjectList([{"metadata": {"name": name}} for name in names], "1") for names in ["abc", "bc", "c", "c", "c"]
+    ]
+    followers = Followers(AsyncMock(list=AsyncMock(side_effect=lists)), clock, (), Mock())
+    with pytest.raises(CommandError, match=r"1800 s of waiting for c, .*run this again"):
+        await followers.follow(tmp_path)
+    assert clock.slept_s == 4000
+
+
 async def test_a_rotation_outlasts_an_outage_and_waits_for_no_simulated_or_deleted_node(tmp_path):
     pki_files.ensure(tmp_path, (), (clock := SkippingClock()).now())
     nodes = [

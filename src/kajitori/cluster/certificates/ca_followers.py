@@ -6,6 +6,7 @@ another one than its own renews its certificates, and notes in FOLLOWED which CA
 
 import asyncio
 import hashlib
+import math
 import os
 from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
@@ -21,9 +22,12 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import supervisor_of
 from kajitori.cluster.host.processes import RENEW_NOW, handles
 from kajitori.kit.clock import Clock
+from kajitori.kit.errors import CommandError
 
 WANTED, FOLLOWED = "kajitori.io/authorities-wanted", "kajitori.io/authorities"
 POLL_S = 1.0
+STALL_LIMIT_S = 1800.0
+"""Long enough to start or upgrade a machine that the rotation waits for."""
 
 
 def fingerprint(pki: Path) -> str:
@@ -99,20 +103,27 @@ class Followers:
         self._report = report
 
     async def follow(self, pki: Path, servers: Collection[str] = ()) -> None:
-        """Return when each of them uses the CAs in `pki`, however long that takes. `servers` are the nodes that
-        have a member of the cluster's etcd."""
-        reported = ""
+        """Return when each of them uses the CAs in `pki`. `servers` are the nodes that have a member of the
+        cluster's etcd. Raises CommandError if no node has followed for a long time."""
+        reported, fewest, deadline_s = "", math.inf, self._clock.monotonic() + STALL_LIMIT_S
         of_servers, common = fingerprints(pki)[0], fingerprint(pki)
         while True:
             try:
                 waiting = await self._waiting(dict.fromkeys(servers, of_servers), common)
             except (StatusError, Disconnected) as error:  # the API server is about to use other certificates itself
                 waiting = [f"the API server ({error})"]
+            else:
+                if len(waiting) < fewest:
+                    fewest, deadline_s = len(waiting), self._clock.monotonic() + STALL_LIMIT_S
             if not waiting:
                 return
             if (now := f"waiting for {', '.join(waiting)}") != reported:
                 self._report(now)
                 reported = now
+            if self._clock.monotonic() > deadline_s:
+                raise CommandError(
+                    f"gave up after {STALL_LIMIT_S:.0f} s of {now}; run this again to continue the rotation"
+                )
             await self._clock.sleep(POLL_S)
 
     async def _waiting(self, servers: Mapping[str, str], common: str) -> list[str]:
