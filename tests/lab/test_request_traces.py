@@ -181,3 +181,26 @@ def test_rounded_times_are_spread_over_their_step(tmp_path):
 def test_a_broken_log_is_rejected(tmp_path, content, key, message):
     with pytest.raises(lab.BadConfiguration, match=message):
         loaded(tmp_path, content, columns={"time": key})
+
+
+ACCESS_LINE = '192.0.2.7 - - [04/Mar/2026:10:00:{:02} +0000] "GET / HTTP/1.1" 200 615 "-" "client/1.0"\n'
+JSON_LINE = '{{"time": "2026-03-04T10:00:{:02}Z"}}\n'
+
+
+@pytest.mark.parametrize("line", [ACCESS_LINE, JSON_LINE])
+@pytest.mark.parametrize(
+    "start",
+    ["step is done\n" * 9, "step is done\n" * 20_000, "using the time zone UTC\n" * 9, '{"msg": "starting"}\n' * 9],
+    ids=["short", "long", "like a header", "JSON"],
+)
+def test_start_up_messages_before_a_log_are_invalid_rows(tmp_path, start, line):
+    log = start + "".join(map(line.format, range(30)))
+    assert rates(loaded(tmp_path, log, columns={"time": "time"}, skipInvalid=True))[0] == 0.5
+    with pytest.raises(lab.BadConfiguration, match=r"trace:1: "):
+        loaded(tmp_path, log, columns={"time": "time"})
+
+
+def test_a_table_that_quotes_an_access_log_stays_a_table(tmp_path):
+    rows = [f"2026-03-04 11:0{minute}:00\t{ACCESS_LINE.format(0) if minute > 3 else 'x'}" for minute in range(9)]
+    table = "time\tmessage\n" + "\n".join(row.strip() for row in rows)
+    assert rates(loaded(tmp_path, table, columns={"time": "time"}))[1] > 0

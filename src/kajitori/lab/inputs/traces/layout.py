@@ -58,6 +58,22 @@ def read_table(path: Path, text: Text, layout: Layout) -> Table:
     return Table(path, columns, numbers, delimiter, decimal, text.undecodable, layout.skips_invalid, notes, skipped)
 
 
+def is_table(path: Path, text: Text, layout: Layout) -> bool:
+    """Whether the file has a header with the required columns, and rows of its width below it.
+
+    A start-up message such as `using the time zone UTC` would do as a header, but the lines below it are no rows.
+    """
+    try:
+        delimiter, header_line, header = _header(path, text.content, layout)
+        below = (cells for line, cells in _first_rows(path, text.content, delimiter) if line > header_line)
+        widths = [len(cells) for cells in islice(below, TITLE_ROWS_MAX)]
+    except BadConfiguration:
+        return False
+    if header[0].startswith("{"):  # a line of JSON has its keys between blanks too
+        return False
+    return delimiter != BLANKS or not widths or median_high(widths) == len(header)
+
+
 def _clean(cell: str) -> str:
     return (cell if cell.isascii() else unicodedata.normalize("NFKC", cell)).strip(" \t\ufeff\x1a")
 

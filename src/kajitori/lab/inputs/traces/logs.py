@@ -11,7 +11,7 @@ import numpy as np
 
 from kajitori.configuration.section import BadConfiguration
 from kajitori.lab.inputs.traces.files import Text
-from kajitori.lab.inputs.traces.layout import BLANKS, Layout, Rows, collect_columns
+from kajitori.lab.inputs.traces.layout import BLANKS, Layout, Rows, collect_columns, is_table
 from kajitori.lab.inputs.traces.table import Table
 
 _ACCESS = re.compile(
@@ -21,25 +21,37 @@ _ACCESS = re.compile(
 """The Common Log Format, with which the combined format of Apache and nginx begins."""
 _COMMON_WORDS = 10
 _FIRST_LINES = 5
-"""The format is looked for in so many lines, because the first one of an excerpt may be cut."""
+"""A line of an access log among so many decides the format. A later one does only if the file is no table."""
+_SEARCHED = 1_000_000
+"""The format is looked for in so many characters."""
+_JSON_OBJECT = re.compile(r'\s*\{\s*"')
 Split = Callable[[str], list[str]]
 """Returns the cells of a line. Raises ValueError with the reason."""
 
 
 def read_log(path: Path, text: Text, layout: Layout) -> Table | None:
-    """None if the file is no such log, or the experiment describes it as a table. Raises BadConfiguration."""
-    first = text.content[:100_000].lstrip().split("\n")[:_FIRST_LINES]
-    access = next(filter(_ACCESS.match, first), "")
+    """None if the file is no such log, or the experiment describes it as a table. Raises BadConfiguration.
+
+    A log may begin with other lines: a cut one in an excerpt, or a server's start-up messages.
+    """
     if layout.names:
         return None
-    if access and layout.delimiter == BLANKS and not layout.has_header:
+    lines = text.content[:_SEARCHED].lstrip().split("\n")
+    if layout.delimiter == BLANKS and not layout.has_header and (access := next(filter(_ACCESS.match, lines), "")):
         width = max(_COMMON_WORDS, len(access.split()))
         return _table(path, text, layout, [str(each + 1) for each in range(width)], partial(_words, width))
     if layout.delimiter or not layout.has_header:
         return None
-    if access and _ACCESS.groupindex.keys() & layout.required:
+    may_be_access = bool(_ACCESS.groupindex.keys() & layout.required)
+    begins_as_access = may_be_access and any(map(_ACCESS.match, lines[:_FIRST_LINES]))
+    if not begins_as_access and not any(map(_JSON_OBJECT.match, lines[:2])) and is_table(path, text, layout):
+        return None
+    # Start-up messages may be in the other format, so the more frequent one wins.
+    objects = sum(bool(_JSON_OBJECT.match(line)) for line in lines)
+    accesses = sum(bool(_ACCESS.match(line)) for line in lines if may_be_access and not _JSON_OBJECT.match(line))
+    if begins_as_access or accesses > objects:
         return _table(path, text, layout, list(_ACCESS.groupindex), _access_cells)
-    if any(re.match(r'\s*\{\s*"', line) for line in first[:2]):
+    if objects:
         keys = list(dict.fromkeys(layout.required))
         table = _table(path, text, layout, keys, partial(_json_cells, keys))
         for column in table.columns:
