@@ -51,7 +51,7 @@ def test_the_formulas_warn_outside_their_range_and_reject_what_they_lack():
 
 @ENGINES
 def test_requests_that_wait_on_a_lost_node_fail(engine):
-    run = simulated(with_service(duration="1m", **BURST), engine=engine, events=[{"at": "11s", "fail": "w"}])
+    run = simulated(with_service(duration="135s", **BURST), engine=engine, events=[{"at": "11s", "fail": "w"}])
     assert run.metrics["requests"] * (1 - run.metrics["failed_percent"] / 100) == pytest.approx(1100, abs=5)
 
 

@@ -101,6 +101,7 @@ def test_overlapping_and_partial_reads_of_a_log_count_each_request_once():
         meter.read(text)
     totals = meter.totals(web.key, 0, 2).clients
     assert (totals.requests, totals.failed, totals.unfinished, totals.latency_mean_s) == (4, 1, 1, 0.875)
+    assert (meter.totals(web.key, 0, 1).clients.overdue_change, totals.overdue_change) == (0, 1)
 
 
 @pytest.mark.parametrize(("lag_s", "load", "count"), [(0.002, 1, 0), (0.05, 1, 1), (0.002, 25, 1)])

@@ -71,7 +71,8 @@ SAME_IN_BOTH_MODES = {
 @pytest.mark.parametrize("name", SAME_IN_BOTH_MODES)
 def test_the_fast_mode_scales_as_the_real_controllers_do(name):
     fast, full = (simulated(SAME_IN_BOTH_MODES[name], mode=mode) for mode in ("fast", "full"))
-    assert fast.metrics["scalings"] > 0 and not fast.warnings and not full.warnings
+    assert fast.metrics["scalings"] > 0 and fast.warnings == full.warnings
+    assert all("had no response" in warning for warning in fast.warnings)
     for column in fast.requests.keys() - {"service"}:
         assert fast.requests[column] == pytest.approx(full.requests[column], rel=0.01, abs=1e-6, nan_ok=True), column
     assert fast.requests["pods"].tolist() == full.requests["pods"].tolist()

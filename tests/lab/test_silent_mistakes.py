@@ -1,5 +1,6 @@
 """Inputs that would have no effect, or another than the user expects, cause a warning or an error."""
 
+import json
 import math
 
 import numpy as np
@@ -7,7 +8,7 @@ import pytest
 
 from kajitori import lab
 from kajitori.lab.errors import RunFailed
-from tests.support.lab import simulated
+from tests.support.lab import simulated, with_service
 
 BUSY = {"nodes": [{"name": "w", "cpu": 4}], "workload": [{"count": 6, "cpu": 3, "duration": "60s", "every": "5s"}]}
 
@@ -180,3 +181,17 @@ def test_words_that_yaml_changes(tmp_path):
 def test_scaled_keeps_different_numbers_apart(raw):
     scores = lab.scaled(np.array(raw), np.ones(3, bool), reverse=True)
     assert 100 >= scores[0] > scores[1] > scores[2] >= 0
+
+
+@pytest.mark.parametrize("mode", ["fast", "full"])
+@pytest.mark.parametrize("kind", ["Deployment", "Service"])
+def test_a_service_is_not_declared_again_in_manifests(tmp_path, kind, mode):
+    experiment = with_service(requests=1) | {"mode": mode}
+    service = lab.load(experiment).services[0].service
+    manifest = service.deployment() if kind == "Deployment" else service.service()
+    experiment["workload"].append({"manifests": str(tmp_path / "app.json")})
+    (tmp_path / "app.json").write_text(json.dumps(manifest))
+    with pytest.raises(lab.BadConfiguration, match=f"'web': it creates its own {kind}"):
+        lab.load(experiment)
+    (tmp_path / "app.json").write_text(json.dumps(manifest | {"metadata": {"name": "web", "namespace": "other"}}))
+    assert len(lab.load(experiment).sources) == 2

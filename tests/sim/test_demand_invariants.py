@@ -11,7 +11,7 @@ from kajitori.sim.demand.intervals import totals_of
 from kajitori.sim.demand.load import Cost, Load
 from kajitori.sim.demand.model import Demand
 from kajitori.sim.demand.requests.engine import RequestEngine
-from kajitori.sim.demand.requests.settings import Balance, Call, Network, Retry, Traffic
+from kajitori.sim.demand.requests.settings import Balance, Call, Network, Operation, Retry, Traffic
 from kajitori.sim.demand.series import Series
 
 WEB, DB = ObjectKey("default", "web"), ObjectKey("default", "db")
@@ -42,7 +42,9 @@ def random_load(key, rng):
 def random_traffic(rng):
     call = Call("db", 0.4, Retry(rng.choice([0.3, math.inf]), 2, 0.1, rng.choice([0.2, math.inf])))
     return {
-        "web": Traffic([[call, call], [call]], concurrency=rng.choice([3, math.inf]), client=Retry(2, 1)),
+        "web": Traffic(
+            {"": Operation([[call, call], [call]])}, concurrency=rng.choice([3, math.inf]), client=Retry(2, 1)
+        ),
         "db": Traffic(queue_limit=rng.choice([0, 5, math.inf]), balance=Balance(connections=rng.randrange(3))),
     }
 

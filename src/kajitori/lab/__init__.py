@@ -26,31 +26,46 @@ from kajitori.lab.services.agents import PlacementAgent, QueueAgent, ReplicaAgen
 from kajitori.lab.services.autoscaler import Autoscaler, Scale, ServiceState
 from kajitori.lab.sweep_results import SweepResults
 from kajitori.scheduler.framework import Filter, QueueSort, Score, scaled
-from kajitori.sim.demand.requests.balancing import Balancer, Endpoint
+from kajitori.sim.demand.requests.balancing import (
+    Balancer,
+    CallResult,
+    Endpoint,
+    LeastRequest,
+    RandomChoice,
+    RoundRobin,
+)
+from kajitori.sim.demand.requests.mesh import CircuitBreaker, Ewma, OutlierEjection
 
 __all__ = [
     "Autoscaler",
     "BadConfiguration",
     "Balancer",
+    "CallResult",
+    "CircuitBreaker",
     "ClusterControl",
     "Drf",
     "Easy",
     "Endpoint",
+    "Ewma",
     "Experiment",
     "Fifo",
     "Filter",
     "Gpus",
     "Job",
     "Las",
+    "LeastRequest",
     "NodeAutoscaler",
+    "OutlierEjection",
     "PlacementAgent",
     "Prepared",
     "Queue",
     "QueueAgent",
     "QueuePolicy",
     "QueueSort",
+    "RandomChoice",
     "ReplicaAgent",
     "Results",
+    "RoundRobin",
     "Scale",
     "Score",
     "ServiceState",

@@ -27,6 +27,8 @@ class failing_as:
         return None
 
     def __exit__(self, kind: object, error: BaseException | None, trace: TracebackType | None) -> None:
+        if error is None:
+            return
         if isinstance(error, PluginError) and error.__cause__:
             raise RunFailed(f"{str(error).partition(': ')[0]}: {described(error.__cause__)}") from None
         if isinstance(error, Exception) and not isinstance(error, RunFailed):

@@ -18,8 +18,8 @@ from kajitori.lab.output.tables import columns_csv, csv_bytes, rows_csv
 
 SUMMARY, REPORT, FAILURES, DIFFERENCES = "summary.csv", "report.html", "failures.csv", "differences.csv"
 POINTS = "points"
-FOLDERS = ("pods", "jobs", "tenants", "timelines", "shares", "nodes", "services", "requests", "calls")
-"""Each has one file per run; the last three only with services."""
+FOLDERS = ("pods", "jobs", "tenants", "timelines", "shares", "nodes", "services", "requests", "calls", "operations")
+"""Each has one file per run; the last four only with services."""
 
 
 class Results:
@@ -71,6 +71,10 @@ class Results:
     def calls(self, policy: str, seed: int) -> Columns:
         """The table of the calls between a run's services, and of those from outside, by column."""
         return self.runs[policy, seed].calls
+
+    def operations(self, policy: str, seed: int) -> Columns:
+        """The table of the operations of a run's services, by column."""
+        return self.runs[policy, seed].operations
 
     def shares(self, policy: str, seed: int) -> Columns:
         """The tenants' shares during a run, by column."""
@@ -131,7 +135,8 @@ class Results:
         :meta private:
         """
         shares = share_columns(run.timeline["time_s"], run.shares)
-        tables = run.pods, run.jobs, run.tenants, run.timeline, shares, run.nodes, run.services, run.requests, run.calls
+        of_services = run.services, run.requests, run.calls, run.operations
+        tables = run.pods, run.jobs, run.tenants, run.timeline, shares, run.nodes, *of_services
         for folder, columns in zip(FOLDERS, tables, strict=True):
             if columns:
                 _write(directory / folder / _file_name(run.policy, run.seed), columns_csv(columns))

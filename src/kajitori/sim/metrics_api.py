@@ -17,6 +17,8 @@ from kajitori.controllers.autoscaling.sources import CUSTOM, EXTERNAL
 from kajitori.kit.clock import Clock
 from kajitori.sim.demand.load import LOAD
 from kajitori.sim.demand.metrics import (
+    LATENCY,
+    NO_LATENCY,
     POD_METRICS,
     SERVICE_METRICS,
     external_metric,
@@ -89,4 +91,5 @@ def _unknown(metric: str, subject: str) -> NotFound:
     return NotFound(
         f"the server could not find the metric {metric} for {subject}: a Service with the annotation {LOAD} has "
         f"{', '.join(SERVICE_METRICS)}, and its pods have {' and '.join(POD_METRICS)}"
+        + (f"; {NO_LATENCY}" if metric == LATENCY else "")
     )

@@ -89,6 +89,8 @@ class ModelledServices:
             self._recorder.add_results(run, self._runner.scalings)
         if self._fast:
             run.warnings += self._fast.lasting_failures()
+        if isinstance(self.demand.engine, RequestEngine):
+            run.warnings += self.demand.engine.warnings
         run.warnings += self._warnings
 
 
@@ -101,4 +103,5 @@ def _configure(demand: Demand, experiment: Experiment, policy: Policy, workload:
     if experiment.engine == REQUESTS:
         loads = {service.key: service.load for service in workload.services}
         period_s = START_S, START_S + experiment.duration_s
-        demand.engine = RequestEngine(loads, policy.traffic(experiment.services), experiment.network, period_s, seed)
+        traffic = policy.traffic(experiment.services)
+        demand.engine = RequestEngine(loads, traffic, experiment.network, period_s, seed, experiment.degradations)

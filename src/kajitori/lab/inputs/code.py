@@ -75,5 +75,10 @@ class Recipe(Generic[T]):
         except Exception as error:
             raise section.error(field, f"cannot create {self.name}: {described(error)}: check its `args`") from None
 
+    @property
+    def is_instance(self) -> bool:
+        """Whether `make` always returns the same object."""
+        return self._instance is not None
+
     def make(self) -> T:
         return self._instance or self.kind(**self._args)

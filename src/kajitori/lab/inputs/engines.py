@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from kajitori.configuration.section import Section
+from kajitori.lab.inputs.operations import OPERATION_FIELDS
 from kajitori.lab.inputs.policies import Policy
 from kajitori.lab.inputs.services import ServiceSource
 from kajitori.lab.inputs.traffic import TRAFFIC_FIELDS, reached
@@ -38,7 +39,9 @@ def needs_of(
     document: Section, services: Sequence[ServiceSource], policies: Sequence[Policy], seeds: int, duration_s: float
 ) -> Needs:
     """Raises BadConfiguration."""
-    features = [each.entry.at(name) for each in services for name in ("users", *TRAFFIC_FIELDS) if each.entry.has(name)]
+    lacking = ("users", *TRAFFIC_FIELDS, *OPERATION_FIELDS)
+    features = [each.entry.at(name) for each in services for name in lacking if each.entry.has(name)]
+    features += [event.at("degrade") for event in document.sections("events") if event.has("degrade")]
     features += [each.entry.at(name) for each in policies for name in ("services", "balance") if each.entry.has(name)]
     peaks = {source.service.key.name: source.peak_rate for source in services}
     return Needs(

@@ -18,11 +18,12 @@ from kajitori.lab.inputs.code import Code
 from kajitori.lab.inputs.engines import FORMULAS, choose_engine, needs_of
 from kajitori.lab.inputs.manifests import ManifestSource, check_together
 from kajitori.lab.inputs.nodes import Failure, read_failures, read_node_file
+from kajitori.lab.inputs.operations import read_degradations
 from kajitori.lab.inputs.patterns import Pattern
 from kajitori.lab.inputs.pods import PodSource
 from kajitori.lab.inputs.policies import DEFAULT, Policy, entry_of
 from kajitori.lab.inputs.presentation import Presentation, read_presentation
-from kajitori.lab.inputs.service_support import check_real_mode, check_services, note_equal_seeds
+from kajitori.lab.inputs.service_support import check_own_objects, check_real_mode, check_services, note_equal_seeds
 from kajitori.lab.inputs.services import Rollout, ServiceSource, read_rollouts
 from kajitori.lab.inputs.snapshot import Snapshot
 from kajitori.lab.inputs.study import STUDY_FIELDS, Study, read_study
@@ -30,7 +31,7 @@ from kajitori.lab.inputs.traffic import read_network
 from kajitori.lab.jobs import SpeedTable
 from kajitori.scheduler.framework import Bind, Permit, PreBind
 from kajitori.scheduler.model.tie_break import Rule
-from kajitori.sim.demand.requests.settings import Network
+from kajitori.sim.demand.requests.settings import Degradation, Network
 from kajitori.sim.groups import NODES_MAX, NodeShape, read_groups
 
 FAST, FULL, REAL = MODES = ("fast", "full", "real")
@@ -93,6 +94,8 @@ class Experiment:
     """The time of a call between two pods."""
     scrape_interval_s: float = 0.0
     """The time between two measurements for autoscalers; 0 if they are always fresh."""
+    degradations: Sequence[Degradation] = ()
+    """The times in which pods of services are slow or failing."""
 
     @property
     def services(self) -> list[ServiceSource]:
@@ -229,7 +232,11 @@ class _Reader:
             self._notes.append("jobProgress.speed: a factor above 1 makes a spread gang faster; for 90 %, write 0.9")
         services = [source for source in sources if isinstance(source, ServiceSource)]
         events = list(document.sections("events"))
-        rollouts = read_rollouts((event for event in events if event.has("rollout")), services, duration_s)
+        starts_s = {source.service.key.name: source.service.start_s for source in services}
+        rollouts = read_rollouts((event for event in events if event.has("rollout")), starts_s, duration_s)
+        degradations = read_degradations((event for event in events if event.has("degrade")), starts_s, duration_s)
+        failures = [event for event in events if not event.has("rollout") and not event.has("degrade")]
+        check_own_objects(services, sources)
         check_services(document, services, policies, has_rollouts=bool(rollouts))
         if mode == REAL:
             check_real_mode(document, sources, policies, seeds, duration_s)
@@ -251,7 +258,8 @@ class _Reader:
             shuffles_nodes=document.flag("shuffleNodes"),
             sources=sources,
             study=study,
-            failures=read_failures((event for event in events if not event.has("rollout")), nodes),
+            failures=read_failures(failures, nodes),
+            degradations=degradations,
             rollouts=rollouts,
             network=read_network(document.section("network")),
             scrape_interval_s=_scrape_interval_s(document),

@@ -84,7 +84,7 @@ class Failure:
 
 
 def read_failures(events: Iterable[Section], nodes: Sequence[NodeShape]) -> list[Failure]:
-    return [_failure(event.only("at", "fail", "count", "for", "rollout"), nodes) for event in events]
+    return [_failure(event.only("at", "fail", "count", "for", "rollout", "degrade"), nodes) for event in events]
 
 
 def _failure(event: Section, nodes: Sequence[NodeShape]) -> Failure:

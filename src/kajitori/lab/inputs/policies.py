@@ -17,9 +17,10 @@ from kajitori.lab.errors import described as described
 from kajitori.lab.inputs import values
 from kajitori.lab.inputs.arrivals import on_tick
 from kajitori.lab.inputs.autoscalers import Autoscalers
+from kajitori.lab.inputs.balancers import BALANCERS
 from kajitori.lab.inputs.code import Code, Recipe
 from kajitori.lab.inputs.services import ServiceSource
-from kajitori.lab.inputs.traffic import BALANCERS, read_traffic
+from kajitori.lab.inputs.traffic import read_traffic
 from kajitori.lab.plugins import BUILT_IN, FairShare
 from kajitori.lab.queues.built_in import QUEUE_POLICIES, Drf
 from kajitori.lab.queues.queue import QueuePolicy

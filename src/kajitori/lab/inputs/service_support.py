@@ -3,11 +3,15 @@
 import math
 from collections.abc import Sequence
 
+from kajitori.api.meta import key_of
 from kajitori.configuration.section import Section
 from kajitori.kit.system.resources import cores
 from kajitori.lab.inputs.arrivals import Source, Workload
+from kajitori.lab.inputs.manifests import ManifestSource
+from kajitori.lab.inputs.operations import OPERATION_FIELDS
 from kajitori.lab.inputs.policies import REAL_SUFFIX, Policy
 from kajitori.lab.inputs.services import ServiceSource
+from kajitori.lab.inputs.snapshot import Snapshot
 from kajitori.lab.inputs.study import LAST_ARRIVAL
 from kajitori.lab.inputs.traffic import reached
 from kajitori.sim.demand.requests.balancing import RandomChoice
@@ -43,6 +47,17 @@ def check_services(
         raise document.section("window").error("until", "requests arrive until the end of the run: write a time")
 
 
+def check_own_objects(services: Sequence[ServiceSource], sources: Sequence[Source]) -> None:
+    """A service creates a Deployment and a Service, so nothing else may declare them. Raises BadConfiguration."""
+    entries = {source.service.key: source.entry for source in services}
+    declared = [(each.obj, "manifests") for one in sources if isinstance(one, ManifestSource) for each in one.manifests]
+    declared += [(obj, "snapshot") for one in sources if isinstance(one, Snapshot) for obj in one.services]
+    for obj, origin in declared:
+        if obj["kind"] in ("Deployment", "Service") and (entry := entries.get(key_of(obj))):
+            why = f"it creates its own {obj['kind']}, but one of this name is in the {origin}"
+            raise entry.error("service", f"{entry.text('service')!r}: {why}: remove that, or rename one of them")
+
+
 def note_equal_seeds(services: Sequence[ServiceSource], seeds: Sequence[int]) -> list[str]:
     """A note if the formulas, which compute expected values, get the same load with all seeds."""
     is_random = any(pattern.is_random for source in services for pattern in source.patterns.values())
@@ -65,6 +80,8 @@ def check_real_mode(
     for event in document.sections("events"):
         if event.has("fail"):
             raise event.error("fail", f"a node failure {_NOT_REAL}")
+        if event.has("degrade"):
+            raise event.error("degrade", _NOT_REAL)
     for source in services:
         _check_real_service(source)
     for policy in policies:
@@ -76,7 +93,7 @@ def check_real_mode(
 
 def _check_real_service(source: ServiceSource) -> None:
     entry, service = source.entry, source.service
-    for name in filter(entry.has, ("start", "cpuUsage", "memoryUsage", "spec", "users")):
+    for name in filter(entry.has, ("start", "cpuUsage", "memoryUsage", "spec", "users", "startup", *OPERATION_FIELDS)):
         raise entry.error(name, _NOT_REAL)
     if not 0 < service.resources.cpu_limit_milli <= 1000:
         raise entry.error("cpu", "the real mode's server has one thread: its CPU limit must be 1 or less")
@@ -92,6 +109,10 @@ def _check_real_policy(policy: Policy, services: Sequence[ServiceSource]) -> Non
     for name, traffic in policy.traffic(services).items():
         if traffic.balance.make_balancer is not RandomChoice:
             raise policy.entry.error("", f"a real Service chooses at random, so the `balance` of {name} {_NOT_REAL}")
+        if traffic.threads > 1:
+            raise policy.entry.error("", f"the real server has one thread, so `threads` of {name} {_NOT_REAL}")
+        if any(call.is_optional for call in traffic.calls):
+            raise policy.entry.error("", f"an `optional` call of {name} {_NOT_REAL}")
     for scalers in policy.autoscalers.assign(services).values():
         for metric in scalers.hpa["spec"]["metrics"] if scalers.hpa else ():
             if metric["type"] not in ("Resource", "ContainerResource"):

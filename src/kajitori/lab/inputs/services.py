@@ -1,7 +1,7 @@
 """Services in the workload, and the events that roll them out."""
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from functools import partial
 from typing import Any, NamedTuple
@@ -17,25 +17,25 @@ from kajitori.lab.demand import Request
 from kajitori.lab.inputs import values
 from kajitori.lab.inputs.arrivals import Workload, duration_text, generator, on_tick
 from kajitori.lab.inputs.objects import checked
+from kajitori.lab.inputs.operations import OPERATION_FIELDS, operation_entries, read_operations, read_service_event
 from kajitori.lab.inputs.patterns import FindFile, Pattern
 from kajitori.lab.inputs.pods import SPEC_FIELDS, WORKLOAD
 from kajitori.lab.inputs.traffic import TRAFFIC_FIELDS
 from kajitori.lab.inputs.values import field
 from kajitori.lab.services.service import CONTAINER, PORT, REPLICAS_MAX, Resources, Service
 from kajitori.sim.behaviour import READY_AFTER
-from kajitori.sim.demand.load import TIMEOUT_S, Cost, Load
+from kajitori.sim.demand.load import SLO_S, TIMEOUT_S, Cost, Load, Startup
 from kajitori.sim.demand.series import Floats, ReadLevel, Series
 from kajitori.sim.groups import checked_labels
 
 RATE_MAX = 1e9
 USERS_MAX = 100_000
-SLO_S = 0.2
 _NONE = "none"
 _STRATEGY = ("maxSurge", "maxUnavailable")
 _FIELDS = (
     *("service", "namespace", "start", "replicas", "requests", "cpuPerRequest", "slo", "timeout", "readyAfter"),
     *("cpu", "cpuLimit", "memory", "memoryLimit", "cpuUsage", "memoryUsage", "labels", "spec", *_STRATEGY),
-    *("users", "thinkTime", *TRAFFIC_FIELDS),
+    *("users", "thinkTime", "startup", *TRAFFIC_FIELDS, *OPERATION_FIELDS),
 )
 _COST_SAMPLES, _COST_QUANTILES = 200_000, 1000
 
@@ -79,6 +79,7 @@ class ServiceSource:
         self.notes = [note for pattern in self.patterns.values() for note in pattern.notes]
         costs = _with_default(entry, "cpuPerRequest", {"exponential": "5ms"})
         cost, costs_s = _cost(costs)
+        cost, operation_costs_s = _cost_of_mix(entry, cost)
         selector = {WORKLOAD: key.name}
         load = Load(
             namespace=key.namespace,
@@ -86,8 +87,10 @@ class ServiceSource:
             start_s=start_s,
             cost=cost,
             timeout_s=field(entry, "timeout", values.positive_seconds, TIMEOUT_S),
-            draw_costs_s=partial(_draw_s, costs, "cpuPerRequest"),
-            draw_think_s=partial(_draw_s, _with_default(entry, "thinkTime", {"exponential": "1s"}), "thinkTime"),
+            slo_s=field(entry, "slo", values.positive_seconds, SLO_S),
+            startup=_startup(entry),
+            draw_costs_s=values.times(costs, "cpuPerRequest"),
+            draw_think_s=values.times(_with_default(entry, "thinkTime", {"exponential": "1s"}), "thinkTime"),
         )
         rates = self.patterns["requests"].series(0) if entry.has("requests") else Series.constant(0)
         self.mean_rate = rates.mean(0, duration_s - start_s)
@@ -101,9 +104,10 @@ class ServiceSource:
             replicas=field(entry, "replicas", values.whole_number(0, REPLICAS_MAX), 1),
             resources=resources,
             ready_s=ready_s,
-            slo_s=field(entry, "slo", values.positive_seconds, SLO_S),
+            slo_s=load.slo_s,
             load=load,
             costs_s=costs_s,
+            operation_costs_s=operation_costs_s,
             template=_template(entry, key.name, resources, ready_s),
             strategy={name: entry.fields[name] for name in _STRATEGY if entry.has(name)},
         )
@@ -152,15 +156,10 @@ def _with_default(entry: Section, name: str, default: object) -> Section:
     return entry if entry.has(name) else replace(entry, fields={name: default})
 
 
-def _draw_s(spec: Section, name: str, rng: np.random.Generator, count: int) -> Floats:
-    """Draws times from the distribution in a field. Unlike the function of a distribution, it can be pickled."""
-    return values.distribution(spec, name, values.seconds)(rng, count)
-
-
 def _cost(spec: Section) -> tuple[Cost, Floats]:
     """The mean and variation of a request's CPU time, and equally likely values of it."""
     given = spec.fields["cpuPerRequest"]
-    samples_s = np.sort(_draw_s(spec, "cpuPerRequest", generator(0), _COST_SAMPLES))
+    samples_s = np.sort(values.distribution(spec, "cpuPerRequest", values.seconds)(generator(0), _COST_SAMPLES))
     if not isinstance(given, dict):
         cost = Cost(float(samples_s[0]), 0.0)
     elif list(given) == ["exponential"]:
@@ -170,6 +169,30 @@ def _cost(spec: Section) -> tuple[Cost, Floats]:
     if not 1e-6 <= cost.mean_s <= 3600:
         raise spec.error("cpuPerRequest", "must be from 1us to 1h on average, such as 5ms or {exponential: 5ms}")
     return cost, samples_s.reshape(_COST_QUANTILES, -1).mean(axis=1)
+
+
+def _cost_of_mix(entry: Section, usual: Cost) -> tuple[Cost, dict[str, float]]:
+    """The cost of a request of the service's mix, and the mean CPU time of each named operation."""
+    operations = read_operations(entry)
+    if not entry.has("operations"):
+        return usual, {}
+    costs = {
+        name: _cost(own)[0] if own.has("cpuPerRequest") else usual for name, own in operation_entries(entry).items()
+    }
+    weights = [operation.weight for operation in operations.values()]
+    mean_s = float(np.average([cost.mean_s for cost in costs.values()], weights=weights))
+    residual_s = np.average([cost.mean_s * cost.residual_s for cost in costs.values()], weights=weights) / mean_s
+    variation = math.sqrt(max(0.0, 2 * residual_s / mean_s - 1))
+    return Cost(mean_s, variation), {name: cost.mean_s for name, cost in costs.items()}
+
+
+def _startup(entry: Section) -> Startup | None:
+    if not entry.has("startup"):
+        return None
+    section = entry.section("startup").only("cpu", "for")
+    if not section.has("cpu") or not section.has("for"):
+        raise entry.error("startup", "needs the CPU usage of a new pod and its length, such as {cpu: 500m, for: 1m}")
+    return Startup(field(section, "cpu", _cores, 0.0), field(section, "for", values.positive_seconds, 0.0))
 
 
 def _resources(entry: Section) -> Resources:
@@ -208,17 +231,7 @@ class Rollout(NamedTuple):
     service: str
 
 
-def read_rollouts(events: Iterable[Section], services: Sequence[ServiceSource], duration_s: float) -> list[Rollout]:
-    """Raises BadConfiguration."""
-    starts_s = {source.service.key.name: source.service.start_s for source in services}
-    rollouts = []
-    for event in events:
-        if (name := event.only("at", "rollout").text("rollout", required=True)) not in starts_s:
-            raise event.error(
-                "rollout", f"{name!r}: must be a service of the workload: {', '.join(starts_s) or 'none'}"
-            )
-        at_s = on_tick(field(event, "at", values.seconds, -1.0))
-        if not starts_s[name] <= at_s < duration_s:
-            raise event.error("at", "required: a time between the service's start and the end of the run, such as 10m")
-        rollouts.append(Rollout(at_s, name))
-    return rollouts
+def read_rollouts(events: Iterable[Section], starts_s: Mapping[str, float], duration_s: float) -> list[Rollout]:
+    """`starts_s` has the start of each service, by its name. Raises BadConfiguration."""
+    found = (read_service_event(event.only("at", "rollout"), "rollout", starts_s, duration_s) for event in events)
+    return [Rollout(at_s, name) for name, at_s in found]

@@ -144,6 +144,11 @@ class Snapshot:
         if lost := len(pods) - len(self._pods):
             logger.warning("%s: ignored %d pods whose nodes are not in the snapshot", path, lost)
 
+    @property
+    def services(self) -> list[Object]:
+        """Its Services."""
+        return self._objects["Service"]
+
     def add_to(self, workload: Workload, seed: int) -> None:
         for namespace in self._objects["Namespace"]:
             workload.setup["Namespace", name_of(namespace)] = _new(namespace)

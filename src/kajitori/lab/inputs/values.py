@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 import numpy as np
@@ -93,6 +94,18 @@ def distribution(section: Section, name: str, read: Read, *, continuous: bool = 
     return lambda rng, count: draw(rng, count).clip(least, most)
 
 
+def times(section: Section, name: str) -> Draw | None:
+    """The distribution of times in a field, if there is one. Unlike the result of `distribution`, it can be pickled."""
+    if not section.has(name):
+        return None
+    distribution(section, name, seconds)  # reports a mistake now
+    return partial(_draw_s, section, name)
+
+
+def _draw_s(section: Section, name: str, rng: np.random.Generator, count: int) -> Values:
+    return distribution(section, name, seconds)(rng, count)
+
+
 def _finite(read: Read) -> Read:
     def checked(section: Section, place: str, given: Any) -> Any:
         if given == FOREVER:
@@ -112,6 +125,12 @@ def _list(spec: Section, name: str, read: Read) -> list[Any]:
 def non_negative(section: Section, place: str, given: Any) -> float:
     if type(given) not in (int, float) or not 0 <= given < math.inf:
         raise section.error(place, f"{given!r}: must be a number, 0 or more")
+    return float(given)
+
+
+def share(section: Section, place: str, given: Any) -> float:
+    if type(given) not in (int, float) or not 0 <= given <= 1:
+        raise section.error(place, f"{given!r}: must be a number from 0 to 1, such as 0.1 for 10 %")
     return float(given)
 
 

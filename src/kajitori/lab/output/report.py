@@ -1,7 +1,7 @@
 """report.html: one file without scripts or external resources."""
 
 import math
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from html import escape
 from numbers import Number
@@ -10,7 +10,7 @@ from pathlib import PurePath
 from kajitori.api.objects.gpus import GPU_MILLI, WHOLE
 from kajitori.api.objects.pods import amounts
 from kajitori.kit.version import VERSION
-from kajitori.lab.inputs.engines import TITLES
+from kajitori.lab.inputs.engines import REQUESTS, TITLES
 from kajitori.lab.inputs.experiment import REAL, Experiment
 from kajitori.lab.inputs.sweeps import described
 from kajitori.lab.output.figures import unknown_choices
@@ -18,7 +18,9 @@ from kajitori.lab.output.plots import Figure
 from kajitori.lab.output.run_result import RunFailure, warnings_of
 from kajitori.lab.output.summaries import Points, Summary, summaries
 from kajitori.lab.output.tables import ByPolicy, Table, as_latex, merged
+from kajitori.sim.demand.requests.balancing import CALLER, SHARED
 
+_SCOPES = {SHARED: "shared by all callers", CALLER: "one for each caller"}
 _LISTED_MAX = 200
 _COLUMNS_MAX = 9
 _STYLE = """
@@ -55,7 +57,9 @@ _DEFINITIONS = {
 _OF_SERVICES = {
     "Requests": "Those from outside the cluster, from end to end. Each counts once, when it ends.",
     "Late": "Requests that were served, but took longer than their service's SLO, as a share of all that ended.",
-    "Failed": "Requests that found no endpoint, met a full queue, a lost pod or a timeout, or whose call failed.",
+    "Failed": "Requests that found no endpoint, met a full queue, a lost pod, a timeout, an error or a circuit "
+    "breaker, or whose call failed.",
+    "Unanswered": "Requests that had no response at the end and were older than the SLO. They count as violations.",
     "Latency": "The response time of the requests that were served: waiting, CPU time, calls and retries.",
     "Pod hours": "The time that the services' pods had a node, also while they were starting.",
     "Scalings": "How often the number of replicas changed.",
@@ -165,6 +169,19 @@ def _format_value(value: object) -> str:
     return getattr(value, "__name__", type(value).__name__)
 
 
+def _balancing(experiment: Experiment) -> dict[str, str]:
+    """The rules of each policy with their scope, which can change a result as much as the rule does."""
+    policies: defaultdict[str, list[str]] = defaultdict(list)
+    for point in (experiment.points or [experiment]) if experiment.engine == REQUESTS else ():
+        for policy in point.policies:
+            services: defaultdict[str, list[str]] = defaultdict(list)
+            for name, traffic in policy.traffic(point.services).items():
+                services[f"{traffic.balance.name}, {_SCOPES[traffic.balance.scope]}"].append(name)
+            for rule, names in services.items():
+                policies[policy.name].append(rule if len(services) == 1 else f"{rule} ({', '.join(names)})")
+    return {f"Balancing with {policy}": "; ".join(dict.fromkeys(rules)) for policy, rules in policies.items()}
+
+
 def _setup(experiment: Experiment, runs: ByPolicy) -> dict[str, str]:
     total: Counter[str] = Counter()
     for node in experiment.nodes:
@@ -182,6 +199,7 @@ def _setup(experiment: Experiment, runs: ByPolicy) -> dict[str, str]:
         "Ties go to": ties,
         "Simulator": f"Kajitori {VERSION}, {experiment.mode} mode{'' if experiment.mode == REAL else ', virtual time'}",
         **({"Engine": TITLES[experiment.engine]} if experiment.services else {}),
+        **_balancing(experiment),
         **{
             f"Input {number}": f"{name} (SHA-256 {digest})"
             for number, (name, digest) in enumerate(experiment.inputs.items(), 1)

@@ -29,6 +29,8 @@ class RunResult:
     """Those by node, by service, and by time and service. The last two are empty without services."""
     calls: Columns = field(default_factory=dict)
     """Those by caller and service; empty with the formulas."""
+    operations: Columns = field(default_factory=dict)
+    """Those by service and operation; empty if no service has operations."""
     shares: dict[str, Floats] = field(default_factory=dict)
     """The percentage of the main resource that each tenant holds at the times of `timeline`."""
     warnings: list[str] = field(default_factory=list)

@@ -1,5 +1,6 @@
 """The tables that sum up an experiment or a sweep, for the terminal and the report."""
 
+import math
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -7,10 +8,18 @@ from kajitori.lab.inputs.experiment import REAL, Experiment
 from kajitori.lab.inputs.sweeps import described, label
 from kajitori.lab.output.differences import difference_table
 from kajitori.lab.output.model_error import HEADER, error_rows, ranking_text
-from kajitori.lab.output.tables import ByPolicy, Table, as_text, comparison, merged, shown_metrics
+from kajitori.lab.output.tables import ByPolicy, Table, as_text, comparison, merged, metric_column, shown_metrics
 
 Points = Sequence[tuple[Experiment, ByPolicy]]
 """The finished runs of each point of a sweep that has any, or of a single experiment."""
+_OF_OPERATIONS = (
+    "requests",
+    "late_percent",
+    "failed_percent",
+    "unanswered_percent",
+    "latency_p50_ms",
+    "latency_p99_ms",
+)
 
 
 class Summary(NamedTuple):
@@ -21,8 +30,33 @@ class Summary(NamedTuple):
 
 
 def summaries(points: Points) -> list[Summary]:
-    """The comparison of the policies; with several seeds, their differences; in the real mode, the model's error."""
-    return [*_comparisons(points), *(summary for point in points for summary in _model_error(*point))]
+    """The comparison of the policies. Where they apply, their differences, the operations, and the model's error."""
+    errors = [summary for point in points for summary in _model_error(*point)]
+    return [*_comparisons(points), *_operations(points), *errors]
+
+
+def _operations(points: Points) -> list[Summary]:
+    """One row for each policy and each operation that clients send."""
+    names: list[list[str]] = []
+    samples: dict[str, list[list[float]]] = {metric: [] for metric in _OF_OPERATIONS}
+    for point, by_policy in points:
+        for policy, runs in by_policy.items():
+            tables = [run.operations for run in runs if run.operations]
+            for row in range(len(tables[0]["service"]) if tables else 0):
+                if not any(
+                    table["client_requests"][row] or table["client_violations_percent"][row] > 0 for table in tables
+                ):
+                    continue
+                operation = f"{tables[0]['service'][row]}/{tables[0]['operation'][row]}"
+                names.append([*map(label, point.parameters.values()), policy, operation])
+                for metric, cells in samples.items():
+                    cells.append(list(filter(math.isfinite, (table[f"client_{metric}"][row] for table in tables))))
+    if not names:
+        return []
+    header = [*points[0][0].parameters, "policy", "operation"]
+    columns = [metric_column(metric, cells) for metric, cells in samples.items() if any(map(any, cells))]
+    table = [[*keys, *cells] for keys, *cells in zip([header, *names], *columns, strict=True)]
+    return [Summary(table, len(header), "The requests from outside the cluster, by operation.")]
 
 
 def _model_error(experiment: Experiment, runs: ByPolicy) -> list[Summary]:

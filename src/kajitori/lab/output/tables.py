@@ -47,10 +47,10 @@ _USUAL = (
     *("unscheduled", "preemptions", "evictions", "fairness"),
 )
 _OF_SERVICES = (
-    *("late_percent", "failed_percent", "latency_p50_ms", "latency_p99_ms"),
+    *("late_percent", "failed_percent", "unanswered_percent", "latency_p50_ms", "latency_p99_ms"),
     *("pod_hours", "cpu_requested_hours", "memory_exceeded_percent", "scalings", "retries"),
 )
-_SMALL_SHARES = ("late_percent", "failed_percent", "violations_percent")
+_SMALL_SHARES = ("late_percent", "failed_percent", "unanswered_percent", "violations_percent")
 _LATEX = str.maketrans(
     {
         **{character: f"\\{character}" for character in "%_&#${}"},
@@ -189,10 +189,14 @@ def comparison(points: Sequence[tuple[Mapping[str, str], ByPolicy]], chosen: Seq
     columns.append(["policy", *(policy for _, policy, _ in rows)])
     columns.append(["finished seeds", *(str(len(each)) for _, _, each in rows)])
     for metric in shown_metrics(merged(runs for _, runs in points), chosen):
-        samples = [values_of(each, metric) for _, _, each in rows]
-        digits = digits_for(metric, max((abs(value) for each in samples for value in each), default=0))
-        columns.append([title_of(metric), *(_mean(each, digits) for each in samples)])
+        columns.append(metric_column(metric, [values_of(each, metric) for _, _, each in rows]))
     return [list(row) for row in zip(*columns, strict=True)]
+
+
+def metric_column(metric: str, samples: Sequence[Sequence[float]]) -> list[str]:
+    """The title of a metric, and a cell for each row, from its values over the seeds."""
+    digits = digits_for(metric, max((abs(value) for each in samples for value in each), default=0))
+    return [title_of(metric), *(_mean(each, digits) for each in samples)]
 
 
 def _mean(values: Sequence[float], digits: int) -> str:

@@ -99,7 +99,15 @@ class RealMeter:
         )
         totals.requests += unseen
         totals.failed += unseen
+        if totals.clients:
+            totals.clients.overdue_change = self._overdue(key.name, int(until_s)) - self._overdue(key.name, int(from_s))
         return totals
+
+    def _overdue(self, name: str, until: int) -> float:
+        """The least number of the clients' requests that were unfinished and older than the SLO at this time."""
+        first = max(0, until - math.ceil(self._services[name].slo_s))
+        recent = [flow for number in range(first, until) if (flow := self._seconds[name, number].flow.clients)]
+        return max(0.0, recent[-1].unfinished - sum(flow.sent for flow in recent)) if recent else 0.0
 
     def _attempts(self, name: str, number: int) -> float:
         """The requests that all callers have sent to a service in one second."""

@@ -11,6 +11,7 @@ from kajitori.lab.real.cluster import IMAGE, PROGRAMS
 from kajitori.lab.real.wire import Address
 from kajitori.lab.services.service import PORT, Service
 from kajitori.sim.demand.requests.settings import Call, Traffic
+from kajitori.sim.demand.requests.tallies import UNNAMED
 
 GENERATOR = ObjectKey("kube-system", "lab-generator")
 """The generator's pod, and the Service at which it collects reports."""
@@ -62,7 +63,7 @@ def server_settings(service: Service, graph: Graph) -> Object:
         "concurrency": min(traffic.concurrency, _UNBOUNDED),
         "queue_limit": min(traffic.queue_limit, _UNBOUNDED),
         "calls": [call_settings(call, graph) for call in calls],
-        "stages": [list(map(calls.index, stage)) for stage in traffic.stages],
+        "stages": [list(map(calls.index, stage)) for stage in traffic.operations[UNNAMED].stages],
     }
 
 

@@ -31,19 +31,18 @@ class ReplicaAgent(Autoscaler):
     max_replicas = 50
     """The most."""
     violation_cost = 10.0
-    """The default reward is minus this times the share of late and failed requests, minus the share of `max_replicas`
-    that is in use."""
+    """The default reward is minus this times the service's `violations`, minus the share of `max_replicas` in use."""
 
     def observe(self, service: ServiceState) -> ArrayLike:
         """The observation: the replicas, the ready pods and the pods that the load would keep busy, each as a share of
-        `max_replicas`; the load per replica as a share of its capacity; and the share of late and failed requests."""
+        `max_replicas`; the load per replica as a share of its capacity; and its `violations`."""
         busy, most = service.rate / service.capacity, self.max_replicas
-        violations = service.late + service.failed
+        violations = service.violations
         return [service.replicas / most, service.ready / most, busy / most, busy / max(1, service.replicas), violations]
 
     def reward(self, service: ServiceState) -> float:
         """The reward for the time since the previous decision."""
-        return -self.violation_cost * (service.late + service.failed) - service.replicas / self.max_replicas
+        return -self.violation_cost * service.violations - service.replicas / self.max_replicas
 
     def apply(self, service: ServiceState, action: int) -> int | Scale | None:
         """The decision that an action stands for."""
@@ -134,14 +133,14 @@ class QueueAgent(QueuePolicy):
 
 
 Agent = ReplicaAgent | PlacementAgent | QueueAgent
-A = TypeVar("A", bound=Agent)
+T = TypeVar("T")
 
 
-def separate_copy(agent: A) -> A:
+def separate_copy(original: T) -> T:
     """A copy with a state of its own. It shares only the attributes that cannot be copied, such as an open file."""
-    twin = copy.copy(agent)
-    copied: dict[int, object] = {id(agent): twin}
-    for name, value in vars(agent).items():
+    twin = copy.copy(original)
+    copied: dict[int, object] = {id(original): twin}
+    for name, value in vars(original).items():
         with suppress(Exception):
             attempt = dict(copied)  # a failure would leave half a copy in it
             vars(twin)[name] = copy.deepcopy(value, attempt)

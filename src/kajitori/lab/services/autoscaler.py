@@ -9,6 +9,7 @@ from functools import cached_property
 import numpy as np
 
 from kajitori.lab.services.service import Resources, Service
+from kajitori.sim.demand.flows import count_unanswered
 from kajitori.sim.demand.intervals import Totals
 from kajitori.sim.demand.latency import time_grid
 from kajitori.sim.demand.responses import FINE_GRID_S, MeasuredResponses, percentiles_s
@@ -29,6 +30,7 @@ class ServiceState:
     ) -> None:
         self._read_services = read_services
         self._pod_totals = totals
+        self._operation_costs_s = service.operation_costs_s
         self._load, self._totals = service.load, totals
         self.name = service.key.name
         """Its name in the experiment."""
@@ -76,7 +78,15 @@ class ServiceState:
     @property
     def capacity(self) -> float:
         """The requests per second at which a pod uses exactly its CPU request."""
-        return self.cpu_milli / 1000 / self._load.cost.mean_s
+        return self.cpu_milli / 1000 / self._mean_cost_s()
+
+    def _mean_cost_s(self) -> float:
+        """With operations, it follows the mix that the service has got."""
+        totals = self._pod_totals
+        if not totals.operations or not totals.requests:
+            return self._load.cost.mean_s
+        costs_s = self._operation_costs_s
+        return sum(each.requests * costs_s[name] for name, each in totals.operations.items()) / totals.requests
 
     @property
     def utilization(self) -> float:
@@ -96,20 +106,35 @@ class ServiceState:
         return float(totals.slower_than(np.array([self.slo_s]))[0]) / totals.ended if totals.ended else 0.0
 
     @property
+    def unanswered(self) -> float:
+        """The share of the requests that have missed `slo_s` during the period, and still have no response."""
+        overdue = count_unanswered(self._totals.overdue_change)
+        return overdue / (self._totals.ended + overdue) if overdue else 0.0
+
+    @property
+    def violations(self) -> float:
+        """`late` plus `failed`, or else `unanswered` if that is more, as when requests hang."""
+        return max(self.late + self.failed, self.unanswered)
+
+    @property
     def latency_s(self) -> float:
-        """The mean response time; 0 if no request was served."""
-        return _or_zero(self._totals.latency_mean_s)
+        """The mean response time. If no request was served, it is 0 for an idle service. In an outage, it is the
+        service's `timeout`, and at least twice `slo_s`."""
+        return self._or_substitute_s(self._totals.latency_mean_s)
 
     def percentile_s(self, percent: float) -> float:
-        """A percentile of the response time, such as 95; 0 if no request was served."""
+        """A percentile of the response time, such as 95. If no request was served, it is `latency_s`."""
         if not 0 < percent < 100:
             raise ValueError(f"percentile_s() got {percent!r}: pass a number between 0 and 100, such as 95")
         grid_s = FINE_GRID_S if isinstance(self._totals.responses, MeasuredResponses) else time_grid([self._load])
-        return _or_zero(percentiles_s(grid_s, self._totals.slower_than(grid_s), self._totals.served, [percent])[0])
+        [found_s] = percentiles_s(grid_s, self._totals.slower_than(grid_s), self._totals.served, [percent])
+        return self._or_substitute_s(found_s)
 
-
-def _or_zero(value: float) -> float:
-    return 0.0 if math.isnan(value) else value
+    def _or_substitute_s(self, measured_s: float) -> float:
+        """An outage must read as slow. The value is finite, because autoscalers compute replicas from it."""
+        if self._totals.is_outage:
+            return max(self._load.timeout_s, 2 * self.slo_s)
+        return 0.0 if math.isnan(measured_s) else measured_s
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -13,7 +13,7 @@ from kajitori.controllers.autoscaling.replicas import NoMetrics, ReplicaInputs, 
 from kajitori.controllers.settings import AutoscalingSettings
 from kajitori.lab.services.service import Service
 from kajitori.sim.demand.layout import RunningPod
-from kajitori.sim.demand.metrics import external_metric, pod_metric, service_metric, thousandths
+from kajitori.sim.demand.metrics import LATENCY, NO_LATENCY, external_metric, pod_metric, service_metric, thousandths
 from kajitori.sim.demand.model import WINDOW_S, Demand
 
 _SETTINGS = AutoscalingSettings()
@@ -94,5 +94,5 @@ class FastHpa:
 
 def _served(name: str, value: float | None) -> int:
     if value is None:
-        raise NoMetrics(f"the server could not find the metric {name}")
+        raise NoMetrics(f"the server could not find the metric {name}" + (f": {NO_LATENCY}" if name == LATENCY else ""))
     return thousandths(value)

@@ -13,6 +13,7 @@ from kajitori.lab.output.job_results import HOUR_S
 from kajitori.lab.output.run_result import Columns, RunResult
 from kajitori.lab.services.meter import Meter
 from kajitori.lab.services.service import Service
+from kajitori.sim.demand.flows import count_unanswered
 from kajitori.sim.demand.formulas import STEP_S
 from kajitori.sim.demand.intervals import Totals
 from kajitori.sim.demand.latency import time_grid
@@ -26,7 +27,11 @@ _GIB = 2**30
 _SUMMED = (
     *("requests", "served", "failed", "ended", "pods_s", "cpu_used_s", "cpu_requested_s"),
     *("memory_used_s", "memory_requested_s", "memory_exceeded_s", "queued_s", "computing_s", "retries", "timeouts"),
+    *("waited_s", "rejected", "overdue_change"),
 )
+UNFINISHED_SHARE_MAX = 0.01
+"""A warning reports more unfinished requests than this, if there are at least `_FEW`. Some are always in flight."""
+_FEW = 5
 OUTSIDE = ""
 """The caller of the requests that come from outside the cluster."""
 
@@ -55,31 +60,51 @@ class _Sums:
         self.slower = self.slower + other.slower
 
     def quality(self) -> dict[str, float]:
-        """The violations and latencies of the requests that have ended. NaN without any."""
+        """The violations and latencies. NaN without requests to measure.
+
+        A request that is unfinished and older than the SLO is a violation already, whatever becomes of it.
+        """
         sums = self.amounts
+        unanswered = count_unanswered(sums["overdue_change"])
+        decided = sums["ended"] + unanswered
         found_s = percentiles_s(self._grid_s, self.slower, sums["served"], _PERCENTS)
         return {
-            "violations_percent": 100 * _ratio(sums["late"] + sums["failed"], sums["ended"]),
+            "violations_percent": 100 * _ratio(sums["late"] + sums["failed"] + unanswered, decided),
             "late_percent": 100 * _ratio(sums["late"], sums["ended"]),
             "failed_percent": 100 * _ratio(sums["failed"], sums["ended"]),
             "latency_mean_ms": 1000 * _ratio(sums["latency_s"], sums["served"]),
             **{f"latency_p{percent}_ms": 1000 * each for percent, each in zip(_PERCENTS, found_s, strict=True)},
+            "unanswered_percent": 100 * _ratio(unanswered, decided),
         }
 
-    def breakdown(self) -> dict[str, float]:
-        """Where the mean response time was spent, and how evenly the pods were used."""
+    def times(self) -> dict[str, float]:
+        """Where the mean response time was spent."""
         sums = self.amounts
-        calling_s = max(0.0, sums["latency_s"] - sums["queued_s"] - sums["computing_s"])
+        calling_s = max(0.0, sums["latency_s"] - sums["queued_s"] - sums["computing_s"] - sums["waited_s"])
         return {
             "queue_ms": 1000 * _ratio(sums["queued_s"], sums["served"]),
             "cpu_ms": 1000 * _ratio(sums["computing_s"], sums["served"]),
             "calls_ms": 1000 * _ratio(calling_s, sums["served"]),
-            "busiest_pod_percent": 100 * _ratio(sums["busiest"], sums["requests"]),
+            "wait_ms": 1000 * _ratio(sums["waited_s"], sums["served"]),
         }
+
+    def breakdown(self) -> dict[str, float]:
+        """The same, and how evenly the pods were used."""
+        return self.times() | {"busiest_pod_percent": 100 * _ratio(self.amounts["busiest"], self.amounts["requests"])}
 
     def of_calls(self) -> dict[str, float]:
         sums = self.amounts
-        return {"calls": sums["requests"], "retries": sums["retries"], "timeouts": sums["timeouts"], **self.quality()}
+        counts = {"calls": sums["requests"], "retries": sums["retries"], "timeouts": sums["timeouts"]}
+        return {**counts, **self.quality(), "rejected": sums["rejected"]}
+
+    def of_operation(self, clients: "_Sums") -> dict[str, float]:
+        return {
+            "requests": self.amounts["requests"],
+            **self.quality(),
+            **self.times(),
+            "client_requests": clients.amounts["requests"],
+            **{f"client_{name}": value for name, value in clients.quality().items()},
+        }
 
     def metrics(self) -> dict[str, float]:
         sums = self.amounts
@@ -121,6 +146,9 @@ class Recorder:
         self._sums = {service.key: _Sums(self._grid_s) for service in services}
         self._calls: defaultdict[tuple[str, str], _Sums] = defaultdict(lambda: _Sums(self._grid_s))
         """By the caller and the service that it calls."""
+        self._operations: defaultdict[tuple[str, str], _Sums] = defaultdict(lambda: _Sums(self._grid_s))
+        self._client_operations: defaultdict[tuple[str, str], _Sums] = defaultdict(lambda: _Sums(self._grid_s))
+        """By the service and its operation: as the service sees it, and as its clients outside the cluster do."""
         self._rows: list[dict[str, Any]] = []
 
     @property
@@ -171,6 +199,9 @@ class Recorder:
             self._calls[OUTSIDE, name].amounts["unfinished"] = (totals.clients or totals).unfinished
         for target, calls in totals.calls.items():
             self._calls[name, target].add(_Sums.of(calls, self._grid_s, self._slos_s[target]))
+        for by_operation, seen in ((self._operations, totals), (self._client_operations, totals.clients or Totals())):
+            for operation, each in seen.operations.items():
+                by_operation[name, operation].add(_Sums.of(each, self._grid_s, service.slo_s))
 
     def add_results(self, run: RunResult, scalings: Counter[ObjectKey]) -> None:
         """The summary has the pods of all services, and the requests as the clients outside see them."""
@@ -179,7 +210,10 @@ class Recorder:
             sums.amounts["scalings"] = scalings[key]
             together.add(sums)
             if (OUTSIDE, key.name) in self._calls:
-                clients.add(self._calls[OUTSIDE, key.name])
+                own = self._calls[OUTSIDE, key.name]
+                # A backlog that shrinks in one service must not hide the requests that hang in another.
+                own.amounts["overdue_change"] = count_unanswered(own.amounts["overdue_change"])
+                clients.add(own)
         run.metrics |= together.metrics() | clients.quality()
         run.metrics.update(requests=clients.amounts["requests"], unfinished_requests=clients.amounts["unfinished"])
         run.services = _columns({"service": key.name, **sums.metrics()} for key, sums in self._sums.items())
@@ -189,7 +223,22 @@ class Recorder:
             run.calls = _columns(
                 {"caller": caller, "service": name, **sums.of_calls()} for (caller, name), sums in self._calls.items()
             )
+            run.operations = _columns(
+                {"service": name, "operation": operation, **sums.of_operation(self._client_operations[name, operation])}
+                for (name, operation), sums in self._operations.items()
+            )
         run.requests = _columns(self._rows)
+        run.warnings += _about_unfinished(clients.amounts["unfinished"], clients.amounts["ended"])
+
+
+def _about_unfinished(unfinished: float, ended: float) -> list[str]:
+    """A warning if the latencies omit a notable part of the requests."""
+    if unfinished < max(_FEW, UNFINISHED_SHARE_MAX * (ended + unfinished)):
+        return []
+    return [
+        f"{unfinished:,.0f} of {ended + unfinished:,.0f} requests had no response at the end, so the latencies omit "
+        "them: raise `duration`, or set a `client` timeout"
+    ]
 
 
 def _ratio(part: float, whole: float) -> float:
@@ -201,6 +250,5 @@ def _columns(rows: Iterable[Mapping[str, Any]]) -> Columns:
     for row in rows:
         for name, value in row.items():
             columns[name].append(value)
-    return {
-        name: np.array(values, object if name in ("service", "caller") else float) for name, values in columns.items()
-    }
+    texts = ("service", "caller", "operation")
+    return {name: np.array(values, object if name in texts else float) for name, values in columns.items()}

@@ -1,7 +1,7 @@
 """A service of an experiment, and its Kubernetes objects."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from kajitori.api.meta import Object, ObjectKey
@@ -48,6 +48,8 @@ class Service:
     template: Object
     """The pod, with its defaults."""
     strategy: Mapping[str, object]
+    operation_costs_s: Mapping[str, float] = field(default_factory=dict)
+    """The mean CPU time of each operation, if it has any."""
 
     @property
     def selector(self) -> str:

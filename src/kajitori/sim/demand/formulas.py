@@ -52,6 +52,8 @@ class Formulas:
         self._backlogs: dict[int, Backlog] = {}
         self._lost_work: defaultdict[ObjectKey, float] = defaultdict(float)
         """The work of each load that has failed with its pod since the latest step."""
+        self._overdue: dict[ObjectKey, float] = {}
+        """The requests of each load that had waited longer than its SLO at the end of the latest step."""
 
     def step_end_s(self, from_s: float) -> float:
         """Return the latest end of a step that begins at this time."""
@@ -61,7 +63,7 @@ class Formulas:
         """Return whether the pod has a backlog."""
         return any(slot in self._backlogs for slot in pod.slots)
 
-    def fail_requests(self, pod: RunningPod) -> None:
+    def fail_requests(self, pod: RunningPod, *, is_lost: bool) -> None:
         """Fail the pod's backlog."""
         for slot in self._backlogs.keys() & pod.slots:
             backlog = self._backlogs.pop(slot)
@@ -89,6 +91,11 @@ class Formulas:
                 flow.failed += self._lost_work[key] / members.load.cost.mean_s
                 if departures:
                     _add_departures(flow, members, activity, states, departures, waiting)
+                # Only the requests that were sent during the last `slo_s` can still be in time.
+                overdue = max(0.0, flow.backlog - sent / span_s * members.load.slo_s)
+                flow.overdue_change = overdue - self._overdue.pop(key, 0.0)
+                if overdue:
+                    self._overdue[key] = overdue
                 activity.flows[key] = flow
         self._lost_work.clear()
         return activity

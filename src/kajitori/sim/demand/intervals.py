@@ -71,11 +71,20 @@ class Totals:
     by_pod: dict[str, float] = field(default_factory=dict)
     clients: "Totals | None" = None
     calls: dict[str, "Totals"] = field(default_factory=dict)
+    operations: dict[str, "Totals"] = field(default_factory=dict)
+    overdue_change: float = 0.0
+    waited_s: float = 0.0
+    rejected: float = 0.0
 
     @property
     def ended(self) -> float:
         """The requests that were served or have failed."""
         return self.served + self.failed
+
+    @property
+    def is_outage(self) -> bool:
+        """Whether no request was served, although some have failed or still wait."""
+        return not self.served and bool(self.failed or self.unfinished)
 
     @cached_property
     def latency_mean_s(self) -> float:
@@ -121,23 +130,31 @@ def _add_usage(totals: Totals, interval: Interval, members: Members, span_s: flo
 
 
 def add_flows(totals: Totals, parts: Parts, load: Load) -> None:
-    """Fill in the requests of the totals, with those of the load's clients and calls."""
+    """Fill in the requests of the totals, with those of the load's clients, calls and operations."""
     of_clients = []
     of_calls: dict[str, list[tuple[Flow, float]]] = {}
+    of_operations: dict[str, list[tuple[Flow, float]]] = {}
     for flow, share in parts:
         _add_counts(totals, flow, share)
         if flow.clients:
             of_clients.append((flow.clients, share))
         for target, calls in flow.calls.items():
             of_calls.setdefault(target, []).append((calls, share))
+        for name, operation in flow.operations.items():
+            of_operations.setdefault(name, []).append((operation, share))
     if totals.served:
         totals.responses = _responses(parts, load)
     if of_clients:
-        totals.clients = Totals(totals.span_s)
-        add_flows(totals.clients, of_clients, load)
-    for target, of_target in of_calls.items():
-        totals.calls[target] = Totals(totals.span_s)
-        add_flows(totals.calls[target], of_target, load)
+        totals.clients = _totals_of_flows(totals.span_s, of_clients, load)
+    totals.calls = {target: _totals_of_flows(totals.span_s, each, load) for target, each in of_calls.items()}
+    totals.operations = {name: _totals_of_flows(totals.span_s, each, load) for name, each in of_operations.items()}
+
+
+def _totals_of_flows(span_s: float, parts: Parts, load: Load) -> Totals:
+    """Return totals that have only requests."""
+    totals = Totals(span_s)
+    add_flows(totals, parts, load)
+    return totals
 
 
 def _add_counts(totals: Totals, flow: Flow, share: float) -> None:
@@ -147,6 +164,9 @@ def _add_counts(totals: Totals, flow: Flow, share: float) -> None:
     totals.failed += share * flow.failed
     totals.queued_s += share * flow.queued_s
     totals.computing_s += share * flow.computing_s
+    totals.waited_s += share * flow.waited_s
+    totals.overdue_change += share * flow.overdue_change
+    totals.rejected += share * flow.rejected
     totals.retries += share * flow.retries
     totals.timeouts += share * flow.timeouts
     for pod, requests in flow.by_pod.items():

@@ -65,7 +65,7 @@ class Inventory:
         elif not was_lost:
             self.lost_s[name] = self.time_s
             for pod in self.pods_on(name):
-                self.engine.fail_requests(pod)
+                self.engine.fail_requests(pod, is_lost=True)
             self._stop_drained_pods()
         self._update_endpoints(name)
 
@@ -163,11 +163,12 @@ class Inventory:
 
     def _stop_if_drained(self, pod: RunningPod) -> None:
         """Stop a deleted pod, unless it has requests and can still work on them."""
-        can_work = self.time_s < pod.killed_s and node_name(pod.document) not in self.lost_s
+        is_lost = node_name(pod.document) in self.lost_s
+        can_work = self.time_s < pod.killed_s and not is_lost
         if can_work and self.engine.is_busy(pod):
             return
         del self._draining[pod]
-        self.engine.fail_requests(pod)
+        self.engine.fail_requests(pod, is_lost=is_lost)
         self._leave_loads(pod)
         self._layout = None
         is_removed = self.pods.get(uid_of(pod.document)) is not pod

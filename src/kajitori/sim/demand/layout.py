@@ -84,5 +84,5 @@ class Engine(Protocol):
     def is_busy(self, pod: RunningPod) -> bool:
         """Return whether the pod has unfinished requests."""
 
-    def fail_requests(self, pod: RunningPod) -> None:
-        """Fail the pod's unfinished requests. The next step reports them."""
+    def fail_requests(self, pod: RunningPod, *, is_lost: bool) -> None:
+        """Fail the pod's unfinished requests, because it has stopped or its node `is_lost`. Later steps report them."""

@@ -17,6 +17,7 @@ LOAD = "kajitori.dev/simulated-load"
 REQUEST_CPU = "kajitori.dev/simulated-request-cpu"
 LOAD_MAX = 100_000
 TIMEOUT_S = 10.0
+SLO_S = 0.2
 
 Draw = Callable[["np.random.Generator", int], Floats]
 """Returns so many random values of a distribution."""
@@ -36,6 +37,14 @@ class Cost:
         return self.mean_s * (1 + self.variation**2) / 2
 
 
+@dataclass(frozen=True, slots=True)
+class Startup:
+    """The cores that a pod uses during its first `length_s`."""
+
+    cores: float
+    length_s: float
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Load:
     """The demand on the pods that the selector finds. Its series count their time from `start_s`."""
@@ -48,6 +57,8 @@ class Load:
     cost: Cost = Cost()
     timeout_s: float = TIMEOUT_S
     """A request that has waited this long in a queue fails, and costs nothing."""
+    slo_s: float = SLO_S
+    """A request that takes longer is late."""
     port: int | str = 0
     """The container with this port serves the requests; otherwise the first one with any port, or the first."""
     cpu: Series | None = None
@@ -56,6 +67,8 @@ class Load:
     """The same as a share of the pod's CPU request."""
     utilization_by_age: Series | None = None
     """The same, with the time counted from each pod's start. Its changes do not shorten the model's steps."""
+    startup: Startup | None = None
+    """The further usage of the pods that start after `start_s`. Those from the beginning are warm."""
     memory: Series | None = None
     """The bytes that each pod uses."""
     draw_costs_s: Draw | None = None

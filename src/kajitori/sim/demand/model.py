@@ -12,7 +12,8 @@ from kajitori.api.objects.pods import node_name
 from kajitori.sim.demand.formulas import Formulas
 from kajitori.sim.demand.intervals import Interval, Totals, totals_of
 from kajitori.sim.demand.inventory import DETECTION_S, Inventory
-from kajitori.sim.demand.layout import RunningPod
+from kajitori.sim.demand.layout import Members, RunningPod
+from kajitori.sim.demand.load import Startup
 from kajitori.sim.demand.series import Floats
 
 WINDOW_S = 10.0
@@ -115,6 +116,10 @@ class Demand(Inventory):
             return self.time_s + left_s / 2
         changes_s = [load.next_change_s(self.time_s) for load in self.loads.values()]
         changes_s += [lost_s + DETECTION_S for lost_s in self.lost_s.values() if lost_s + DETECTION_S > self.time_s]
+        for members in self._current_layout().members.values():
+            if members.load.startup:
+                ends_s = self._startup_ends_s(members, members.load.startup)
+                changes_s += ends_s[ends_s > self.time_s].tolist()
         change_s = min(changes_s, default=math.inf)
         change_s = max(change_s, self.time_s + STEP_MIN_S)
         return min(now_s, self._next_scrape_s, change_s, self.engine.step_end_s(self.time_s))
@@ -172,7 +177,15 @@ class Demand(Inventory):
                 starts_s = containers.started_s[members.slots].tolist()
                 factors = [load.utilization_by_age.mean(self.time_s - each, until_s - each) for each in starts_s]
                 base[members.slots] += factors * containers.cpu_request[members.slots]
+            if load.startup:
+                shares = (self._startup_ends_s(members, load.startup) - self.time_s) / (until_s - self.time_s)
+                base[members.serving] += load.startup.cores * shares.clip(0, 1)
         return base
+
+    def _startup_ends_s(self, members: Members, startup: Startup) -> Floats:
+        """Return when each pod of a load has finished starting."""
+        started_s = self._containers.started_s[members.serving]
+        return np.where(started_s > members.load.start_s, started_s + startup.length_s, started_s)
 
     def _memory(self, from_s: float, until_s: float) -> Floats:
         """Return the mean bytes that each container needs between these times."""

@@ -3,11 +3,12 @@
 Its core knows nothing of Kubernetes. Read it in this order:
 
 1. `events` is the clock, which jumps from one event to the next.
-2. `settings` is what an experiment states about calls and limits.
-3. `serving` is the life of a request in a pod: it waits, computes, makes its calls and ends.
-4. `calling` is the caller's side, with timeouts and retries. `balancing` chooses the pod.
-5. `cpu` decides how long the computing takes, under a quota and on a shared node.
-6. `clients` sends the requests from outside.
+2. `settings` is what an experiment states about operations, calls and limits.
+3. `serving` is the life of a request in a pod: it queues, computes, waits, makes its calls and ends.
+4. `calling` is the caller's side, with timeouts and retries.
+5. `balancing` and `mesh` have the rules that choose a pod, and `dispatching` gives each rule what its callers know.
+6. `cpu` decides how long the computing takes, under a quota and on a shared node.
+7. `clients` sends the requests from outside, and `tallies` counts them.
 
-`engine` connects that core to the pods and nodes of the model.
+`wiring` builds services from the settings, and `engine` connects them to the pods and nodes of the model.
 """

@@ -1,56 +1,48 @@
-"""The caller's side of a call: the choice of a pod, the network, the timeout and the retries."""
+"""The caller's side of a call: the network, the timeout and the retries."""
 
 import math
-from collections import OrderedDict, deque
+from collections import OrderedDict
+from collections.abc import Callable
+from dataclasses import dataclass
 from random import Random
-from typing import NamedTuple
-from weakref import WeakKeyDictionary
 
-from kajitori.sim.demand.flows import Flow
+from kajitori.sim.demand.requests.dispatching import Dispatcher
 from kajitori.sim.demand.requests.events import Events
-from kajitori.sim.demand.requests.serving import Caller, Request, Server, Service
+from kajitori.sim.demand.requests.serving import Caller, Handler, Request, Server
 from kajitori.sim.demand.requests.settings import Call, Network
+from kajitori.sim.demand.requests.tallies import Tally
 
 SAVED_RETRIES_MAX = 10.0
 """A retry budget begins with this many retries, and saves up no more."""
 
 
-class _Connection(NamedTuple):
-    """A connection stays with its pod."""
-
-    server: Server
-    expires_s: float
-
-
+@dataclass(frozen=True, slots=True)
 class Edge:
-    """What all calls from one service to another have in common: their connections and their record."""
+    """An operation, and the record of the calls that one service or the clients make to it."""
 
-    def __init__(self, target: Service) -> None:
-        self.target = target
-        self.flow = Flow()
-        self._pools: WeakKeyDictionary[object, deque[_Connection]] = WeakKeyDictionary()
-        """The connections of each calling pod or client, the next one to use first."""
-
-    def connected_server(self, caller: Caller, now_s: float) -> Server:
-        """Return the pod of the caller's next connection. Only a new connection asks the load balancer."""
-        balance = self.target.traffic.balance
-        pool = self._pools.setdefault(caller.server or caller, deque())
-        connection = pool.popleft() if len(pool) == balance.connections else None
-        if connection is None or not connection.server.is_endpoint or connection.expires_s <= now_s:
-            server = self.target.balancer.choose(self.target.endpoints, caller.server)
-            assert isinstance(server, Server)
-            connection = _Connection(server, now_s + balance.max_age_s)
-        pool.append(connection)
-        return connection.server
+    operation: Handler
+    tally: Tally
 
 
 class Route:
-    """Makes one of the calls of a service, or those of its clients."""
+    """Makes one of the calls of a service, or those of its clients. `next_edge` gives the operation of each."""
 
-    def __init__(self, call: Call, edge: Edge, events: Events, network: Network, random: Random) -> None:
+    def __init__(
+        self,
+        call: Call,
+        next_edge: Callable[[], Edge],
+        dispatcher: Dispatcher,
+        events: Events,
+        network: Network,
+        random: Random,
+    ) -> None:
         self._probability = call.probability
+        self._is_optional = call.is_optional
         self._retry = call.retry
-        self._edge = edge
+        self._next_edge = next_edge
+        self._dispatcher = dispatcher
+        self._target = dispatcher.target
+        self._needs_results = dispatcher.needs_results
         self._events = events
         self._network = network
         self._random = random
@@ -64,10 +56,20 @@ class Route:
         """Start a call, or skip it by its probability. Return whether it was started."""
         if self._probability < 1.0 and self._random.random() >= self._probability:
             return False
-        self._edge.flow.sent += 1.0
+        now_s = self._events.now_s
+        edge = self._next_edge()
+        calls = edge.tally
+        request = Request(self, caller, edge.operation, calls, now_s)
+        calls.flow.sent += 1.0
+        calls.open_since_s[request] = now_s
         if self._saved_retries < SAVED_RETRIES_MAX:
             self._saved_retries = min(self._saved_retries + self._retry.budget, SAVED_RETRIES_MAX)
-        self._send(caller, self._events.now_s, 0)
+        if self._needs_results and not self._dispatcher.admits(caller, 0):
+            calls.flow.rejected += 1
+            # An event, because the caller is still in the middle of making the call.
+            self._events.at(now_s, self._fail, request)
+        else:
+            self._send(request)
         return True
 
     def on_response(self, request: Request) -> None:
@@ -77,42 +79,48 @@ class Route:
         request.is_awaited = False
         if self._has_timeout:
             del self._deadlines_s[request]
+        if self._needs_results:
+            self._dispatcher.report(request, is_timeout=False)
         if request.has_failed:
             self._retry_or_fail(request)
         else:
-            self._edge.flow.latencies_s.append(self._events.now_s - request.called_s)
+            calls = request.calls
+            called_s = calls.open_since_s.pop(request.first or request)
+            calls.flow.latencies_s.append(self._events.now_s - called_s)
             request.caller.on_result(True)
 
-    def _send(self, caller: Caller, called_s: float, attempt: int) -> None:
+    def _send(self, request: Request) -> None:
         """Send a request to a pod of the target. Without a ready pod, it fails at once."""
-        target = self._edge.target
-        now_s = self._events.now_s
-        request = Request(self, caller, called_s, attempt, target.draw_cost_s())
-        target.flow.sent += 1.0
-        if self._has_timeout:
-            self._deadlines_s[request] = now_s + self._retry.timeout_s
-            self._set_alarm()
-        if not target.endpoints:
-            target.flow.failed += 1
-            request.has_failed = True
-            self._events.at(now_s, self.on_response, request)
+        now_s = request.sent_s
+        request.cost_s = request.operation.draw_cost_s()
+        tally = request.operation.tally
+        tally.flow.sent += 1.0
+        if not self._target.endpoints:
+            tally.flow.failed += 1
+            self._events.at(now_s, self._retry_or_fail, request)
             return
 
-        source = caller.server
-        if target.traffic.balance.connections:
-            server = self._edge.connected_server(caller, now_s)
+        tally.open_since_s[request] = now_s
+        if self._has_timeout:
+            self._deadlines_s[request] = now_s + self._retry.timeout_s
+            if not self._has_alarm:
+                self._set_alarm()
+        source = request.caller.server
+        if balancer := self._dispatcher.plain:
+            balancer.now_s = now_s
+            server = balancer.choose(self._target.endpoints, source)
+            assert isinstance(server, Server)
         else:
-            chosen = target.balancer.choose(target.endpoints, source)
-            assert isinstance(chosen, Server)
-            server = chosen
+            server = self._dispatcher.dispatch(request.caller)
         request.server = server
         server.active += 1
         server.received += 1
 
         if source is not None:
             request.travel_s = self._travel_s(source, server)
+        request.arrived_s = now_s + request.travel_s
         if request.travel_s:
-            self._events.at(now_s + request.travel_s, server.accept, request)
+            self._events.at(request.arrived_s, server.accept, request)
         else:
             server.accept(request)
 
@@ -125,11 +133,10 @@ class Route:
         return self._network.across_zones_s
 
     def _retry_or_fail(self, request: Request) -> None:
-        """Plan another attempt after a failed one, or else report the failure to the caller."""
+        """Plan another attempt after a failed one, or else fail the call."""
         retry = self._retry
         if request.attempt == retry.retries or self._saved_retries < 1 or request.caller.has_ended:
-            self._edge.flow.failed += 1
-            request.caller.on_result(False)
+            self._fail(request)
             return
         if retry.budget < math.inf:
             self._saved_retries -= 1
@@ -139,17 +146,26 @@ class Route:
         self._events.at(self._events.now_s + pause_s, self._send_again, request)
 
     def _send_again(self, failed: Request) -> None:
-        """Make the next attempt, unless the calling pod has gone during the pause."""
-        if failed.caller.has_ended:
-            self._edge.flow.failed += 1
+        """Make the next attempt, unless the caller has gone during the pause, or its load balancer objects."""
+        caller = failed.caller
+        attempt = failed.attempt + 1
+        if caller.has_ended or (self._needs_results and not self._dispatcher.admits(caller, attempt)):
+            self._fail(failed)
             return
-        self._edge.flow.retries += 1
-        self._send(failed.caller, failed.called_s, failed.attempt + 1)
+        failed.calls.flow.retries += 1
+        now_s = self._events.now_s
+        self._send(Request(self, caller, failed.operation, failed.calls, now_s, attempt, failed.first or failed))
+
+    def _fail(self, last: Request) -> None:
+        """Count a call as failed after its last attempt. Its caller fails too, unless the call is optional."""
+        last.calls.flow.failed += 1
+        del last.calls.open_since_s[last.first or last]
+        last.caller.on_result(self._is_optional)
 
     def _set_alarm(self) -> None:
         """Plan the timeout of the oldest awaited request. The others are due later, so one alarm is enough."""
-        if self._deadlines_s and not self._has_alarm:
-            self._has_alarm = True
+        self._has_alarm = bool(self._deadlines_s)
+        if self._has_alarm:
             oldest = next(iter(self._deadlines_s))
             self._events.at(self._deadlines_s[oldest], self._give_up, oldest)
 
@@ -158,7 +174,8 @@ class Route:
         if request.is_awaited:
             request.is_awaited = False
             del self._deadlines_s[request]
-            self._edge.flow.timeouts += 1
+            request.calls.flow.timeouts += 1
+            if self._needs_results:
+                self._dispatcher.report(request, is_timeout=True)
             self._retry_or_fail(request)
-        self._has_alarm = False
         self._set_alarm()

@@ -106,7 +106,10 @@ class Processor(Generic[Job]):
     def start(self, job: Job, cost_s: float) -> None:
         """Start a job that needs this much CPU time."""
         self.account()
-        insort(self.jobs, (self._progress_s + cost_s, job), key=_END)
+        if self.jobs:
+            insort(self.jobs, (self._progress_s + cost_s, job), key=_END)
+        else:
+            self.jobs.append((self._progress_s + cost_s, job))
         self._claim_cores()
 
     def abort(self) -> None:

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from heapq import heappop, heappush
+from itertools import count
 from typing import Any, TypeVar
 
 T = TypeVar("T")
@@ -13,12 +14,11 @@ class Events:
     def __init__(self) -> None:
         self.now_s = 0.0
         self._heap: list[tuple[float, int, Callable[[Any], None], Any]] = []
-        self._count = 0
+        self._numbers = count()
 
     def at(self, time_s: float, action: Callable[[T], None], subject: T) -> None:
         """Plan the call `action(subject)`. Events of the same time happen in the order of their planning."""
-        self._count += 1
-        heappush(self._heap, (time_s, self._count, action, subject))
+        heappush(self._heap, (time_s, next(self._numbers), action, subject))
 
     def run_until(self, until_s: float) -> None:
         """Let all events before this time happen, also those that they plan."""

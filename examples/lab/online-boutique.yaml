@@ -1,0 +1,132 @@
+# kajitori lab run examples/lab/online-boutique.yaml --out results
+#
+# A model of Online Boutique, a demo by Google LLC under the Apache License 2.0:
+# https://github.com/GoogleCloudPlatform/microservices-demo, at commit 34ffea91.
+#
+# Facts from there: the services with their requests, limits and readiness delays; the calls of each page and RPC, which
+# of them may fail, and the timeout for ads; the mix of the load generator; and that gRPC keeps one connection.
+# Assumptions, which were not measured: every cpuPerRequest, the SLO, the HPAs, the nodes, and two products in a cart.
+# So compare the policies with each other, and do not read the latencies as those of the real application.
+name: Online Boutique
+description: >-
+  The users multiply, four services have an HPA, and adservice is slow for a minute. The CPU times are assumptions.
+  gRPC keeps each connection on its pod, and waits for the ads. The mesh chooses a pod for each call, and has circuit breakers.
+duration: 5m
+scrapeInterval: 15s
+
+nodes:
+- {name: worker, count: 4, cpu: 4, memory: 16Gi}
+
+workload:
+- service: frontend
+  <<: &small {cpu: 100m, cpuLimit: 200m, memory: 64Mi, memoryLimit: 128Mi}
+  readyAfter: 10s
+  slo: 1s
+  # The generator pauses for 1 to 10 s after each task. With redirects, 19 tasks are 28 requests.
+  users: {steps: {0s: 10, 1m: 60, 2m: 120}}
+  thinkTime: {uniform: [680ms, 6800ms]}
+  cpuPerRequest: {exponential: 8ms}
+  operations:
+    home:
+      weight: 3
+      calls:
+      - currencyservice/GetSupportedCurrencies
+      - productcatalogservice/ListProducts
+      - cartservice/GetCart
+      - {service: currencyservice/Convert, count: 9}
+      - &ads {service: adservice, timeout: 100ms, optional: true}
+    product:
+      weight: 13
+      calls:
+      - productcatalogservice/GetProduct
+      - currencyservice/GetSupportedCurrencies
+      - cartservice/GetCart
+      - currencyservice/Convert
+      # The real frontend skips the five products if the recommendation fails.
+      - &recommend {service: recommendationservice, optional: true}
+      - &recommended {service: productcatalogservice/GetProduct, count: 5, optional: true}
+      - *ads
+    set-currency: {weight: 2, cpuPerRequest: 1ms}
+    add-to-cart: {weight: 3, cpuPerRequest: {exponential: 2ms}, calls: [productcatalogservice/GetProduct, cartservice/AddItem]}
+    cart:
+      weight: 6
+      calls:
+      - currencyservice/GetSupportedCurrencies
+      - cartservice/GetCart
+      - *recommend
+      - *recommended
+      - shippingservice/GetQuote
+      - {service: productcatalogservice/GetProduct, count: 2}
+      - {service: currencyservice/Convert, count: 3}
+    checkout:
+      weight: 1
+      calls: [checkoutservice, *recommend, *recommended, currencyservice/GetSupportedCurrencies]
+
+- service: checkoutservice
+  <<: &grpc {<<: *small, balance: {per: connection}}
+  cpuPerRequest: {exponential: 4ms}
+  calls:
+  - cartservice/GetCart
+  - {service: productcatalogservice/GetProduct, count: 2}
+  - shippingservice/GetQuote
+  - {service: currencyservice/Convert, count: 3}
+  - paymentservice
+  - shippingservice/ShipOrder
+  - {service: cartservice/EmptyCart, optional: true}
+  - {service: emailservice, optional: true}
+
+- service: cartservice
+  <<: *grpc
+  cpu: 200m
+  cpuLimit: 300m
+  readyAfter: 15s
+  cpuPerRequest: {exponential: 1500us}
+  operations:
+    GetCart: {calls: [redis-cart]}
+    AddItem: {calls: [redis-cart, redis-cart]}
+    EmptyCart: {calls: [redis-cart]}
+
+- service: currencyservice
+  <<: *grpc
+  cpuPerRequest: {exponential: 1500us}
+  operations: {GetSupportedCurrencies: {}, Convert: {}}
+
+- service: productcatalogservice
+  <<: *grpc
+  operations:
+    ListProducts: {cpuPerRequest: {exponential: 1ms}}
+    GetProduct: {cpuPerRequest: {exponential: 500us}}
+
+- service: shippingservice
+  <<: *grpc
+  cpuPerRequest: {exponential: 500us}
+  operations: {GetQuote: {}, ShipOrder: {}}
+
+- service: recommendationservice
+  <<: *grpc
+  memory: 220Mi
+  memoryLimit: 450Mi
+  concurrency: 10
+  cpuPerRequest: {exponential: 4ms}
+  calls: [productcatalogservice/ListProducts]
+
+- {service: adservice, <<: *grpc, cpu: 200m, cpuLimit: 300m, memory: 180Mi, memoryLimit: 300Mi, readyAfter: 20s, cpuPerRequest: {exponential: 2ms}}
+- {service: paymentservice, <<: *grpc, cpuPerRequest: {exponential: 2ms}}
+- {service: emailservice, <<: *grpc, concurrency: 10, cpuPerRequest: {exponential: 3ms}}
+- {service: redis-cart, <<: *grpc, cpu: 70m, cpuLimit: 125m, memory: 200Mi, memoryLimit: 256Mi, cpuPerRequest: 100us}
+
+events:
+- {at: 3m30s, for: 1m, degrade: adservice, wait: 500ms}
+
+policies:
+- name: grpc
+  autoscaler: &hpa
+    services: [frontend, currencyservice, productcatalogservice, recommendationservice]
+    use:
+      apiVersion: autoscaling/v2
+      kind: HorizontalPodAutoscaler
+      spec:
+        scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: frontend}
+        maxReplicas: 10
+        metrics: [{type: Resource, resource: {name: cpu, target: {type: Utilization, averageUtilization: 60}}}]
+- {name: mesh, autoscaler: *hpa, balance: [circuitbreaker, ewma]}
