@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 from tests.support.lab import graph, simulated
+from tools.benchmarks.lib import simpy_mesh
 from tools.benchmarks.lib.simpy_services import Plain, SimpyModel, as_experiment
 
 pytestmark = pytest.mark.slow
@@ -80,3 +81,41 @@ def test_a_network_equals_its_model_in_simpy(services):
     assert found["latency_mean_ms"] == pytest.approx(times_ms.mean(), rel=0.05)
     assert found["latency_p95_ms"] == pytest.approx(np.percentile(times_ms, 95), rel=0.05)
     assert found["failed_percent"] == pytest.approx(100 * (1 - len(times_ms) / peer.sent), abs=2)
+
+
+def assert_latencies_agree(mean_ms, p95_ms, peer):
+    times_ms = 1000 * np.array(peer.latencies_s)
+    assert [mean_ms, p95_ms] == pytest.approx([times_ms.mean(), np.percentile(times_ms, 95)], rel=0.05)
+
+
+def exponential(mean_ms):
+    return {"cpuPerRequest": {"exponential": f"{mean_ms}ms"}}
+
+
+def test_two_operations_equal_their_model_in_simpy():
+    browse = {"weight": 3, "wait": {"exponential": "5ms"}, "calls": [{"service": "db/read", "optional": True}]}
+    web = {"browse": exponential(2) | browse, "buy": exponential(12) | {"calls": ["db/write"]}}
+    db = {"errorRate": 0.2, "operations": {"read": exponential(1), "write": exponential(8)}}
+    found = simulated(graph("5m", web={"requests": 100, "replicas": 2, "operations": web}, db=db)).operations
+    for row, peer in enumerate(simpy_mesh.two_operations(100, 300).values()):
+        assert_latencies_agree(found["client_latency_mean_ms"][row], found["client_latency_p95_ms"][row], peer)
+        failed_percent = 100 * peer.failed / (peer.failed + len(peer.latencies_s))
+        assert found["client_failed_percent"][row] == pytest.approx(failed_percent, abs=1.5)
+
+
+@pytest.mark.parametrize(("scope", "balancers"), [("shared", 1), ("caller", 20)])
+def test_twenty_callers_equal_their_model_in_simpy(scope, balancers):
+    db = {**exponential(50), "replicas": 10, "balance": {"use": "leastrequest", "scope": scope}}
+    found = simulated(graph("5m", web={**FREE, "requests": 120, "replicas": 20, "calls": ["db"]}, db=db)).metrics
+    peer = simpy_mesh.least_request(balancers, 120, 300)
+    assert_latencies_agree(found["latency_mean_ms"], found["latency_p95_ms"], peer)
+
+
+@pytest.mark.parametrize("ejects", [False, True])
+def test_a_slow_pod_equals_its_model_in_simpy(ejects):
+    ejection = {"use": "ejection", "args": {"failures": 3, "ejection_s": 2, "slow_s": 0.25}}
+    db = {**exponential(10), "replicas": 5, "balance": ejection if ejects else "random"}
+    experiment = graph("200s", web={**FREE, "requests": 150, "replicas": 4, "calls": ["db"]}, db=db)
+    found = simulated(experiment, events=[{"at": "0s", "degrade": "db", "cpuFactor": 1.5, "wait": "300ms"}]).metrics
+    peer = simpy_mesh.slow_pod(150, 200, ejects=ejects)
+    assert_latencies_agree(found["latency_mean_ms"], found["latency_p95_ms"], peer)
