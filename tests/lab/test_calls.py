@@ -163,7 +163,9 @@ def test_all_policies_get_the_same_requests_and_the_report_shows_the_graph(tmp_p
     assert fixed["requests"] == limited["requests"] and fixed["failed_percent"] == 0 < limited["failed_percent"]
     assert "<dt>Engine</dt><dd>single requests" in (tmp_path / "report.html").read_text()
     assert (tmp_path / "calls/fixed-1.csv").read_text().splitlines()[2].startswith("web,db,")
-    is_red = ["#d55e00" in (tmp_path / f"figures/graph-{name}.svg").read_text() for name in ("fixed", "limited")]
+    is_red = [
+        'stroke="#d55e00"' in (tmp_path / f"figures/graph-{name}.svg").read_text() for name in ("fixed", "limited")
+    ]
     assert is_red == [False, True]
 
 

@@ -8,6 +8,7 @@ import numpy as np
 from kajitori.lab.inputs.presentation import Presentation, Range
 from kajitori.lab.output.axes import Axis
 from kajitori.lab.output.drawing import Box, Drawing, Shape
+from kajitori.lab.output.labels import distinct_labels, shortened
 from kajitori.lab.output.run_result import Floats
 
 _COLORS = ("#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#000000", "#56b4e9", "#777777")
@@ -89,7 +90,7 @@ def dot_plot(
 ) -> Drawing:
     """A mark is a marker with a line over its span or, if it has samples, their markers with a bar at its center."""
     drawing, em = Drawing(title, style.width, style.font_size), style.font_size
-    labels = [_shortened(drawing, label, 0.4 * style.width) for label in rows]
+    labels = distinct_labels(drawing, rows, 0.4 * style.width)
     left = max(map(drawing.width_of, labels)) + em
     top, height = _legend(drawing, legend, left, has_lines=False), max(1.8 * em, 4.2 * max(map(len, rows.values())) + 5)
     plot = _frame(drawing, x_axis, left, top, top + height * len(rows))
@@ -145,28 +146,19 @@ def _border(drawing: Drawing) -> None:
     drawing.shapes.append(Shape(np.array([[left, top], [left, bottom], [right, bottom]]), _BLACK))
 
 
-def _shortened(drawing: Drawing, text: str, room: float) -> str:
-    """Loses the middle, since similar names differ at one of their ends."""
-    shortened, kept = text, min(len(text), 100)
-    while kept > 2 and drawing.width_of(shortened) > room:
-        kept -= 1
-        shortened = f"{text[: kept - kept // 2]}…{text[-(kept // 2) :]}"
-    return shortened
-
-
 def _wrapped(drawing: Drawing, text: str, room: float) -> list[str]:
     """One line, or two of similar length."""
     words = text.split()
     if drawing.width_of(text) <= room or len(words) < 2:
-        return [_shortened(drawing, text, room)]
+        return [shortened(drawing, text, room)]
     halves = ((" ".join(words[:at]), " ".join(words[at:])) for at in range(1, min(len(words), 40)))
-    return [_shortened(drawing, half, room) for half in min(halves, key=lambda pair: max(map(drawing.width_of, pair)))]
+    return [shortened(drawing, half, room) for half in min(halves, key=lambda pair: max(map(drawing.width_of, pair)))]
 
 
 def _legend(drawing: Drawing, numbers: Mapping[str, int], left: float, *, has_lines: bool) -> float:
     """Draws it in as few rows of aligned columns as possible, and returns the top of the plotting area below it."""
     em, sample = drawing.font_size, 17 if has_lines else 7
-    names = [_shortened(drawing, name, drawing.width - sample - 2 * em) for name in numbers]
+    names = distinct_labels(drawing, numbers, drawing.width - sample - 2 * em)
     widths = [sample + drawing.width_of(name) + 0.8 * em for name in names]
     if not names:
         return 0.4 * em

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import partial
+from typing import NamedTuple
 
 import numpy as np
 
@@ -28,7 +29,48 @@ _TIMELINES = {
     "cpu-requested": ("cpu_requested", "CPU requested (cores)", "The CPU requests of the services' pods."),
 }
 _QUEUES_MAX = 5
+_LINES_MAX = 12
+
+
+class _ByService(NamedTuple):
+    """A figure for each policy, with a line for each of the `most` services whose `column` gets highest."""
+
+    column: str
+    subject: str
+    y_title: str
+    caption: str
+    most: int
+
+
+_QUEUES = _ByService(
+    "queue_ms",
+    "Queues over time",
+    "Wait in the queue (ms)",
+    f"The mean wait of the served requests, in up to {_QUEUES_MAX} services where it gets longest.",
+    _QUEUES_MAX,
+)
+_BY_SERVICE = {
+    "load-by-service": _ByService(
+        "requests_per_second",
+        "Load by service",
+        "Requests per second",
+        f"The requests and calls that each service got, with retries, for up to {_LINES_MAX} with the highest peaks.",
+        _LINES_MAX,
+    ),
+    "replicas-by-service": _ByService(
+        "pods",
+        "Replicas by service",
+        "Pods",
+        f"The pods that have a node, for up to {_LINES_MAX} services with the highest peaks.",
+        _LINES_MAX,
+    ),
+}
 _OF_THE_WORST = ("latency_p95_ms", _VIOLATIONS)
+
+
+def _has_scaled(run: RunResult) -> bool:
+    """Whether the number of pods of any service has changed."""
+    return bool(np.ptp(run.requests["pods"].reshape(-1, len(run.services["service"])), axis=0).round(6).any())
 
 
 class ServiceFigures:
@@ -40,13 +82,14 @@ class ServiceFigures:
         if not self._experiment.services:
             return {}
         timelines = {name: partial(self._timeline, *each) for name, each in _TIMELINES.items()}
-        return {**timelines, "tradeoff": self._tradeoff, **self._builders_for_single_requests()}
+        by_service = {name: partial(self._by_service, each) for name, each in _BY_SERVICE.items()}
+        return {**timelines, **by_service, "tradeoff": self._tradeoff, **self._builders_for_single_requests()}
 
     def _builders_for_single_requests(self) -> dict[str, Callable[[FigureChoice], Iterator[Figure]]]:
         if self._experiment.engine != REQUESTS:
             return {}
         idle = partial(self._timeline, "idle_pods", "Idle pods", "The ready pods that got no request.")
-        return {"graph": self._graphs, "queues": self._queues, "idle-pods": idle}
+        return {"graph": self._graphs, "queues": partial(self._by_service, _QUEUES), "idle-pods": idle}
 
     def defaults(self) -> list[str]:
         has_requests = any(values_of(self._every, "requests"))
@@ -56,6 +99,9 @@ class ServiceFigures:
         ]
         names += ["idle-pods"] if any(each.balance.connections for each in traffic) else []
         names += ["graph", "queues"] if any(each.calls for each in traffic) else []
+        if len(self._experiment.services) > 1:
+            names += ["load-by-service"] if has_requests else []
+            names += ["replicas-by-service"] if any(map(_has_scaled, self._every)) else []
         return [*names, "cpu-requested"] if self._is_resized() else names
 
     def _is_resized(self) -> bool:
@@ -99,21 +145,19 @@ class ServiceFigures:
                 f"{choice.name}-{policy}", title, caption, draw_graph(self._experiment.presentation, title, runs)
             )
 
-    def _queues(self, choice: FigureChoice) -> Iterator[Figure]:
-        """For each policy, the services with the longest waits: it shows when the bottleneck moves."""
+    def _by_service(self, kind: _ByService, choice: FigureChoice) -> Iterator[Figure]:
         names = self._every[0].services["service"].tolist()
         size, x_axis = self._over_time.time_axis()
         rows = self._every[0].requests
         xs = (rows["time_s"] + rows["length_s"] / 2)[:: len(names)] / size
-        caption = f"The mean wait of the served requests, in up to {_QUEUES_MAX} services where it gets longest."
         for policy, runs in self._runs.items():
-            waits_ms = np.array([run.requests["queue_ms"].reshape(-1, len(names)) for run in runs])
-            peaks_ms = np.nan_to_num(waits_ms).max(axis=(0, 1))
-            longest = [at for at in np.argsort(-peaks_ms)[:_QUEUES_MAX].tolist() if peaks_ms[at]]
-            if lines := {names[at]: band_with_gaps(at, xs, list(waits_ms[:, :, at])) for at in sorted(longest)}:
-                named, axes = replace(choice, name=f"{choice.name}-{policy}"), (x_axis, "Wait in the queue (ms)")
-                title = f"Queues over time, with {policy}"
-                yield self._over_time.figure(named, title, caption, axes, lines, self._over_time.outages(size))
+            values = np.array([run.requests[kind.column].reshape(-1, len(names)) for run in runs])
+            peaks = np.nan_to_num(values).max(axis=(0, 1))
+            highest = [at for at in np.argsort(-peaks, kind="stable")[: kind.most].tolist() if peaks[at]]
+            if lines := {names[at]: band_with_gaps(at, xs, list(values[:, :, at])) for at in sorted(highest)}:
+                named, axes = replace(choice, name=f"{choice.name}-{policy}"), (x_axis, kind.y_title)
+                title = f"{kind.subject}, with {policy}"
+                yield self._over_time.figure(named, title, kind.caption, axes, lines, self._over_time.outages(size))
 
     def _tradeoff(self, choice: FigureChoice) -> Iterator[Figure]:
         cost = self._cost_metric()

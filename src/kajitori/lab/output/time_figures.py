@@ -10,6 +10,7 @@ import numpy as np
 from kajitori.api.objects.gpus import GPU, GPU_MILLI, WHOLE
 from kajitori.api.objects.pods import amounts
 from kajitori.lab.inputs.experiment import Experiment
+from kajitori.lab.inputs.nodes import Failure
 from kajitori.lab.inputs.presentation import DEMAND, TIME, FigureChoice, Range
 from kajitori.lab.output.axes import Axis, linear_axis, time_unit
 from kajitori.lab.output.charts import Line
@@ -17,6 +18,7 @@ from kajitori.lab.output.metrics import SAMPLES
 from kajitori.lab.output.plots import Figure, Plots, band
 from kajitori.lab.output.run_result import Floats, RunResult
 from kajitori.lab.output.tables import ByPolicy, has_changing_nodes, is_filling, resource_label, values_of
+from kajitori.sim.demand.requests.settings import Degradation
 
 TENANTS_MAX = 6
 _REQUESTS = "The requests of running pods, as a share of the capacity of all nodes."
@@ -106,7 +108,10 @@ class TimeFigures:
         highest: float = 0,
     ) -> Figure:
         highest = max(highest, 0 if "%" in axes[1] else 5, *(float(line.highs.max()) for line in lines.values()))
-        caption += " Nodes have failed during the gray periods." if outages else ""
+        if outages and self._experiment.failures:
+            caption += " Nodes have failed during the gray periods."
+        if outages and self._experiment.degradations:
+            caption += " Periods with degraded pods are gray."
         y_axis = linear_axis(axes[1], 0, highest)
         figure = self._plots.lines(choice, title, caption, (axes[0], y_axis), lines, shaded=outages)
         return figure._replace(is_flat=not any(line.highs.any() for line in lines.values()))
@@ -116,9 +121,10 @@ class TimeFigures:
         return size, linear_axis(f"Time ({unit})", 0, self._end_s / size, tight=True)
 
     def outages(self, size: int) -> list[Range]:
-        """Overlapping failures are one period."""
+        """The failures of nodes and the degradations of pods. Overlapping ones are one period."""
+        events: list[Failure | Degradation] = [*self._experiment.failures, *self._experiment.degradations]
         periods: list[Range] = []
-        for begin, end in sorted((each.at_s, min(each.until_s, self._end_s)) for each in self._experiment.failures):
+        for begin, end in sorted((each.at_s, min(each.until_s, self._end_s)) for each in events):
             if periods and begin <= periods[-1][1]:
                 periods[-1] = periods[-1][0], max(end, periods[-1][1])
             elif begin < self._end_s:
