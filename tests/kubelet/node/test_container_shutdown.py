@@ -121,3 +121,9 @@ async def test_the_note_keeps_the_containers_that_an_interrupted_stop_has_ended(
         node.task_ids.return_value = tasks
         await node.shut_down()
     assert (tmp_path / POWER_OFF).read_text() == "a b"
+
+
+async def test_a_deleted_data_directory_does_not_reappear(node, tmp_path):
+    node.config.root_dir = tmp_path / "deleted/kubelet"
+    node.add("db", 30, {"postgres": 4})
+    assert await node.shut_down() == 4 and not (tmp_path / "deleted").exists()

@@ -25,6 +25,8 @@ def note_power_off(config: KubeletConfig, container_ids: Iterable[str]) -> None:
 
     After the next boot, they count as having lost their sandbox, whatever their exit codes were.
     """
+    if not config.root_dir.is_dir():  # the data directory was deleted, and must not reappear
+        return
     # An interrupted stop may have ended some already. This copy is deleted with the runtime's state, after a stop.
     so_far = config.containerd.state / POWER_OFF
     try:
