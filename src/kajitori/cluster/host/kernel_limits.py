@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.cluster.reports import Finding
+from kajitori.kit.system.users import is_root
 from kajitori.kit.user_namespace import in_user_namespace
 from kajitori.kubelet.cgroups.files import is_unified
 
@@ -66,7 +67,7 @@ def _round_up(number: int) -> int:
 
 
 def _is_rootless() -> bool:
-    return os.geteuid() != 0 or in_user_namespace()
+    return not is_root() or in_user_namespace()
 
 
 def _limits_here(pods: int) -> list[Limit]:
