@@ -199,6 +199,7 @@ def test_a_webhook_of_the_manifests_is_never_called(check):
             server.accept()
 
 
+@pytest.mark.unsampled
 def test_the_users_cluster_is_copied_and_not_changed(check, cluster):
     def state():
         return [cluster.all(each) for each in ("deployments", "pods", "services", "secrets", "namespaces")]

@@ -1,6 +1,8 @@
 """Divides the cases of each sweep between `./run test` and `./run slow`."""
 
-from collections import Counter
+import hashlib
+import math
+from collections import defaultdict
 from collections.abc import Iterable
 
 import pytest
@@ -9,12 +11,17 @@ SAMPLED_EVERY = 8
 
 
 def mark_unsampled(items: Iterable[pytest.Item]) -> None:
-    """Marks all but a sample of the tests of each function, module or directory that has the marker `sweep`."""
-    seen = Counter[str]()
+    """Marks all but a sample of the cases of each function that has the marker `sweep`.
+
+    The sample is an eighth, and at least one case. A hash orders the cases, because a stride would follow the order of
+    the parameters, and an inserted case would change all that follow it.
+    """
+    functions: dict[str, list[pytest.Item]] = defaultdict(list)
     for item in items:
-        sweep = next((node.nodeid.partition("[")[0] for node, _ in item.iter_markers_with_node("sweep")), None)
-        is_fast = not item.get_closest_marker("slow") and not item.get_closest_marker("unsampled")
-        if sweep is not None and is_fast:
-            if seen[sweep] % SAMPLED_EVERY:
-                item.add_marker("unsampled")
-            seen[sweep] += 1
+        markers = {marker.name for marker in item.iter_markers()}
+        if "sweep" in markers and not markers & {"slow", "unsampled"}:
+            functions[item.nodeid.partition("[")[0]].append(item)
+    for cases in functions.values():
+        cases.sort(key=lambda case: hashlib.sha256(case.name.encode()).digest())
+        for case in cases[math.ceil(len(cases) / SAMPLED_EVERY) :]:
+            case.add_marker("unsampled")

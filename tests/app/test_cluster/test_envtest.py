@@ -151,6 +151,7 @@ def test_the_metrics_api_can_be_turned_off(flags, count):
     assert sum(name.endswith(".metrics.k8s.io") for name in names) == count
 
 
+@pytest.mark.unsampled
 def test_the_programs_of_a_version_serve_it_with_the_gates_of_their_flags(assets, tmp_path):
     environment = os.environ | {"XDG_CACHE_HOME": str(tmp_path)}
     folder = subprocess.check_output([KAJITORI, "envtest", "--kubernetes-version=1.34"], env=environment, text=True)

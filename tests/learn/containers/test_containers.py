@@ -174,6 +174,7 @@ async def test_a_reload_keeps_pods_addresses_and_claims():
         assert storage.volumes == {}
 
 
+@pytest.mark.unsampled
 async def test_a_database_needs_its_password_and_redis_keeps_values(learner):
     await learner.do("kubectl run bare --image=postgres:16; kubectl run redis --image=redis -- --maxmemory 2mb")
     await learner.do("kubectl run db --image=postgres:16 --env=POSTGRES_PASSWORD=a")
