@@ -5,21 +5,36 @@ import gc
 import pytest
 
 from kajitori.kit.interpreter import YOUNG_MAX
+from tests.support.core import deselect_left_out, mark_browser_and_core
 from tests.support.needed_programs import need_programs
 from tests.support.sweeps import mark_unsampled
+from tools.suite.durations import Recorder, is_recording
 
 # With Python's defaults, the collector takes a sixth of the CPU time: it scans all collected tests again and again.
 gc.set_threshold(YOUNG_MAX)
 
 
+def pytest_addoption(parser: pytest.Parser) -> None:
+    help_text = "deselect this module or test, except for the tests with the marker `core`"
+    parser.addoption("--leave-out", action="append", default=[], metavar="ID", help=help_text)
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if is_recording() and not hasattr(config, "workerinput"):  # the workers report to their controller
+        config.pluginmanager.register(Recorder())
+
+
 def pytest_collectstart(collector: pytest.Collector) -> None:
-    if collector.nodeid == "examples":  # users copy these tests, so they cannot have this project's markers
-        collector.add_marker("sweep")
+    # These start Helm or an operator for each test. Users copy them, so they cannot have this project's markers.
+    if collector.nodeid.startswith(("examples/chart/", "examples/operators/")):
+        collector.add_marker("unsampled")
 
 
 @pytest.hookimpl(tryfirst=True)  # before `-m` selects tests
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     mark_unsampled(items)
+    mark_browser_and_core(items)
+    deselect_left_out(config, items)
 
 
 def pytest_collection_finish() -> None:

@@ -15,11 +15,23 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  # Lint and all tests with real containers. `./run` installs Debian's packages, so it runs in a Debian container.
-  # Once a week, it tests the newest dependency versions instead, which are those that users get.
+  # Lint and all tests, with real containers. `./run` installs Debian's packages, so it runs in a Debian container.
+  # Once a week, it also tests the newest dependency versions, which are those that users get.
   all:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        command:
+          - test
+          - slow tests site other-systems minimal newest-python
+          - slow browser
+          - slow clusters
+          - slow machines
+          - newest
+        exclude:
+          - command: ${{ github.event_name != 'schedule' && 'newest' || '' }}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -36,7 +48,7 @@ jobs:
           --volume "$RUNNER_TEMP/bin/micromamba:/usr/local/bin/micromamba:ro"
           --volume /lib/modules:/lib/modules:ro --volume /tmp --volume /var/lib/kajitori
           --volume "$PWD:/kajitori" --workdir /kajitori debian:12
-          ${{ github.event_name == 'schedule' && './run newest' || '.ci/run' }}
+          ./run ${{ matrix.command }}
 
   # The fast tests, on every Python that `requires-python` allows.
   python:

@@ -194,6 +194,7 @@ def test_the_lesson_runs_the_notes_with_the_database_inside_and_then_outside(bro
         assert run(page, "docker exec $(docker ps -q) psql -U postgres -Atc 'SELECT text FROM notes'") == "outside\n"
 
 
+@pytest.mark.core
 @pytest.mark.parametrize(
     "commit", [*(pytest.param(each, marks=exhaustive) for each in ("37a138ee", "88fd1c5a")), "11ff1c43"]
 )

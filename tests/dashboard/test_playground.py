@@ -88,6 +88,7 @@ def link_to(site, content):
     return f"{site.url}#/?manifest={base64.urlsafe_b64encode(zlib.compress(content)).decode().rstrip('=')}"
 
 
+@pytest.mark.core
 def test_the_start_shows_progress_and_downloads_at_most_16_mb(started, site):
     _, faults, sent = started
     assert faults == []
@@ -125,6 +126,7 @@ def test_the_command_serves_the_exported_files_and_no_others(site):
     assert process.returncode == 0
 
 
+@pytest.mark.core
 def test_a_manifest_from_the_editor_runs_and_every_page_shows_it(page, terminal):
     press(page, "Editor", ".dock-bar")
     press(page, "New file", ".dock")

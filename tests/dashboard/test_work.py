@@ -176,6 +176,7 @@ def test_a_second_attempt_has_fresh_files_and_keeps_its_points_in_an_export_a_re
     panel.press("Clean up")
 
 
+@pytest.mark.core
 def test_the_saved_playground_and_the_export_of_3bfc2367_open_whole_within_a_timed_lesson(browser, site):
     saved = json.loads(lzma.decompress((SAVED / "3bfc2367.json.xz").read_bytes()))
     work = saved.pop("work")

@@ -112,6 +112,7 @@ def test_down_leaves_nothing_active_and_keeps_the_data(machine: Machine) -> None
     assert traces_on(machine, site.root) == NOTHING
 
 
+@pytest.mark.core
 def test_up_clears_what_an_older_or_crashed_cluster_has_left(machine: Machine) -> None:
     older, crashed = Site(machine, "older"), Site(machine, "crashed")
     older.create()

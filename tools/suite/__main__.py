@@ -8,31 +8,19 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from kajitori.kit.system.resources import cores
 from kajitori.kit.system.users import is_root
-from tools.suite.commands import (
-    BIN,
-    FAST,
-    SLOW,
-    build_images,
-    build_wheel,
-    check_minimal_installation,
-    check_wheel,
-    end_to_end_tests,
-    parallel_tests,
-    python,
-)
+from tools.suite.checks import OTHER_SYSTEMS, build_wheel, check_minimal_installation, check_wheel
+from tools.suite.commands import BIN, FAST, build_images, end_to_end_tests, parallel_tests, python
 from tools.suite.declared_programs import limit_to_declared
 from tools.suite.phases import Command, Phase, Report
+from tools.suite.slow import has_root, run_gate, run_slow
 
 _SERVING_TEST = "tests/e2e/test_notes.py::test_the_page_shows_a_row_and_every_replica_serves"
-_STOPPING_TEST = "tests/e2e/test_leftovers.py::test_down_leaves_nothing_active_and_keeps_the_data"
-_OTHER_SYSTEMS = Phase("mypy for macOS and Windows", [python("tools.lint.platforms")])
 
 
 def run_lint(report: Report) -> None:
     _lint_for_linux(report)
-    report.run([_OTHER_SYSTEMS])
+    report.run([OTHER_SYSTEMS])
 
 
 def _lint_for_linux(report: Report) -> None:
@@ -75,24 +63,6 @@ def run_test(report: Report, packages: str) -> None:
     report.left_out.append("the slow tests, most end-to-end tests, the site and mypy for other systems: `./run slow`")
 
 
-def run_slow(report: Report) -> None:
-    """End-to-end tests wait much of the time, so all phases run at once."""
-    clusters, machines = _prepare_end_to_end(report, workers=cores() // 2)
-    newest = os.environ["PYTHONS"].split()[-1]
-    with tempfile.TemporaryDirectory() as wheels:
-        report.run([build_wheel(Path(wheels))])
-        installed = [check_minimal_installation(Path(wheels), with_node=bool(clusters))]
-        if report.has_program("micromamba", f"Python {newest}"):
-            cluster_test = _STOPPING_TEST if clusters else ""
-            installed.append(check_wheel(Path(wheels), newest, cluster_test, "tests/kit", "tests/cluster/supervisor"))
-        report.run(
-            [Phase("slow tests", [parallel_tests(SLOW)])],
-            [Phase("documentation site", [python("tools.site")]), _OTHER_SYSTEMS],
-            [*clusters, *installed],  # of the long phases, that on clusters ends first
-            machines,
-        )
-
-
 def run_unit(report: Report, *arguments: str) -> None:
     """The tests of a path run in one process, which starts sooner."""
     has_path = any(Path(each.partition("::")[0]).exists() for each in arguments)
@@ -101,8 +71,8 @@ def run_unit(report: Report, *arguments: str) -> None:
 
 def run_e2e(report: Report, *arguments: str) -> None:
     if not arguments:
-        report.run(*_prepare_end_to_end(report, workers=cores()))
-    elif _has_root(report):
+        run_slow(report, "clusters", "machines")
+    elif has_root(report):
         report.run([Phase("end-to-end", [end_to_end_tests("e2e", *arguments)])])
 
 
@@ -121,14 +91,14 @@ def run_exhaustive(report: Report) -> None:
         [Phase("kubectl comparisons", [python("tools.compare", "kubectl")])],
         [Phase("cases of why", [catalogue], os.environ | {"KAJITORI_CATALOGUE": "all"})],
     )
-    if _has_root(report):
+    if has_root(report):
         report.run([build_images("examples/notes")])  # the isolated machines cannot reach a package mirror
         machines = python("pytest", "tests/e2e/machines", "--timeout=2400")
         report.run([Phase("several machines", [machines], os.environ | {"KAJITORI_ALL_MACHINES": "1"})])
 
 
 def run_pythons(report: Report, *arguments: str) -> None:
-    cluster_test = _SERVING_TEST if _has_root(report) else ""
+    cluster_test = _SERVING_TEST if has_root(report) else ""
     with tempfile.TemporaryDirectory() as wheels:
         report.run([build_wheel(Path(wheels))])
         versions = ("system", *os.environ["PYTHONS"].split())
@@ -138,7 +108,7 @@ def run_pythons(report: Report, *arguments: str) -> None:
 def run_minimal(report: Report) -> None:
     with tempfile.TemporaryDirectory() as wheels:
         report.run([build_wheel(Path(wheels))])
-        report.run([check_minimal_installation(Path(wheels), with_node=_has_root(report))])
+        report.run([check_minimal_installation(Path(wheels), with_node=has_root(report))])
 
 
 def _compile_modules() -> None:
@@ -151,25 +121,11 @@ def _compile_modules() -> None:
         subprocess.run(python("pytest", "--collect-only"), capture_output=True, check=False)
 
 
-def _has_root(report: Report) -> bool:
-    if not is_root():
-        report.left_out.append("the end-to-end tests, because they need root")
-    return is_root()
-
-
-def _prepare_end_to_end(report: Report, workers: int) -> tuple[list[Phase], list[Phase]]:
-    """Build the images. Returns the phases on named clusters, and those on isolated machines."""
-    if not _has_root(report):
-        return [], []
-    report.run([build_images("examples")])
-    clusters = Phase("end-to-end, clusters", [end_to_end_tests("e2e and not machines", workers=workers)])
-    return [clusters], [Phase("end-to-end, machines", [end_to_end_tests("machines")])]
-
-
 COMMANDS: dict[str, Callable[..., None]] = {
     "lint": run_lint,
     "test": run_test,
     "slow": run_slow,
+    "gate": run_gate,
     "unit": run_unit,
     "e2e": run_e2e,
     "exhaustive": run_exhaustive,

@@ -11,6 +11,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import IO
 
+from tools.suite.durations import is_recording, record_durations
+
 Command = Sequence[str | Path]
 
 
@@ -21,6 +23,8 @@ class Phase:
     name: str
     commands: Sequence[Command]
     environment: Mapping[str, str] | None = None
+    duration_id: str = ""
+    """Its entry in the table of durations, if it has one."""
 
 
 class Report:
@@ -62,6 +66,8 @@ class Report:
         codes = (subprocess.call(each, env=phase.environment, stdout=output, stderr=output) for each in phase.commands)
         if has_failed := any(codes):
             self.has_failed = True
+        elif phase.duration_id and is_recording():
+            record_durations({phase.duration_id: time.monotonic() - began_s})
         self._rows.append(_format_row(phase.name, began_s, has_failed=has_failed))
 
     def has_program(self, program: str, needed_for: str) -> bool:

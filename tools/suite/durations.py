@@ -1,0 +1,55 @@
+"""The table of test durations, which a test run updates if KAJITORI_DURATIONS is set."""
+
+import json
+import os
+from collections import defaultdict
+from collections.abc import Mapping
+from pathlib import Path
+
+import pytest
+
+TABLE = Path(__file__).with_name("durations.json")
+_SHORTEST_S = 0.1
+"""Most tests take less. They would make the table ten times as long, and change no sum that matters."""
+
+
+def is_recording() -> bool:
+    return bool(os.environ.get("KAJITORI_DURATIONS"))
+
+
+def read_durations(table: Path = TABLE) -> dict[str, float]:
+    """Seconds by test ID, including the set-up of fixtures."""
+    files: dict[str, dict[str, float]] = json.loads(table.read_bytes())
+    return {f"{file}::{name}": seconds for file, tests in files.items() for name, seconds in tests.items()}
+
+
+def record_durations(measured: Mapping[str, float], table: Path = TABLE) -> None:
+    """Replace the entries of these tests, and drop those of deleted files. Several processes may do so at once."""
+    import fcntl  # Windows lacks it
+
+    with table.open("r+") as locked:
+        fcntl.flock(locked, fcntl.LOCK_EX)
+        files: dict[str, dict[str, float]] = {}
+        for test, seconds in (read_durations(table) | dict(measured)).items():
+            file, _, name = test.partition("::")
+            if seconds >= _SHORTEST_S and Path(file).exists():
+                files.setdefault(file, {})[name] = round(seconds, 1)
+        table.write_text(json.dumps(files, indent=0, sort_keys=True) + "\n")
+
+
+class Recorder:
+    """A plugin of pytest that records the tests that pass."""
+
+    def __init__(self, table: Path = TABLE) -> None:
+        self._table = table
+        self._seconds: dict[str, float] = defaultdict(float)
+        self._not_passed: set[str] = set()
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        self._seconds[report.nodeid] += report.duration
+        if not report.passed:
+            self._not_passed.add(report.nodeid)
+
+    def pytest_sessionfinish(self) -> None:
+        passed = {test: seconds for test, seconds in self._seconds.items() if test not in self._not_passed}
+        record_durations(passed, self._table)
