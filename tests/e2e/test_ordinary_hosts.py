@@ -7,8 +7,6 @@ import itertools
 import json
 import os
 import shutil
-import subprocess
-import sys
 import sysconfig
 from collections.abc import Iterator
 from functools import partial
@@ -17,6 +15,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.cluster.one_node import IMAGE, busybox_archive
+from tests.support.wheel import build_wheel
 from tools.harness.cluster import ROOT, TIMEOUT, eventually
 from tools.harness.machines import laboratory
 from tools.harness.ordinary_user import HOME, OrdinaryUser
@@ -34,18 +33,6 @@ HOSTS = [
 RESPONSES = {"127.0.0.53": "127.0.0.77", "127.0.0.54": "127.0.0.88"}
 """The machine's resolvers, each with the address that it gives for every name."""
 DOWN = "127.0.0.55"
-
-
-def build_wheel(directory: Path) -> Path:
-    """From a copy, because the build writes into its source tree."""
-    directory.mkdir()
-    for name in ("src", "build_backend"):
-        shutil.copytree(ROOT / name, directory / name, ignore=shutil.ignore_patterns("__pycache__", "*.egg-info"))
-    for name in ("pyproject.toml", "MANIFEST.in", "README.md"):
-        shutil.copy(ROOT / name, directory)
-    build = ("uv", "build", "-q", "--wheel", "--no-build-isolation", f"--python={sys.executable}")
-    subprocess.run((sys.executable, "-m", *build), cwd=directory, check=True)
-    return next(directory.glob("dist/*.whl"))
 
 
 def install_wheel(user: OrdinaryUser, wheel: Path) -> None:

@@ -12,7 +12,7 @@ from tests.support.cluster.leftovers import NOTHING, traces_on
 from tests.support.cluster.one_node import busybox_archive
 from tools.harness.cluster import LIMIT_S, NOTES, ROOT
 from tools.harness.machines import laboratory
-from tools.harness.readme import shell_blocks
+from tools.harness.readme import OPEN_DASHBOARD, shell_blocks
 
 pytestmark = [pytest.mark.e2e, pytest.mark.machines, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 
@@ -27,7 +27,7 @@ def test_the_demo_the_tests_and_the_quick_start_work_one_after_another(tmp_path:
         'pipx install ".[node]"': f". {shlex.quote(sys.prefix)}/bin/activate",
         "./run demo": "url=$(./run demo | tail -n 1); curl -fsS --resolve notes.localhost:80:127.0.0.1 $url",
         "./run test": f"./run e2e -p no:cacheprovider --basetemp {tmp_path}/tests {FIRST_TEST}",
-        "kajitori dashboard": "coproc kajitori dashboard; head -n 1 <&${COPROC[0]}; kill $COPROC_PID",
+        "kajitori dashboard": OPEN_DASHBOARD,
     }
     commands = [*trial, *install, *quick_start]
     assert set(instead) <= set(commands)

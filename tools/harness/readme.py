@@ -5,6 +5,8 @@ from pathlib import Path
 
 URL = "https://git.example.com/kajitori.git"
 """The installation page's placeholder for this repository."""
+OPEN_DASHBOARD = "coproc kajitori dashboard; head -n 1 <&${COPROC[0]}; kill $COPROC_PID"
+"""In bash, prints the first line of a command that would run until Ctrl-C."""
 
 
 def shell_blocks(page: Path) -> list[list[str]]:
