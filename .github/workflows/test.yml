@@ -36,6 +36,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          fetch-depth: 0 # a test runs the last release
       - run: sudo modprobe br_netfilter
       # It installs Helm, actionlint and the newest Python, which Debian lacks.
       - uses: mamba-org/setup-micromamba@v2

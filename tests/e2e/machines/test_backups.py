@@ -16,13 +16,11 @@ from tools.benchmarks.against import export_source
 from tools.harness.cluster import ROOT, eventually
 from tools.harness.machines import laboratory
 
-pytestmark = [
-    pytest.mark.e2e,
-    pytest.mark.machines,
-    pytest.mark.skipif(not os.environ.get("KAJITORI_ALL_MACHINES"), reason="run by ./run exhaustive"),
-]
+pytestmark = [pytest.mark.e2e, pytest.mark.machines]
+exhaustive = pytest.mark.skipif(not os.environ.get("KAJITORI_ALL_MACHINES"), reason="run by ./run exhaustive")
 
-RELEASES = ("6c8240e", "1cbc00f9", "d4ccf4ad", "37a138ee", "88fd1c5a", "11ff1c43", "3bfc2367")
+OLDER_RELEASES = ("6c8240e", "1cbc00f9", "d4ccf4ad", "37a138ee", "88fd1c5a", "11ff1c43", "3bfc2367")
+LAST_RELEASE = pytest.param("822339fb", marks=pytest.mark.core)
 LISTING = "find . -exec stat -c '%n %u %g %a' {} + | LC_ALL=C sort; cat own/* | sha256sum"
 
 
@@ -40,6 +38,7 @@ def follow_the_guide(owner: Owner) -> None:
     assert re.search(".*".join(map(re.escape, shown.split("..."))), owner.sh(commands))
 
 
+@exhaustive
 def test_another_disk_that_is_full_or_missing(owner: Owner) -> None:
     mount, fill = "mount -o loop /mnt/disk.img /mnt/ssd", "cat /dev/zero > /mnt/ssd/filler || true"
     owner.sh(f"mkdir /mnt/ssd; truncate -s 96M /mnt/disk.img; mkfs.ext4 -q /mnt/disk.img; {mount}")
@@ -88,6 +87,7 @@ def test_another_disk_that_is_full_or_missing(owner: Owner) -> None:
     assert list(map(owner.last_row, ("app", "sized", "copy"))) == ["unsaved", "limited", "limited"]
 
 
+@exhaustive
 def test_rejecting_admission_and_a_copied_directory(owner: Owner) -> None:
     owner.start()
     version = "admissionregistration.k8s.io/v1"
@@ -114,7 +114,7 @@ def test_rejecting_admission_and_a_copied_directory(owner: Owner) -> None:
     assert owner.sh("tail -n 1 /var/lib/kajitori/volumes.old/pvc-*/rows") == "frozen\n"
 
 
-@pytest.mark.parametrize("commit", RELEASES)
+@pytest.mark.parametrize("commit", [*(pytest.param(each, marks=exhaustive) for each in OLDER_RELEASES), LAST_RELEASE])
 def test_the_volumes_and_the_backup_of_a_release_open_whole(owner: Owner, commit: str) -> None:
     with export_source(commit) as source:
         release = partial(Release(source, "", str(source)).run, owner.machine)
@@ -147,6 +147,7 @@ def test_the_volumes_and_the_backup_of_a_release_open_whole(owner: Owner, commit
         assert_whole()
 
 
+@exhaustive
 def test_a_cluster_that_the_previous_release_has_copied_is_reported_and_can_roll_back(owner: Owner) -> None:
     with export_source("3bfc2367") as source:
         release = partial(Release(source, "", str(source)).run, owner.machine)
