@@ -168,6 +168,13 @@ def test_the_core_stays_when_all_else_is_left_out():
     options = [f"--leave-out={each.name}" for each in candidates]
     core = collect("-m", "e2e or browser", *options, "tests/e2e", "tests/dashboard")
     assert set(core).isdisjoint(budgeted)
-    for expected in ("test_notes.py", "test_pods.py", "running_pod[conda]", "test_the_start_shows", "release_saved"):
+    for expected in (
+        "test_notes.py",
+        "test_pods.py",
+        "running_pod[conda]",
+        "[822339fb]",
+        "test_the_start_shows",
+        "release_saved",
+    ):
         assert any(expected in test for test in core)
     assert any("test_self_healing.py" in test for test in budgeted), "its fixture `cluster` is not the shared one"

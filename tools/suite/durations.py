@@ -2,7 +2,6 @@
 
 import json
 import os
-from collections import defaultdict
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -38,18 +37,18 @@ def record_durations(measured: Mapping[str, float], table: Path = TABLE) -> None
 
 
 class Recorder:
-    """A plugin of pytest that records the tests that pass."""
+    """A plugin of pytest that records the tests that do not fail."""
 
-    def __init__(self, table: Path = TABLE) -> None:
-        self._table = table
-        self._seconds: dict[str, float] = defaultdict(float)
-        self._not_passed: set[str] = set()
+    def __init__(self) -> None:
+        self._seconds: dict[str, float] = {}
+        self._failed: set[str] = set()
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        self._seconds[report.nodeid] += report.duration
-        if not report.passed:
-            self._not_passed.add(report.nodeid)
+        # However short these are, they need an entry, or the gate would take them for new ones.
+        initial_s = _SHORTEST_S if "e2e" in report.keywords or "browser" in report.keywords else 0.0
+        self._seconds[report.nodeid] = self._seconds.get(report.nodeid, initial_s) + report.duration
+        if report.failed:
+            self._failed.add(report.nodeid)
 
     def pytest_sessionfinish(self) -> None:
-        passed = {test: seconds for test, seconds in self._seconds.items() if test not in self._not_passed}
-        record_durations(passed, self._table)
+        record_durations({test: seconds for test, seconds in self._seconds.items() if test not in self._failed})
