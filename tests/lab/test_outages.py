@@ -85,22 +85,23 @@ class Watching(lab.Autoscaler):
 
 
 def generated(rng):
-    """A small experiment in which much goes wrong."""
-    web = {"requests": rng.choice([3, 12]), "replicas": rng.choice([0, 1, 2, 2]), "slo": rng.choice(["200ms", "1h"])}
-    web |= {"timeout": rng.choice(["1s", "1h"]), "cpuPerRequest": rng.choice(["5ms", "300ms"])}
-    events = [{"at": f"{rng.randrange(25)}s", "fail": "node-1", "for": rng.choice(["7s", "forever"])}]
-    common = {"nodes": [{"count": 2, "cpu": 2}], "events": rng.choice([[], events, events])}
-    if rng.random() < 0.3:
+    """A small experiment in which a few things go wrong. More would hide each other."""
+
+    def rarely(unusual, usual):
+        return unusual if rng.random() < 0.25 else usual
+
+    web = {"requests": 10, "replicas": rarely(rng.randrange(2), 2), "slo": rarely("1h", "200ms")}
+    web |= {"timeout": rarely("1s", "1h"), "cpuPerRequest": rarely("300ms", "5ms")}
+    events = [{"at": f"{rng.randrange(25)}s", "fail": "node-1", "for": rarely("7s", "forever")}]
+    common = {"nodes": [{"count": 2, "cpu": 2}], "events": rarely([], events)}
+    if rarely(True, False):
         return graph("31s", web=web | {"cpuUsage": rng.choice([0, 1])}) | common | {"engine": "formulas"}
-    call = {"service": "db", "timeout": rng.choice(["50ms", None]), "retries": rng.randrange(3)}
-    web["operations"] = {
-        "a": {"calls": [call | {"optional": rng.random() < 0.3}]},
-        "b": {"wait": rng.choice(["0s", "1m"])},
-    }
-    web["client"] = {"timeout": rng.choice(["2s", None]), "retries": rng.randrange(2)}
-    db = {"replicas": 2, "queueLimit": rng.choice([0, None]), "errorRate": rng.choice([0, 0.5, 1])}
+    call = {"service": "db", "timeout": rarely("50ms", None), "retries": rarely(2, 0), "optional": rarely(True, False)}
+    web["operations"] = {"a": {"calls": [call]}, "b": {"wait": rarely("1m", "0s")}}
+    web["client"] = {"timeout": rarely("2s", None), "retries": rarely(1, 0)}
+    db = {"replicas": 2, "queueLimit": rarely(0, None), "errorRate": rarely(rng.choice([0.5, 1]), 0)}
     db["balance"] = {"use": rng.choice(["random", "ewma", "circuitbreaker", "ejection"])}
-    db["balance"]["per"] = rng.choice(["request", "connection"])
+    db["balance"]["per"] = rarely("connection", "request")
     return graph("31s", web=web, db=db) | common
 
 
