@@ -2,6 +2,7 @@
 
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Callable, Iterator
+from heapq import heappop, heappush
 from typing import Any, Final, Generic, TypeVar
 
 from kajitori.lab.jobs import Job
@@ -84,17 +85,21 @@ class Waiting:
         Jobs may leave meanwhile.
         """
         cpu_limit = max(cpu_milli, 0)
-        # This merges the shapes' sorted lists: each entry that is visited inserts the next one of its shape.
+        # A heap that merges the shapes' sorted lists. It has the next entry of each shape that is still admitted.
         to_visit = [entry for entry in self.by_shape.firsts if entry[CPU_MILLI] <= cpu_limit]
-        for entry in to_visit:
-            shape = entry[SHAPE]
-            if not admits(shape):
+        while to_visit:
+            entry = heappop(to_visit)
+            if not admits(entry[SHAPE]):
                 continue
             is_still_waiting = self.entries.get(entry[JOB]) is entry
             if is_still_waiting:
                 yield entry
-            same_shape = self.by_shape.of.get(shape, [])
-            is_first = same_shape and same_shape[0] is entry
-            next_index = 1 if is_first else bisect_right(same_shape, entry)
-            if next_index < len(same_shape):
-                insort(to_visit, same_shape[next_index])
+            if following := self._find_next_of_shape(entry):
+                heappush(to_visit, following)
+
+    def _find_next_of_shape(self, entry: Entry) -> Entry | None:
+        """The first waiting entry of the same shape after this one, which itself may have left."""
+        same_shape = self.by_shape.of.get(entry[SHAPE], [])
+        is_first = same_shape and same_shape[0] is entry
+        index = 1 if is_first else bisect_right(same_shape, entry)
+        return same_shape[index] if index < len(same_shape) else None

@@ -136,7 +136,8 @@ class Processor(Generic[Job]):
         self._speed = speed
         alarm_s = self._period_end_s
         if speed > 0.0:
-            left_s = self.jobs[0][0] - self._progress_s
+            done_at_s, _ = self.jobs[0]
+            left_s = done_at_s - self._progress_s
             if left_s * self.runnable > self._quota_left_s:
                 left_s = self._quota_left_s / self.runnable
             stop_s = self._accounted_s + left_s / speed
@@ -176,7 +177,8 @@ class Processor(Generic[Job]):
             return
         self._alarm_s = math.inf
         self.account()
-        if self.jobs and self.jobs[0][0] - self._progress_s < _TINY_S:
+        done_at_s, _ = self.jobs[0] if self.jobs else (math.inf, None)
+        if done_at_s - self._progress_s < _TINY_S:
             _, job = self.jobs.pop(0)
             self._claim_cores()
             self._on_done(job)
