@@ -16,6 +16,7 @@ from pathlib import Path
 from tools.harness.builds import BuildError
 from tools.vm import demo, disks, rootless
 from tools.vm.architectures import AMD64, ARM64
+from tools.vm.comparison import Comparison
 from tools.vm.disks import VmError
 from tools.vm.guest import Guest, has_kvm
 from tools.vm.images import write_images
@@ -36,6 +37,9 @@ def _options() -> argparse.Namespace:
     )
     parser.add_argument("--no-service", action="store_true", help="power off a detached cluster, not a service")
     parser.add_argument("--rootless", action="store_true", help="instead, run the quick start as an ordinary user")
+    parser.add_argument(
+        "--kubelet", type=Path, metavar="FILE", help="instead, compare the node with this kubelet binary of upstream"
+    )
     parser.add_argument("--laptop", action="store_true", help="instead, run laptop/provision.sh on a plain Debian 13")
     parser.add_argument("--arm64", action="store_true", help="instead, run the demo in an emulated arm64 guest")
     parser.add_argument("--keep", action="store_true", help="keep the guest running after a failure, until Ctrl-C")
@@ -44,6 +48,10 @@ def _options() -> argparse.Namespace:
     for alone in ("arm64", "laptop"):
         if chosen > {alone}:
             parser.error(f"--{alone} can be combined only with --keep")
+    if options.kubelet and chosen - {"kubelet", "containerd_2", "cgroup_driver"}:
+        parser.error("--kubelet can be combined only with --containerd-2, --cgroup-driver and --keep")
+    if options.kubelet and not options.kubelet.is_file():
+        parser.error(f"--kubelet: {options.kubelet} is not a file")
     if options.arm64 and not all(map(shutil.which, ("qemu-system-aarch64", "qemu-aarch64-static"))):
         parser.error("--arm64 needs two more packages: ./run packages qemu-system-arm qemu-user-static")
     return options
@@ -75,13 +83,19 @@ def _prepare_source_guest(options: argparse.Namespace, directory: Path) -> tuple
     files = {"notes": demo.NOTES, "layers": demo.package_layers(architecture)} if options.arm64 else {}
     print(f"copying the source into the guest ({'KVM' if has_kvm(architecture) else 'software emulation'})", flush=True)
     source = directory / "source.img"
-    disks.source_disk(base, source, files or _suite_files(base, directory), architecture)
+    files = files or _suite_files(base, directory)
+    disks.source_disk(base, source, files | ({"kubelet": options.kubelet} if options.kubelet else {}), architecture)
     units = [f"{name}.service" for name in ("docker", "firewalld") if getattr(options, name)]
     guest = Guest(base, directory, source, units, architecture)
     if options.arm64:
         return guest, demo.checks(guest, architecture)
     if options.rootless:
         return guest, rootless.checks(guest)
+    if options.kubelet:
+        comparison = Comparison(
+            guest, directory, containerd_2=options.containerd_2, cgroup_driver=options.cgroup_driver
+        )
+        return guest, comparison.checks()
     suite = Suite(
         guest, containerd_2=options.containerd_2, cgroup_driver=options.cgroup_driver, service=not options.no_service
     )

@@ -5,7 +5,7 @@ import json
 import tarfile
 from pathlib import Path
 
-from kajitori.kubelet.runtime.pause_image import one_file_archive
+from kajitori.kubelet.runtime.pause_image import one_file_archive, pause_archive
 
 IMAGE = "docker.io/kajitori/busybox:1"
 REGISTRY_IMAGE = "localhost:5000/busybox:1.json"
@@ -20,6 +20,7 @@ def write_images(busybox: Path, directory: Path) -> None:
     manifest = json.loads(files["index.json"])["manifests"][0]
     written = {
         "busybox.tar": archive,
+        "pause.tar": pause_archive("amd64"),
         "httpd.conf": f".json:{manifest['mediaType']}\n".encode(),
         "v2/busybox/manifests/1.json": blobs[manifest["digest"]],
         f"v2/busybox/manifests/{manifest['digest']}": blobs[manifest["digest"]],

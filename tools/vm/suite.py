@@ -13,7 +13,7 @@ from tools.vm.disks import VmError
 from tools.vm.guest import Guest
 from tools.vm.images import IMAGE, REGISTRY_IMAGE
 
-_INSTALL_CONTAINERD_2 = "ln -sf /mnt/source/containerd-2/* /opt/kajitori/bin"
+INSTALL_CONTAINERD_2 = "ln -sf /mnt/source/containerd-2/* /opt/kajitori/bin"
 """This directory is first in the PATH of Kajitori, but not in that of Docker, which keeps Debian's containerd."""
 _ARCHIVE = "/mnt/source/images/busybox.tar"
 _REGISTRY = "registry.example.com:5000"
@@ -85,7 +85,7 @@ class Suite:
         self._guest.boot()
         _expect(self._run("stat -fc %T /sys/fs/cgroup; cat /sys/module/apparmor/parameters/enabled"), "cgroup2fs\nY")
         if self._containerd_2:
-            self._run(_INSTALL_CONTAINERD_2)
+            self._run(INSTALL_CONTAINERD_2)
         self._before = self._run(_HOST_STATE)
 
     def _no_services(self) -> None:
@@ -219,7 +219,7 @@ class Suite:
         self._run("grep -z '^https_proxy=' /proc/$(systemctl show -P MainPID kajitori)/environ")
 
     def _power_off(self) -> None:
-        self._run(_INSTALL_CONTAINERD_2)
+        self._run(INSTALL_CONTAINERD_2)
         began_s = time.monotonic()
         self._guest.power_off()
         took_s = time.monotonic() - began_s
