@@ -253,9 +253,11 @@ class Comparison:
     def _evict(self, node: str) -> Facts:
         script = f"cd {self._nodes.pods_cgroup(node)}; cat memory.max memory.current; grep -w inactive_file memory.stat"
         limit, used, _, reclaimable = self._guest.run(script).split()
-        # It leaves half of the eviction threshold, and holds the memory while it waits for a reader.
-        size = int(limit) - int(used) + int(reclaimable) - 50 * MIB
-        greedy = _container(f"/busybox dd if=/dev/zero bs={size} count=1 | /busybox sleep 86400")
+        free = int(limit) - int(used) + int(reclaimable)
+        # Upstream ranks pods by statistics that can be 15 s old, and would evict a bystander after a sudden growth. So
+        # the pod first stays 50 MiB above the threshold, and then goes 50 MiB below it.
+        hold = "/busybox dd if=/dev/zero bs={} count=1 | /busybox sleep 86400"
+        greedy = _container(f"{hold.format(free - 150 * MIB)} & /busybox sleep 30; {hold.format(100 * MIB)}")
         self._nodes.create_pod("greedy", node, _job(greedy))
         pod = self._nodes.wait_for_pod("greedy", node, _has_ended, "to be evicted")
         until(lambda: not condition_is(self._nodes.node(node), "MemoryPressure"), f"the pressure on {node} to end")
