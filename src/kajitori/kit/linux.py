@@ -5,6 +5,7 @@ All functions raise OSError, like those of `os`.
 
 import asyncio
 import ctypes
+import errno
 import os
 
 from kajitori.kit.system.libc import libc
@@ -27,7 +28,13 @@ def _syscall(*numbers: int) -> int:
 
 def pidfd_open(pid: int) -> int:
     """A descriptor that becomes readable when the process exits (pidfd_open(2))."""
-    return _syscall(_PIDFD_OPEN, pid, 0)
+    try:
+        return _syscall(_PIDFD_OPEN, pid, 0)
+    except OSError as error:
+        # Many kernels respond so for a process that is gone while its session or process group still has members.
+        if error.errno == errno.EINVAL and pid > 0:
+            raise ProcessLookupError(errno.ESRCH, os.strerror(errno.ESRCH)) from None
+        raise
 
 
 def pidfd_send_signal(descriptor: int, signal: int) -> None:
