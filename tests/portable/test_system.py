@@ -31,11 +31,11 @@ def test_a_locked_file_can_be_read_and_deleted(tmp_path):
     lock(holder)
     os.write(holder, b"pid 7")
     with pytest.raises(BlockingIOError):
-        lock(other)
+        lock(other, wait=False)
     assert os.read(other, 4096) == b"pid 7"
     (tmp_path / "lock").unlink()
     os.close(holder)
-    lock(other)
+    lock(other, wait=False)
     os.close(other)
 
 

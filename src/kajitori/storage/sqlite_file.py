@@ -53,7 +53,7 @@ class FileLock:
         self._path = path.with_name(path.name + ".lock")
         self._file = _open_lock(self._path)
         try:
-            lock(self._file.fileno())
+            lock(self._file.fileno(), wait=False)
         except OSError:
             holder = self._file.read().strip() or "unknown"
             self._file.close()
