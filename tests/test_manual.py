@@ -42,6 +42,7 @@ def test_page_shows_its_example_file_verbatim(page, file, shown):
 def test_the_output_of_a_guide_may_differ_only_in_what_varies():
     shown = "...\nweb-6584bdd9cd-xgfm6   1/1   Running   3s\n"
     assert matches_output(shown, "NAME\nweb-76f464fd7c-f2smg 1/1 Running 2m5s\n")
+    assert matches_output("node-2 ready\n", "waiting for node-2 to become Ready (10 s)\nnode-2 ready\n")
     for old, new in (("1/1", "0/1"), ("web", "shop"), ("Running", "Pending"), ("3s", "3s\nerror: failed")):
         assert not matches_output(shown, shown.replace(old, new))
 

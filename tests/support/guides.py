@@ -10,6 +10,8 @@ from pathlib import Path
 
 GUIDES = {page.stem: page for page in sorted((Path(__file__).parents[2] / "docs/guides").glob("*.md"))}
 _BLOCK = re.compile(r"(?: as `([\w.-]+)`:\n\n)?^```(\w+)\n(.*?)^```\n(?:\n```text\n(.*?)^```\n)?", re.M | re.S)
+_PROGRESS = re.compile(r"^waiting for .*(?: \(\d+ s\)|; Ctrl-C skips this)\n", re.M)
+"""A command prints these only on a slow machine."""
 _VARYING = {
     "time": r"\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d:\d\d(?:\.\d+)?Z?)?",
     "duration": r"\b(?:\d+m)?\d+(?:\.\d+)? ?(?:s|m)\b",
@@ -43,13 +45,14 @@ def read_first_example(text: str) -> list[Step]:
 
 
 def _mask(text: str) -> str:
+    text = _PROGRESS.sub("", text)
     for name, pattern in _VARYING.items():
         text = re.sub(pattern, f"<{name}>", text)
     return "".join(" ".join(line.split()) + "\n" for line in text.splitlines() if line.strip())
 
 
 def matches_output(shown: str, printed: str) -> bool:
-    """Ignores spacing and the values that vary between runs. `...` is any text in a line, or alone, any lines."""
+    """Ignores spacing, progress and the values that vary. `...` is any text in a line, or alone, any lines."""
     lines = (
         r"(?:.*\n)*" if line == "...\n" else ".*".join(map(re.escape, line.split("...")))
         for line in _mask(shown).splitlines(keepends=True)
