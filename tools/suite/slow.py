@@ -23,8 +23,8 @@ from tools.suite.durations import read_durations
 from tools.suite.phases import Phase, Report
 
 PARTS = ("tests", "browser", "clusters", "machines", *CHECKS)
-BUDGET_S = 480.0
-"""The sum of the chosen durations. With the core, it makes `.ci/run` take under 40 minutes on two cores."""
+BUDGET_S = 400.0
+"""The sum of the chosen durations. The core leaves little more if `.ci/run` is to take 40 minutes on two cores."""
 
 
 def run_slow(report: Report, *parts: str) -> None:
