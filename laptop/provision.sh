@@ -81,7 +81,7 @@ kajitori() {
 install_git() {
     say "installing git"
     apt-get update -q || die "apt-get update failed: check the network"
-    DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-remove --no-install-recommends git ca-certificates
+    DEBIAN_FRONTEND=noninteractive apt-get install -q -y -o DPkg::Lock::Timeout=300 --no-remove --no-install-recommends git ca-certificates
 }
 
 read_source() {

@@ -72,7 +72,7 @@ system_packages() {
         chmod +x "$policy"
     fi
     # shellcheck disable=SC2086 # a list of words
-    DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-remove --no-install-recommends $missing >&2 ||
+    DEBIAN_FRONTEND=noninteractive apt-get install -q -y -o DPkg::Lock::Timeout=300 --no-remove --no-install-recommends $missing >&2 ||
         die "apt-get could not install these packages without removing others (see its message above): $missing"
     trap - EXIT INT TERM
     finish_installation
