@@ -20,6 +20,8 @@ CALLS_MAX = 256
 """Calls at the same time. Further ones wait here, where the wait does not count towards the timeout of a call."""
 KEEPALIVE_S = 6.0
 """etcd rejects clients that ping more often than every 5 s, unless configured otherwise."""
+CONNECT_TIMEOUT_S = 20.0
+"""How long a connection may take to open, as in upstream."""
 _OPTIONS = (
     NO_PROXY,
     ("grpc.max_receive_message_length", -1),
@@ -28,7 +30,6 @@ _OPTIONS = (
     ("grpc.http2.max_pings_without_data", 0),
     # A member that comes back is found again soon; gRPC's own maximum is two minutes.
     ("grpc.initial_reconnect_backoff_ms", 100),
-    ("grpc.min_reconnect_backoff_ms", 500),
     ("grpc.max_reconnect_backoff_ms", 2_000),
 )
 
@@ -47,7 +48,7 @@ class EtcdAddress:
     certificate: str = ""
     key: str = ""
     keepalive_s: float = KEEPALIVE_S
-    """How long a connection may be silent before it is pinged. The ping times out after half of this time."""
+    """How long a connection may be silent before it is pinged. The response may take half as long again."""
 
     @classmethod
     def parse(cls, url: str) -> "EtcdAddress":
@@ -81,11 +82,7 @@ class Members:
         files = [Path(file) for file in (address.ca, address.certificate, address.key) if file]
         self._files = Reread(files, lambda: _credentials(address))
         self._credentials = self._files.current()
-        self._options = (
-            *_OPTIONS,
-            ("grpc.keepalive_time_ms", int(address.keepalive_s * 1000)),
-            ("grpc.keepalive_timeout_ms", int(address.keepalive_s * 500)),
-        )
+        self._options = (*_OPTIONS, *_timeout_options(address.keepalive_s))
         self._channels: dict[str, grpc.aio.Channel] = {}
         self._chosen = 0
         self._call_slots = asyncio.Semaphore(CALLS_MAX)
@@ -164,6 +161,20 @@ class Members:
         """Close all channels, after their running calls have finished."""
         for channel in self._channels.values():
             await channel.close(grace=CALL_TIMEOUT_S)
+
+
+def _timeout_options(keepalive_s: float) -> list[tuple[str, int]]:
+    """gRPC's options for the time limits of a connection. Two of them do not mean what their names say."""
+    seconds = {
+        # The connect timeout. It does not lengthen the pause between attempts.
+        "grpc.min_reconnect_backoff_ms": CONNECT_TIMEOUT_S,
+        "grpc.keepalive_time_ms": keepalive_s,
+        # TCP_USER_TIMEOUT: how long the peer's kernel may leave data unacknowledged. It does not limit a ping.
+        "grpc.keepalive_timeout_ms": keepalive_s / 2,
+        # Nearly as long as a call, because on a slow link the response to a ping queues behind a large list.
+        "grpc.http2.ping_timeout_ms": keepalive_s * 1.5,
+    }
+    return [(name, int(value * 1000)) for name, value in seconds.items()]
 
 
 class UnusableFile(CannotOpen, ValueError):
