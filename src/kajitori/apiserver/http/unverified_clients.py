@@ -18,7 +18,7 @@ from typing import Any
 log = logging.getLogger("kajitori.http")
 
 _Verify = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_void_p, ctypes.c_void_p)
-_CONTEXT_IS_FIRST = ((3, 11), (3, 12), (3, 13), (3, 14))
+_CONTEXT_IS_FIRST = ((3, 11), (3, 12), (3, 13), (3, 14), (3, 15))
 """Versions of CPython in which an SSLContext begins with its SSL_CTX, right after the fields of every object."""
 _SET_SESSION_CACHE_MODE, _CACHE_OFF = 44, 0
 
