@@ -2,13 +2,13 @@
 
 import pytest
 
+from kajitori.api.objects import job_policies
 from kajitori.api.objects.csi import VolumeId
 from kajitori.api.patch.merge import apply as merge_patch
 from kajitori.api.times import timestamp
 from kajitori.controllers import device_taints, disruption
 from kajitori.controllers.daemonset import plan as daemonsets
 from kajitori.controllers.deployment import revisions, scaling
-from kajitori.controllers.job import policies
 from kajitori.controllers.statefulset import identity
 from kajitori.controllers.statefulset import plan as statefulsets
 from kajitori.controllers.statefulset.members import Members
@@ -153,7 +153,7 @@ def test_the_shortest_toleration_counts_from_the_time_of_a_device_taint():
 def test_not_in_fails_a_job_only_for_another_error_of_the_named_container(statuses, name, code, fails):
     rule = {"action": "FailJob", "onExitCodes": {"containerName": "main", "operator": "NotIn", "values": [1]}}
     pod = make_pod("a") | {"status": {statuses: [{"name": name, "state": {"terminated": {"exitCode": code}}}]}}
-    found = policies.match_failure_policy({"spec": {"podFailurePolicy": {"rules": [rule]}}}, pod)
+    found = job_policies.match_failure_policy({"spec": {"podFailurePolicy": {"rules": [rule]}}}, pod)
     assert bool(found and found.action == "FailJob") == fails
 
 

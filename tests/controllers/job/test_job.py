@@ -5,14 +5,14 @@ import pytest
 from kajitori.api.kinds.batch import JOB
 from kajitori.api.kinds.core import POD
 from kajitori.api.meta import condition_of
+from kajitori.api.objects.job_policies import INDEX_FAILURES_ANNOTATION, early_success, match_failure_policy
 from kajitori.api.times import timestamp
 from kajitori.controllers.job import indexes
 from kajitori.controllers.job.controller import JobController, TtlAfterFinishedController
 from kajitori.controllers.job.failures import Failures
 from kajitori.controllers.job.orphans import OrphanedJobPodController
 from kajitori.controllers.job.plan import plan
-from kajitori.controllers.job.pods import FINALIZER, INDEX_FAILURES_ANNOTATION, make_pod
-from kajitori.controllers.job.policies import early_success, match_failure_policy
+from kajitori.controllers.job.pods import FINALIZER, make_pod
 from kajitori.controllers.job.summary import JobPods
 from tests.support.controllers.summaries import summarize
 

@@ -21,10 +21,11 @@ from kajitori.api.meta import (
     namespace_of,
     uid_of,
 )
+from kajitori.api.objects.job_policies import INDEX_FAILURES_ANNOTATION
 from kajitori.controllers.context import BY_CONTROLLER, Context
 from kajitori.controllers.controller import Controller, Source, mapped
 from kajitori.controllers.job.plan import is_finished
-from kajitori.controllers.job.pods import FINALIZER, INDEX_FAILURES_ANNOTATION, is_tracked
+from kajitori.controllers.job.pods import FINALIZER, is_tracked
 from kajitori.controllers.writes import Writes
 
 BUILTIN_MANAGER = "kubernetes.io/job-controller"

@@ -8,6 +8,7 @@ from itertools import filterfalse, islice
 from typing import NamedTuple
 
 from kajitori.api.meta import Object, condition_is, condition_of, name_of, status_of
+from kajitori.api.objects.job_policies import early_success
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.controllers.batches import WRITES_PER_ROUND_MAX
 from kajitori.controllers.job import indexes
@@ -21,7 +22,6 @@ from kajitori.controllers.job.pods import (
     parallelism_of,
     replaces_failed_only,
 )
-from kajitori.controllers.job.policies import early_success
 from kajitori.controllers.job.summary import JobPods
 from kajitori.controllers.job.tracking import Count, observe, track
 from kajitori.controllers.pods import by_progress

@@ -1,15 +1,14 @@
 """Creates a Job's pods, and reads a pod's index, its end and its failures. Pure."""
 
 from kajitori.api.meta import Object, annotations_of, condition_of, is_deleting, name_of, status_of
+from kajitori.api.objects.job_policies import IGNORE, INDEX_FAILURES_ANNOTATION, index_failures_of, match_failure_policy
 from kajitori.api.objects.pods import is_sidecar, is_terminal, phase
 from kajitori.api.times import parse_timestamp
-from kajitori.controllers.job.policies import IGNORE, match_failure_policy
 from kajitori.controllers.pods import pod_from_template
 from kajitori.kit.numbers import unsigned
 
 FINALIZER = "batch.kubernetes.io/job-tracking"
 INDEX_ANNOTATION = "batch.kubernetes.io/job-completion-index"
-INDEX_FAILURES_ANNOTATION = "batch.kubernetes.io/job-index-failure-count"
 IGNORED_FAILURES_ANNOTATION = "batch.kubernetes.io/job-index-ignored-failure-count"
 INDEX_VARIABLE = "JOB_COMPLETION_INDEX"
 _HOSTNAME_LENGTH_MAX = 63
@@ -70,11 +69,6 @@ def index_of(pod: Object) -> int | None:
     """The pod's completion index; None without a valid one."""
     text = annotations_of(pod).get(INDEX_ANNOTATION, "")
     return unsigned(text)
-
-
-def index_failures_of(pod: Object) -> int:
-    """The number of times that the index had failed before this pod."""
-    return unsigned(annotations_of(pod).get(INDEX_FAILURES_ANNOTATION, "0")) or 0
 
 
 def _ignored_failures_of(pod: Object) -> int:

@@ -24,6 +24,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from kajitori.api.meta import Object, status_of, uid_of
+from kajitori.api.objects.job_policies import FAIL_JOB, IGNORE, fails_index, match_failure_policy
 from kajitori.api.objects.pods import phase
 from kajitori.controllers.job import indexes
 from kajitori.controllers.job.failures import Failures
@@ -32,12 +33,10 @@ from kajitori.controllers.job.pods import (
     completions_of,
     finished_at_s,
     has_failed,
-    index_failures_of,
     index_of,
     is_indexed,
     is_tracked,
 )
-from kajitori.controllers.job.policies import FAIL_INDEX, FAIL_JOB, IGNORE, match_failure_policy
 from kajitori.controllers.job.summary import JobPods
 
 UNCOUNTED_MAX = 500
@@ -115,19 +114,10 @@ def _indexes(job: Object, countable: Sequence[Object]) -> tuple[frozenset[int], 
     failed: set[int] = set()
     if job["spec"].get("backoffLimitPerIndex") is not None:
         failed = indexes.parse(status.get("failedIndexes") or "", total)
-        failed |= {i for pod in countable if _fails_index(job, pod) and (i := index_of(pod)) is not None}
+        final = (pod for pod in countable if has_failed(job, pod) and fails_index(job, pod))
+        failed |= {i for pod in final if (i := index_of(pod)) is not None}
     # An index that has succeeded does not count as failed, whatever its other pods did.
     return frozenset(done), frozenset(failed - done)
-
-
-def _fails_index(job: Object, pod: Object) -> bool:
-    """Whether the pod's failure is final for its index, by the rule FailIndex or by `backoffLimitPerIndex`."""
-    if not has_failed(job, pod):
-        return False
-    action = match_failure_policy(job, pod).action
-    if action == FAIL_INDEX:
-        return True
-    return action != IGNORE and index_failures_of(pod) >= int(job["spec"]["backoffLimitPerIndex"])
 
 
 def _held(job: Object, pods: JobPods, countable: Sequence[Object], finished: frozenset[int]) -> dict[int, Object]:

@@ -4,9 +4,11 @@ from bisect import bisect_right
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from kajitori.api.meta import Object, condition_of, key_of, status_of
+from kajitori.api.meta import Object, annotations_of, condition_of, key_of, status_of
 from kajitori.api.values.job_indexes import index_ranges
+from kajitori.kit.numbers import unsigned
 
+INDEX_FAILURES_ANNOTATION = "batch.kubernetes.io/job-index-failure-count"
 COUNT, IGNORE, FAIL_JOB, FAIL_INDEX = "Count", "Ignore", "FailJob", "FailIndex"
 
 
@@ -51,6 +53,19 @@ def _match_exit_codes(requirement: Object, pod: Object) -> str:
             code = terminated["exitCode"]
             return f"Container {container['name']} for pod {key_of(pod)} failed with exit code {code}"
     return ""
+
+
+def index_failures_of(pod: Object) -> int:
+    """The number of times that the index had failed before this pod."""
+    return unsigned(annotations_of(pod).get(INDEX_FAILURES_ANNOTATION, "0")) or 0
+
+
+def fails_index(job: Object, pod: Object) -> bool:
+    """Whether a failed pod ends its index for good, by the rule FailIndex or by the Job's `backoffLimitPerIndex`."""
+    action = match_failure_policy(job, pod).action
+    if action == FAIL_INDEX:
+        return True
+    return action != IGNORE and index_failures_of(pod) >= int(job["spec"]["backoffLimitPerIndex"])
 
 
 def early_success(job: Object, succeeded: Iterable[int]) -> str:
