@@ -8,14 +8,14 @@ from kajitori.api.kinds.apps import DEPLOYMENT
 from kajitori.api.kinds.coordination import LEASE
 from kajitori.api.kinds.core import CONFIG_MAP, NAMESPACE, NODE, PERSISTENT_VOLUME_CLAIM, POD
 from kajitori.api.meta import controller_uid_of, name_of, uid_of
-from kajitori.api.objects.pods import is_ready, node_name
+from kajitori.api.objects.pods import is_ready
 from kajitori.app.commands.node_drain import plan_removal, verify_drain
 from kajitori.client.discovery import discover_group
 from kajitori.kit.errors import CommandError
 from kajitori.machines.rolling.plan import RollingOptions
 from kajitori.machines.rolling.progress import NAME, read_lease, task_of
-from kajitori.machines.rolling.replicas import find_shortfalls, read_baseline
-from tests.support.rolling import ONE, THREE, TWO, WORKER, Command, budget, cordoned, new_run, pods, set_cordon
+from kajitori.machines.rolling.replicas import find_shortfalls, read_baseline, read_census
+from tests.support.rolling import THREE, TWO, WORKER, Command, budget, cordoned, deploy, new_run, pods, set_cordon
 from tests.why.catalogue.manifests import DATA, DATABASES, app, claim, doc, flow, volume
 
 pytestmark = pytest.mark.sweep
@@ -23,16 +23,6 @@ pytestmark = pytest.mark.sweep
 PINNED = f"nodeSelector: {{kubernetes.io/hostname: {TWO}}}"
 SETTINGS = "envFrom: [{configMapRef: {name: settings}}]"
 DISK = [volume("accessModes: [ReadWriteOncePod]"), claim("accessModes: [ReadWriteOncePod]")]
-
-
-async def deploy(machines, *objects):
-    """All pods start on TWO."""
-    for value in (True, None):
-        for name in (ONE, THREE, WORKER):
-            await set_cordon(machines, name, value)
-        await machines.cluster.apply(objects if value else [])
-        await machines.cluster.advance(20)
-    assert {(node_name(each), is_ready(each)) for each in await pods(machines)} == {(TWO, True)}
 
 
 async def restrict(machines, level="restricted"):
@@ -46,6 +36,10 @@ def quota(count):
 def near(name, kind="podAffinity", key="kubernetes.io/os"):
     term = f"{{topologyKey: {key}, labelSelector: {{matchLabels: {{app: {name}}}}}}}"
     return f"affinity: {{{kind}: {{requiredDuringSchedulingIgnoredDuringExecution: [{term}]}}}}"
+
+
+def host_path(path):
+    return f"volumes: [{{name: data, hostPath: {{path: {path}}}}}]"
 
 
 def applying(*objects):
@@ -97,8 +91,13 @@ HARMLESS = {
     "spreading by revision": ([app(pod=SPREAD)], ""),
     "a full quota": ([quota(2), app(spec="replicas: 2")], ""),
     "a budget that allows one at a time": ([app(spec="replicas: 3"), budget(2)], ""),
-    "an exclusive claim": ([*DISK, app(pod=DATA)], ""),
-    "a claim from a template": ([volume(), app(kind="StatefulSet", spec=CLAIMS)], ""),
+    "an exclusive claim": ([*DISK, app(pod=DATA)], "leaves its data in hostPath /data behind"),
+    "a claim from a template": ([volume(), app(kind="StatefulSet", spec=CLAIMS)], "leaves its data"),
+    "a host path": ([app(pod=host_path("/devices"))], "leaves its data in hostPath /devices behind"),
+    "a host path of the system": ([app(pod=host_path("/dev/fuse"))], ""),
+    "a socket of the host": ([app(pod=host_path("/srv/socket, type: Socket"))], ""),
+    "a host path and a selector": ([app(pod=f"{PINNED}, {host_path('/srv')}")], "fits on no other node"),
+    "a host path and a node name": ([app(pod=f"nodeName: {TWO}, {host_path('/srv')}")], "is evicted once"),
     "anti-affinity to the old pod": ([app(pod=near("web", "podAntiAffinity"))], ""),
     "affinity to a later pod": ([app(pod=near("web"), name="a"), app()], ""),
     "its own host port": ([app("ports: [{containerPort: 80, hostPort: 80}]", PINNED)], "fits on no other node"),
@@ -176,13 +175,13 @@ async def test_an_operator_owes_its_pods_until_its_resource_changes(machines):
     ]
     await deploy(machines, pod, budget(1))
     assert await machines.finish(new_run(machines, drain=True).preview())
-    baseline = await read_baseline(machines, [TWO])
+    baseline, census = await read_baseline(machines, [TWO]), await read_census(machines)
     await machines.delete(POD, "web", "default")
-    assert list((await find_shortfalls(machines, baseline)).values()) == [
+    assert list((await find_shortfalls(machines, baseline, census)).values()) == [
         "Database default/db has 0 of 1 ready replicas"
     ]
     await machines.patch(resource, "db", {"spec": {"size": 0}}, "default")
-    assert not await find_shortfalls(machines, baseline)
+    assert not await find_shortfalls(machines, baseline, census)
 
 
 async def test_the_run_of_an_earlier_release_is_continued_with_its_counts(machines):

@@ -4,6 +4,7 @@ import asyncio
 
 from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import name_of
+from kajitori.api.objects.pods import is_ready, node_name
 from kajitori.machines.rolling.plan import RollingOptions
 from kajitori.machines.rolling.run import RollingRun
 from kajitori.why.drain.advisor import DrainAdvisor
@@ -48,6 +49,16 @@ async def pods(machines):
 
 async def set_cordon(machines, name, value):
     await machines.cluster.client.patch(NODE, name, {"spec": {"unschedulable": value}}, field_manager="kubectl")
+
+
+async def deploy(machines, *objects):
+    """All pods start on TWO."""
+    for value in (True, None):
+        for name in (ONE, THREE, WORKER):
+            await set_cordon(machines, name, value)
+        await machines.cluster.apply(objects if value else [])
+        await machines.cluster.advance(20)
+    assert {(node_name(each), is_ready(each)) for each in await pods(machines)} == {(TWO, True)}
 
 
 def budget(available):

@@ -43,7 +43,7 @@ async def plan_removal(client: Client, clock: Clock, name: str) -> Baseline:
     lost = Counter(census.workload_of(each) for each in serving if uid_of(each) in stranded)
     affected = sorted(before.keys() & set(map(census.workload_of, serving)))
     expected = {each: before[each]._replace(ready=before[each].ready - lost[each]) for each in affected}
-    for text in (*forecast.describe(Fate.WAITS, Fate.LOST), *forecast.gaps):
+    for text in (*forecast.describe(Fate.WAITS, Fate.LOST, Fate.LEAVES_DATA), *forecast.gaps):
         warn(text)
     claims = await _claims_on(client, name)
     ending = [each for each, count in expected.items() if count.ready <= 0]
@@ -57,6 +57,11 @@ async def plan_removal(client: Client, clock: Clock, name: str) -> Baseline:
         raise CommandError(
             f"{name} was not removed: {summarize(obstacles)}; move or scale down these workloads first, or run "
             f"`kajitori node remove --force {name}`"
+        )
+    if jobs := forecast.describe(Fate.MUST_FINISH):
+        raise CommandError(
+            f"{name} was not removed: {summarize(jobs)}; run `kajitori kubectl cordon {name}` and try again when "
+            f"these pods have finished, or run `kajitori node remove --force {name}`"
         )
     for pod in forecast.unmanaged:
         warn(f"pod {key_of(pod)} has no controller, so it is deleted for good")

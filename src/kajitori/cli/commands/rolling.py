@@ -20,7 +20,7 @@ _SECONDS: dict[str, Any] = {"type": click.IntRange(0, 86_400), "metavar": "SECON
 @click.argument("command", nargs=-1, required=True)
 @click.option("--dry-run", is_flag=True, help="Check the cluster and print the commands, but change nothing.")
 @click.option("--drain", is_flag=True, help="Evict each machine's pods first, within their disruption budgets.")
-@click.option("--force", is_flag=True, help="Drain even if the plan names pods that cannot leave or return.")
+@click.option("--force", is_flag=True, help="Drain even if pods cannot leave or return, or a Job would fail.")
 @click.option("--expect-reboot", is_flag=True, help="Wait until each machine has a new boot ID.")
 @click.option(
     "--expect-version", default="", metavar="VERSION", help="Wait until each runs this version; `new` for any other."

@@ -13,7 +13,7 @@ from kajitori.machines.rolling import plan
 from kajitori.machines.rolling.forecast import Advisor
 from kajitori.machines.rolling.plan import RollingOptions
 from kajitori.machines.rolling.progress import Turn
-from kajitori.machines.rolling.replicas import Baseline, Workload, find_shortfalls
+from kajitori.machines.rolling.replicas import Baseline, Census, Workload, find_shortfalls, read_census
 from kajitori.machines.rolling.waiting import CHECK_LIMIT_S, SHOWN_MAX, report, wait_until
 from kajitori.machines.survey import read_survey
 
@@ -116,10 +116,12 @@ async def await_workloads(
 ) -> None:
     """Waits until each workload has the ready replicas of the baseline. Reports the reasons before it gives up."""
     short: dict[Workload, str] = {}
+    first: Census | None = None
 
     async def check() -> list[str]:
-        nonlocal short
-        short = await find_shortfalls(client, baseline)
+        nonlocal short, first
+        first = first or await read_census(client)
+        short = await find_shortfalls(client, baseline, first)
         return list(short.values())
 
     try:

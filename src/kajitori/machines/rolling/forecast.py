@@ -20,6 +20,10 @@ class Fate(Enum):
     """It can be evicted only when other pods have become ready."""
     BLOCKED = auto()
     """Its eviction would never be allowed."""
+    MUST_FINISH = auto()
+    """Its eviction would fail its Job for good."""
+    LEAVES_DATA = auto()
+    """Its replacement starts on another machine, without the data on this one."""
 
 
 class Remark(NamedTuple):

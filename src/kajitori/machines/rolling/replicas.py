@@ -10,12 +10,13 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from kajitori.api.errors import NotFound, ServiceUnavailable
-from kajitori.api.kinds import apps, core
-from kajitori.api.meta import Object, controller_of, is_deleting, name_of, namespace_of, status_of, uid_of
-from kajitori.api.objects.pods import is_active, is_ready, node_name
+from kajitori.api.kinds import apps, batch, core
+from kajitori.api.meta import Object, condition_of, controller_of, is_deleting, name_of, namespace_of, status_of, uid_of
+from kajitori.api.objects.pods import is_active, is_ready, node_name, phase
 from kajitori.client.discovery import discover_group
 from kajitori.client.interface import Client
 from kajitori.client.paging import list_all
+from kajitori.kit.terminal import printable
 
 _CONTROLLERS = (apps.REPLICA_SET, apps.DEPLOYMENT, apps.STATEFUL_SET, apps.DAEMON_SET, core.REPLICATION_CONTROLLER)
 
@@ -51,6 +52,7 @@ class Census:
         self.pods: defaultdict[Workload, list[Object]] = defaultdict(list)
         self.wanted = Counter[Workload]()
         """The replicas that the owners ask for, where that is known."""
+        self._succeeded: defaultdict[Workload, set[str]] = defaultdict(set)
         for each in (each for each in controllers if not is_deleting(each)):
             owner = self._owners.get(uid_of(each))
             if not owner or (owner["apiVersion"], owner["kind"]) != ("apps/v1", "Deployment"):
@@ -60,6 +62,8 @@ class Census:
             workload = self.workload_of(pod)
             if is_active(pod):
                 self.pods[workload].append(pod)
+            elif phase(pod) == "Succeeded" and _may_finish(pod):
+                self._succeeded[workload].add(uid_of(pod))
             if workload.kind == "Pod" and not _may_finish(pod):
                 self.wanted[workload] = 1
 
@@ -71,6 +75,14 @@ class Census:
 
     def count_ready(self, workload: Workload) -> int:
         return sum(map(is_ready, self.pods.get(workload, ())))
+
+    def has_progressed(self, workload: Workload, earlier: "Census") -> bool:
+        """Whether a Job has completed a task since `earlier`, and none of its pods has been starting all that time."""
+        has_completed = bool(self._succeeded[workload] - earlier._succeeded[workload])
+        return has_completed and self._starting(workload).isdisjoint(earlier._starting(workload))
+
+    def _starting(self, workload: Workload) -> set[str]:
+        return {uid_of(each) for each in self.pods.get(workload, ()) if phase(each) == "Pending" and node_name(each)}
 
 
 def _identify(obj: Object, owner: Object | None) -> Workload:
@@ -110,17 +122,31 @@ async def derive_baseline(client: Client, unready: Mapping[str, int]) -> Baselin
     return found
 
 
-async def find_shortfalls(client: Client, baseline: Baseline) -> dict[Workload, str]:
-    """Describes the workloads that have fewer ready replicas than they had, and than their owners ask for now."""
+async def find_shortfalls(client: Client, baseline: Baseline, earlier: Census) -> dict[Workload, str]:
+    """Describes the workloads that have fewer ready replicas than they had, and than their owners ask for now.
+
+    A Job of short tasks nearly always has a pod that is starting, so its progress since `earlier` counts instead.
+    """
     census, found = await read_census(client), {}
     for workload, before in baseline.items():
-        if (ready := census.count_ready(workload)) >= before.ready:
+        if (ready := census.count_ready(workload)) >= before.ready or census.has_progressed(workload, earlier):
             continue
         needed = min(before.ready, census.wanted.get(workload, len(census.pods.get(workload, ()))))
         if before.generation and before.generation == await _read_generation(client, workload):
             needed = before.ready
         if ready < needed:
             found[workload] = f"{workload} has {ready} of {needed} ready replicas"
+    return found
+
+
+async def find_failed_jobs(client: Client, baseline: Baseline) -> list[str]:
+    """Describes the Jobs that ran at the time of the baseline, and have failed since."""
+    found = []
+    for workload in (each for each in baseline if (each.group, each.kind) == (batch.JOB.group, batch.JOB.kind)):
+        with suppress(NotFound):
+            job = await client.get(batch.JOB, workload.name, workload.namespace)
+            if (failure := condition_of(job, "FailureTarget")) and failure["status"] == "True":
+                found.append(printable(f"{workload} has failed: {failure.get('message', '')}"))
     return found
 
 

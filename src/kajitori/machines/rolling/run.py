@@ -15,7 +15,7 @@ from kajitori.machines.rolling.comeback import MachineWatch, await_workloads
 from kajitori.machines.rolling.forecast import Advisor, Fate, Forecast
 from kajitori.machines.rolling.plan import RollingOptions
 from kajitori.machines.rolling.progress import Phase, Progress, RunLock, Turn, continued, holder_of, read_lease
-from kajitori.machines.rolling.replicas import Baseline, derive_baseline, read_baseline
+from kajitori.machines.rolling.replicas import Baseline, derive_baseline, find_failed_jobs, read_baseline
 from kajitori.machines.rolling.waiting import SETTLE_MIN_S, Check, report, summarize, wait_until
 
 REPLAN_S = 5.0
@@ -163,6 +163,7 @@ class RollingRun:
         # Pods that have waited for the machine start only now, and one without a probe is ready until it crashes.
         settle_s = max(SETTLE_MIN_S, self._options.settle_s if self._options.drain else 0.0)
         await self._await_workloads(turn.baseline, settle_s)
+        await self._wait(partial(self._report_failed_jobs, turn), "the API server")
         self._last_baseline = turn.baseline
         self._progress.done.append(name)
         self._progress.pending.remove(name)
@@ -214,13 +215,19 @@ class RollingRun:
         async def replan() -> list[str]:
             nonlocal forecast
             forecast = await self._forecast(machine)
-            if delays := self._judge(forecast):
+            jobs = [] if self._options.force else forecast.describe(Fate.MUST_FINISH)
+            if delays := self._judge(forecast) + jobs:
                 await self._clock.sleep(REPLAN_S)
             return delays
 
         report(f"  draining {machine.name}")
         await self._wait(partial(drain.cordon, self._client, machine.nodes), f"{machine.name} to be cordoned")
-        await self._wait(replan, "the disruption budgets")
+        try:
+            await self._wait(replan, "Jobs and disruption budgets")
+        except CommandError:
+            if forecast.describe(Fate.MUST_FINISH):
+                report("  to wait longer for a Job, raise --timeout; to let it fail, add --force")
+            raise
         await self._wait(
             partial(drain.evict, self._client, machine.nodes, forecast), f"the pods to leave {machine.name}"
         )
@@ -258,6 +265,11 @@ class RollingRun:
     async def _await_workloads(self, baseline: Baseline, settle_s: float = 0.0) -> None:
         limit_s = self._options.timeout_s
         await await_workloads(self._client, self._clock, self._advisor, baseline, limit_s=limit_s, settle_s=settle_s)
+
+    async def _report_failed_jobs(self, turn: Turn) -> None:
+        """The run goes on, because no wait or repair brings such a Job back."""
+        for failure in await find_failed_jobs(self._client, turn.baseline):
+            report(f"  warning: {failure}")
 
     async def _uncordon(self, machine: Machine) -> None:
         for node in await drain.uncordon(self._client, machine.nodes):

@@ -4,8 +4,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from kajitori.api.errors import ServiceUnavailable
-from kajitori.api.meta import annotations_of, controller_kind_of, controller_of, is_deleting, key_of
-from kajitori.api.objects.pods import is_ready
+from kajitori.api.meta import annotations_of, controller_kind_of, controller_of, is_deleting, key_of, uid_of
+from kajitori.api.objects.pods import is_ready, node_name
 from kajitori.api.well_known import ANNOTATION_MIRROR_POD
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock
@@ -13,6 +13,8 @@ from kajitori.machines.rolling.drain import list_pods
 from kajitori.machines.rolling.forecast import Fate, Forecast, Remark
 from kajitori.machines.rolling.replicas import Workload
 from kajitori.why.drain.evictions import check_evictions
+from kajitori.why.drain.jobs import check_jobs
+from kajitori.why.drain.local_data import check_host_paths, check_temporary_volumes
 from kajitori.why.drain.placement import check_placement
 from kajitori.why.drain.replacements import admit_replacements
 from kajitori.why.explanation import WhyError
@@ -34,16 +36,20 @@ class DrainAdvisor:
         # The replacement of a terminating pod may exist already.
         pods = [each for each in found.pods if not is_deleting(each)]
         try:
-            replacements, found.remarks = await admit_replacements(pods, view)
+            found.remarks = await check_jobs(found.pods, view)
+            finishing = {uid_of(each.pod) for each in found.remarks}
+            pods = [each for each in pods if uid_of(each) not in finishing]
+            replacements, lost = await admit_replacements(pods, view)
+            found.remarks += lost
             found.remarks += await check_placement(replacements, found.pods, nodes, view)
             found.remarks += await check_evictions(pods, found.stranded(), view)
+            pinned = {uid_of(each.old) for each in replacements if node_name(each.new)}
+            found.remarks += await check_host_paths(pods, found.stranded() | pinned, view)
         except Unreadable as error:
             view.note(f"the plan is incomplete: {error}")
         if view.failures:
             raise ServiceUnavailable(view.failures[0])
-        for pod in pods:
-            if any(each.keys() & {"emptyDir", "ephemeral"} for each in pod["spec"].get("volumes") or ()):
-                found.remarks.append(Remark(pod, Fate.HARMLESS, "loses the data in its emptyDir or ephemeral volumes"))
+        found.remarks += check_temporary_volumes(pods)
         found.remarks = sorted(map(_excuse_unready, found.remarks), key=lambda each: key_of(each.pod))
         return found
 

@@ -10,6 +10,7 @@ from kajitori.api.objects.pods import node_name
 from kajitori.machines.facts import facts_of
 from kajitori.machines.model import is_cordoned_by_rolling
 from kajitori.machines.rolling.forecast import Fate, Remark
+from kajitori.why.drain.local_data import bound_volumes
 from kajitori.why.drain.replacements import Replacement
 from kajitori.why.reader import Reader, without_scheduler
 from kajitori.why.view import View
@@ -96,10 +97,8 @@ def _describe(decision: Object) -> str:
 
 async def _is_pinned(pod: Object, nodes: Sequence[str], view: View) -> bool:
     """Whether only these nodes can use one of the pod's volumes."""
-    for source in filter(None, (each.get("persistentVolumeClaim") for each in pod["spec"].get("volumes") or ())):
-        claim = await view.get(core.PERSISTENT_VOLUME_CLAIM, source["claimName"], namespace_of(pod))
-        volume = claim and await view.get(core.PERSISTENT_VOLUME, claim["spec"].get("volumeName", ""))
-        if volume and (required := (volume["spec"].get("nodeAffinity") or {}).get("required")):
+    for volume in await bound_volumes(pod, view):
+        if required := (volume["spec"].get("nodeAffinity") or {}).get("required"):
             others = (each for each in await view.all(core.NODE) if name_of(each) not in nodes)
             if not any(matches_terms(required["nodeSelectorTerms"], each) for each in others):
                 return True
