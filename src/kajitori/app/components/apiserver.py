@@ -3,6 +3,7 @@
 import asyncio
 import logging
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from urllib.parse import urlencode
@@ -87,6 +88,10 @@ async def run_apiserver(options: ComponentOptions, stopping: asyncio.Event) -> N
                 await _wait_for_etcd(layout, record, storage, clock)
                 if is_leading(links.worker_group if links else None):
                     maintenance = _start_etcd_maintenance(layout, storage, clock)
+            elif record.store.startswith("etcd://"):
+                # The connection may take as long to open as two reads wait. The second one reports any failure.
+                with suppress(Unavailable):
+                    await storage.revision()
             paths = _etcd_paths(storage) if record.store == ETCD else {}
             record = replace(record, apiserver=arguments)
             await _serve(layout, record, settings, used, clock, stopping, links, began_s, paths)
