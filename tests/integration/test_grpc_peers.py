@@ -17,9 +17,9 @@ from kajitori.kubelet.plugins.interface import CallFailed
 from kajitori.kubelet.plugins.sockets import SocketEndpoint
 from kajitori.kubelet.probes.grpc import probe_grpc
 from kajitori.kubelet.runtime.cri_runtime import CriRuntime, RuntimeFailure
-from tests.support.faulty_link import faulty_link
+from tests.support.faulty_link import LIMIT_S, faulty_link
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(55, func_only=True)]
+pytestmark = pytest.mark.slow
 
 SERVING = b"\x08\x01"
 TIMEOUTS = {"runtime": RuntimeFailure, "plugin": CallFailed, "kms": PluginFailed, "signer": ValueError}
@@ -74,7 +74,7 @@ async def call_all(link, timeout_s):
 
 async def test_calls_succeed_through_connections_that_open_slowly(link):
     link.opening_s = 3
-    results = await call_all(link, 50)
+    results = await call_all(link, LIMIT_S)
     assert not [each for each in results.values() if isinstance(each, Exception)] and results["probe"].passed
     assert len(link.connections) == len(results)
 
@@ -90,18 +90,18 @@ async def test_calls_end_at_their_timeouts(link, peer, opening_s):
 
 async def test_the_pause_between_attempts_to_connect_stays_short(link):
     link.refusals, channel = 15, Channel(link.address)
-    assert await channel.call("/s/m", b"", wait=True) == SERVING
+    assert await channel.call("/s/m", b"", LIMIT_S, wait=True) == SERVING
     await channel.close()
 
 
 async def test_a_new_channel_does_not_inherit_a_silent_connection(link):
     channels = [Channel(link.address), Channel(link.address)]
     for channel in channels:
-        assert await channel.call("/s/m", b"") == SERVING
+        assert await channel.call("/s/m", b"", LIMIT_S) == SERVING
         link.silence()
     await asyncio.gather(*(each.close() for each in channels))
 
 
 async def test_the_authority_of_a_socket_is_a_host_name(link):
-    await SocketEndpoint(link.path).call("/s/m", Empty(), Empty, 50)
+    await SocketEndpoint(link.path).call("/s/m", Empty(), Empty, LIMIT_S)
     assert b":authority\x09localhost" in link.sent

@@ -15,10 +15,9 @@ from kajitori.storage.etcd_channel import EtcdAddress
 from kajitori.storage.etcd_cluster import EtcdCluster, Member
 from kajitori.storage.etcd_raft import RaftState
 from kajitori.storage.interface import ABSENT, OutcomeUnknown, Put, Unavailable
-from tests.support.faulty_link import faulty_link
+from tests.support.faulty_link import LIMIT_S, faulty_link
 
-# With gRPC's defaults, these tests would wait for a minute or more.
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(55, func_only=True)]
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(autouse=True)
@@ -64,13 +63,13 @@ async def test_a_connection_that_never_opens_is_given_up_for_a_new_one(link, lin
     with pytest.raises(Unavailable, match=f"etcd {link.address}: .*failed to connect"):
         await store.scan("/")
     link.opening_s = 0
-    await store.calls.members.channel().channel_ready()
+    await asyncio.wait_for(store.calls.members.channel().channel_ready(), LIMIT_S)
     assert not (await store.scan("/")).records
 
 
 async def test_the_pause_between_attempts_to_connect_stays_short(link, linked):
     link.refusals = 13
-    await linked().calls.members.channel().channel_ready()
+    await asyncio.wait_for(linked().calls.members.channel().channel_ready(), LIMIT_S)
     assert not link.refusals
 
 
@@ -79,7 +78,7 @@ async def test_an_idle_watch_and_a_write_outlive_a_silent_connection(link, linke
     async with aclosing(store.watch("/", await store.revision())) as events:
         first = asyncio.ensure_future(anext(events))
         for _ in range(6):  # by default, gRPC stops after two pings without data
-            await link.pings.acquire()
+            await asyncio.wait_for(link.pings.acquire(), LIMIT_S)
         link.silence()
         revision = await store.commit(Put("/a", b"1"), ABSENT)
         assert (await first).revision == revision
@@ -113,7 +112,7 @@ async def test_requests_leave_a_silent_member_and_return_to_it(link, linked, dir
     assert await store.commit(Put("/a", b"1"), ABSENT) == await direct.revision()
     assert not store.calls.members.at_home
     link.refusals = 0
-    await store.calls._returning
+    await asyncio.wait_for(store.calls._returning, LIMIT_S)
     assert store.calls.members.at_home and (await store.read("/a")).value == b"1"
 
 

@@ -2,8 +2,11 @@
 
 import asyncio
 import math
+import time
 from contextlib import asynccontextmanager, suppress
 
+LIMIT_S = 50.0
+"""Ends the wait of a failing test. With gRPC's defaults, the waits would take a minute or more."""
 _PING = bytes([0, 0, 8, 6, 0, 0, 0, 0, 0])
 """The header of an HTTP/2 ping."""
 
@@ -52,6 +55,7 @@ class FaultyLink:
             self.pings.release()
 
     async def _copy(self, reader, writer, connection, observe):
+        due_s = time.monotonic()
         with suppress(OSError):
             while data := await reader.read(1 << 16):
                 if connection in self._silent:
@@ -59,7 +63,8 @@ class FaultyLink:
                 observe(data)
                 writer.write(data)
                 await writer.drain()
-                await asyncio.sleep(len(data) / self.bytes_per_s)
+                due_s += len(data) / self.bytes_per_s  # a schedule, so that a busy machine's delays do not add up
+                await asyncio.sleep(due_s - time.monotonic())
         if connection in self._silent:
             await asyncio.Event().wait()
         writer.close()
