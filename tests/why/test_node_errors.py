@@ -5,8 +5,11 @@ import json
 
 import pytest
 
+from kajitori.api.objects.components import STOPPED
+from kajitori.api.objects.local_path import PROVISIONED_BY_ANNOTATION, PROVISIONER
+from kajitori.machines.facts import FACTS
 from tests.why.catalogue.manifests import doc
-from tests.why.snapshots import ask, event, pod
+from tests.why.snapshots import EARLIER, NOW, ask, event, pod
 
 
 def waiting(reason, message="", container=""):
@@ -24,6 +27,8 @@ def find_cases(*objects):
     ("reason", "message", "case"),
     [
         ("FailedMount", "an operation with the given Volume ID 1 already exists", "stuck"),
+        ("FailedMount", "the disk of the volumes is read-only (/mnt/ssd)", "disk"),
+        ("FailedMount", "the volumes in /mnt/ssd are not the expected copy", "disk"),
         ("FailedMount", "mounting /dev/sdb failed: Resource busy", "busy"),
         ("FailedMount", "mkfs.xfs: executable file not found in $PATH", "tool"),
         ("FailedMount", "rpc error: code = Internal desc = lost", "attach"),
@@ -36,6 +41,31 @@ def find_cases(*objects):
 def test_an_event_of_the_kubelet_is_classified(reason, message, case):
     web = waiting("ContainerCreating")
     assert find_cases(web, event(web, reason, message)) == [case]
+
+
+@pytest.mark.parametrize(
+    ("reason", "seen", "case"), [("Unknown", NOW, "disk"), ("Error", NOW, "disk"), ("Unknown", EARLIER, "lost")]
+)
+def test_a_pod_that_has_run_is_explained_by_the_events_since_its_exit(reason, seen, case):
+    web = pod("web", exit_code=255)
+    ended = {"reason": reason, "exitCode": 255, "finishedAt": NOW}
+    web["status"]["containerStatuses"] = [{"name": "app", "state": {"terminated": ended}}]
+    failed = event(web, "FailedMount", "the disk of the volumes is missing") | {"lastTimestamp": seen}
+    assert find_cases(web, failed) == [case]
+
+
+@pytest.mark.parametrize(
+    ("node", "provisioner", "is_named"), [("n1", PROVISIONER, True), ("n2", PROVISIONER, False), ("n1", "nfs", False)]
+)
+def test_a_crash_is_traced_to_the_read_only_disk_only_if_its_claim_is_there(node, provisioner, is_named):
+    web = pod("web", spec="volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]", exit_code=1)
+    claim = doc("PersistentVolumeClaim", "data", "spec: {volumeName: pv}, status: {phase: Bound}")
+    volume = doc("PersistentVolume", "pv", "spec: {}, status: {phase: Bound}")
+    volume["metadata"]["annotations"] = {PROVISIONED_BY_ANNOTATION: provisioner}
+    facts = {"version": "0.2.0", "nodes": ["first", node], "volume_problem": "the disk of its volumes is read-only"}
+    machine = doc("Node", "first", "spec: {}")
+    machine["metadata"]["annotations"] = {FACTS: json.dumps(facts), STOPPED: ""}
+    assert ("unusable" in find_cases(web, claim, volume, machine)) == is_named
 
 
 @pytest.mark.parametrize(

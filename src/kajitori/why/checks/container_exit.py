@@ -12,6 +12,7 @@ from kajitori.why.facts.context import context_of
 from kajitori.why.facts.errors import KNOWN_ERRORS, Failure, failure_of
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.settings import read_program
+from kajitori.why.facts.setup import setup_failures
 from kajitori.why.facts.status import GRACE_S
 from kajitori.why.view import View
 
@@ -63,6 +64,8 @@ _KNOWN = {name: Text("", f"{_EXITED}, because {each.cause}{{gist}}", each.fix) f
     ),
 )
 async def find(pod: Object, view: View) -> Findings:
+    if await setup_failures(pod, view):
+        return  # the containers were stopped with their node, and pod-setup reports why they do not start again
     for each in containers(pod):
         ended = each.unexpected_end(view.now_s)
         if not ended or ended.get("reason") in ("StartError", "ContainerCannotRun") or status_of(pod).get("reason"):

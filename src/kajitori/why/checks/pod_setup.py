@@ -4,22 +4,15 @@ import re
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, condition_of, status_of
-from kajitori.api.objects.pods import node_name, phase
+from kajitori.api.objects.pods import phase
 from kajitori.why.check import Finding, Findings, Rank, Text, check, unrecognized
-from kajitori.why.facts.containers import containers
+from kajitori.why.facts.setup import STEPS, setup_failures
 from kajitori.why.view import View
 
-_EVENTS = {
-    "FailedMount": "volume",
-    "FailedMapVolume": "volume",
-    "FailedAttachVolume": "attach",
-    "FailedPrepareDynamicResources": "device",
-    "FailedCreatePodSandBox": "sandbox",
-    "NetworkNotReady": "sandbox",
-}
 _ENDS = {"Evicted": "evicted", "DeadlineExceeded": "deadline", "UnexpectedAdmissionError": "device"}
 _ENDS |= {"SysctlForbidden": "sysctl"}
 _VOLUME_ERRORS = {
+    "disk": "the disk of the volumes is|are not the expected copy",
     "multi_attach": "Multi-Attach",
     "host_path": "hostPath type check failed",
     "driver": "not found in the list of registered CSI drivers|does not contain driver",
@@ -53,6 +46,7 @@ _ERRORS = {"volume": _VOLUME_ERRORS, "attach": _VOLUME_ERRORS, "sandbox": _SANDB
         "create the ConfigMap, Secret, claim or path that the volume refers to, or check its driver",
         "volume",
     ),
+    disk=Text("", "{error}", "mount or repair that disk; `kajitori status` on the node shows its state", "volume"),
     attach=Text("", "{error}", "check the CSI driver and its log", "volume"),
     multi_attach=Text(
         "",
@@ -120,19 +114,12 @@ async def find(pod: Object, view: View) -> Findings:
     status = status_of(pod)
     if phase(pod) == "Failed" and (reason := status.get("reason")):
         yield Finding(_ENDS.get(reason, "rejected"), {"error": status.get("message") or reason}, reason=reason)
-    elif phase(pod) == "Pending" and node_name(pod):
-        if all(
-            each.waiting.get("reason") in (None, "ContainerCreating", "PodInitializing")
-            and not each.is_running
-            and not each.restarts
-            for each in containers(pod)
-        ):
-            for reason, event in {each.get("reason", ""): each for each in reversed(await view.warnings(pod))}.items():
-                if reason in _EVENTS:
-                    error = event.get("message") or reason
-                    known = _ERRORS.get(_EVENTS[reason], {})
-                    case = next((name for name, words in known.items() if re.search(words, error)), _EVENTS[reason])
-                    yield Finding(case, {"error": error}, reason=reason)
+    elif failures := await setup_failures(pod, view):
+        for reason, event in failures.items():
+            error = event.get("message") or reason
+            known = _ERRORS.get(STEPS[reason], {})
+            case = next((name for name, words in known.items() if re.search(words, error)), STEPS[reason])
+            yield Finding(case, {"error": error}, reason=reason)
     elif (pending := condition_of(pod, "PodResizePending")) and pending.get("status") == "True":
         yield Finding(
             "resize", {"error": pending.get("message") or ""}, reason=pending.get("reason") or "PodResizePending"
