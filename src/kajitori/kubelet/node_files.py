@@ -250,6 +250,7 @@ class NodeFiles:
 
     def _make_skeleton(self) -> None:
         """Without the host's files, agents still expect the usual directories and a few files in /etc."""
+        self._config.check_directory()
         self._config.directory.parent.mkdir(mode=0o700, exist_ok=True)
         etc = self._own(Path("/etc"))
         if self._config.shows_host:

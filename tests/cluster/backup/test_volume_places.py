@@ -2,67 +2,35 @@
 
 import asyncio
 import errno
-import json
 import shutil
 import subprocess
 from dataclasses import replace
-from pathlib import Path
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from kajitori.api.kinds.core import PERSISTENT_VOLUME
-from kajitori.api.objects import local_path
 from kajitori.api.objects.machines import VOLUMES_DIR
-from kajitori.apiserver.store.documents import key_in_store
-from kajitori.app.commands.volume_place import check_volumes, place_volumes
 from kajitori.cluster.backup import restore as restoring
 from kajitori.cluster.backup import volume_move
 from kajitori.cluster.backup.coverage import claim_backups
 from kajitori.cluster.backup.restore import restore, restore_volumes
 from kajitori.cluster.backup.save import back_up
-from kajitori.cluster.backup.volume_data import describe_purged, read_objects
+from kajitori.cluster.backup.volume_data import describe_purged
+from kajitori.cluster.datadir import volume_use
+from kajitori.cluster.datadir.data_dir import volumes_in
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.record import ClusterRecord, require_record, write_record
+from kajitori.cluster.datadir.record import require_record, write_record
 from kajitori.cluster.datadir.saved_volumes import saved_annotation
+from kajitori.cluster.datadir.volume_copies import describe_unusable
 from kajitori.cluster.datadir.volume_disk import purge_disk
-from kajitori.cluster.datadir.volume_objects import record_volumes
+from kajitori.cluster.datadir.volume_use import end_use
 from kajitori.cluster.nodes.configurations import kubelet_config
 from kajitori.kit.errors import CommandError
 from kajitori.kubelet.node.local_path_cleanup import LocalPathCleanup
-from tests.support.cluster.used_directory import serve, used_directory
+from kajitori.kubelet.plugins.paths import node_files
+from tests.support.cluster.used_directory import used_directory
+from tests.support.cluster.volumes import RECORD, add_volume, rows, start, stored
 from tests.support.doubles import stub, write_files
-
-RECORD = ClusterRecord()
-
-
-def stored(layout):
-    return [volume for _, volume in read_objects(layout.store, "persistentvolumes")]
-
-
-def rows(layout):
-    """The file that a pod of the first volume sees."""
-    return Path(local_path.path_of(stored(layout)[0]), "rows")
-
-
-def add_volume(layout, name, volume_type="hostPath"):
-    notes = {local_path.PROVISIONED_BY_ANNOTATION: local_path.PROVISIONER, local_path.NODE_ANNOTATION: "node-1"}
-    directory = write_files(layout.volumes / f"pvc-{name}", {"rows": "first"})
-    spec = {
-        volume_type: {"path": str(directory)},
-        "claimRef": {"namespace": "shop", "name": name},
-        "persistentVolumeReclaimPolicy": "Delete",
-    }
-    volume = {"metadata": {"name": directory.name, "annotations": notes}, "spec": spec, "status": {"phase": "Bound"}}
-    serve(layout, key_in_store(PERSISTENT_VOLUME, "", directory.name), value=json.dumps(volume).encode())
-    record_volumes(layout, RECORD, stored(layout))
-
-
-def start(layout, **options):
-    """The steps of `up` that concern volumes."""
-    before = require_record(layout)
-    check_volumes(layout, before)
-    write_record(layout, place_volumes(layout, before, replace(before, **options)))
 
 
 def copy_of(layout):
@@ -177,7 +145,7 @@ def test_volumes_move_between_disks_and_back_and_the_originals_stay(layout, disk
         assert rows(layout).read_text() == str(number)
         assert rows(layout).resolve().is_relative_to(place or layout.root)
     assert rows(layout).parent.stat().st_mode & 0o7777 == 0o2750
-    assert sorted(path.read_text() for path in tmp_path.glob("*/*before-move.*/*/rows")) == list("0123")
+    assert sorted(path.read_text() for path in tmp_path.rglob("rows")) == list("01233")
 
 
 @pytest.mark.parametrize(("failure", "reason"), [(OSError(errno.ENOSPC, "full"), "disk is full"), (None, "differs")])
@@ -227,7 +195,7 @@ def test_nothing_succeeds_on_an_empty_mount_point(layout, disk, tmp_path, capsys
     assert not list(disk.iterdir())
     restore((new := Layout(tmp_path / "new")).root, archive, volume_dir=str(disk))
     assert rows(new).read_text() == "first"
-    assert list((disk / "kajitori-volumes").iterdir()) == [rows(new).resolve().parent]
+    assert volumes_in(disk / "kajitori-volumes") == [rows(new).resolve().parent]
 
 
 def test_a_reinstalled_machine_adopts_the_volumes_on_its_disk(layout, disk, tmp_path):
@@ -248,3 +216,109 @@ def test_only_the_directory_that_started_last_purges_the_disk_and_only_its_volum
     assert describe_purged(copy, RECORD) == [f"{disk}/kajitori-volumes/pvc-a (claim shop/a)"]
     purge_disk(copy)
     assert sorted(path.name for path in disk.rglob("*")) == ["kajitori-volumes", "notes", "photo"]
+
+
+def start_pod(layout):
+    """Return the rows that it gets."""
+    kubelet_config(layout, RECORD, "node-1").check_volume_path(rows(layout).parent)
+    return rows(layout).read_text()
+
+
+def swap(one, other):
+    aside = one.rename(one.with_name("swapping"))
+    other.rename(one)
+    aside.rename(other)
+
+
+@pytest.fixture
+def older(layout, disk):
+    """A copy of the stopped disk, which lacks the last row."""
+    start(layout, volume_dir=str(disk))
+    end_use(layout)
+    copy = shutil.copytree(disk, disk.with_name("older"))
+    start(layout)
+    rows(layout).write_text("later")
+    return copy
+
+
+def test_nothing_uses_saves_moves_or_deletes_an_older_copy_until_it_is_chosen(layout, disk, older, tmp_path):
+    swap(disk, older)
+    files = node_files(kubelet_config(layout, replace(RECORD, host_files=False), "node-1"))
+    for attempt in (
+        lambda: start_pod(layout),
+        lambda: files.prepare("/data", creates=True),
+        lambda: back_up(layout.root, tmp_path / "archive", volumes=True),
+        lambda: start(layout, volume_dir=""),
+    ):
+        with pytest.raises((CommandError, OSError), match=r"older \(last used at 2.* in use since 2") as error:
+            attempt()
+    purge_disk(layout)
+    run_fix(error)
+    assert start_pod(layout) == "first"
+    swap(disk, older)
+    assert "another history" in describe_unusable(layout)
+
+
+def test_after_a_power_failure_only_the_original_is_used(layout, disk, older):
+    copy = shutil.copytree(disk, disk.with_name("nightly"))
+    subprocess.run(("chmod", "-R", "g+r", disk), check=True)
+    assert describe_unusable(layout) == ""
+    swap(disk, copy)
+    subprocess.run(("chmod", "-R", "g+r", disk), check=True)  # a later time, even with a coarse clock
+    assert "copied while they were in use" in describe_unusable(layout)
+
+
+def test_pods_start_on_a_full_disk(layout, monkeypatch):
+    start(layout)
+    end_use(layout)
+    monkeypatch.setattr(volume_use, "write_mark", Mock(side_effect=OSError(errno.ENOSPC, "full")))
+    assert start_pod(layout) == "first"
+
+
+@pytest.mark.parametrize("has_volumes", [True, False])
+def test_a_restore_does_not_adopt_a_copy_from_before_its_backup(layout, disk, older, tmp_path, has_volumes):
+    back_up(layout.root, archive := tmp_path / "archive", volumes=has_volumes)
+    shutil.rmtree(layout.root)
+    swap(disk, older)
+    restore(layout.root, archive, keep_volumes=True)
+    assert "they are older" in describe_unusable(layout)
+    swap(disk, older)
+    assert start_pod(layout) == "later"
+
+
+def test_a_move_leaves_its_source_unchanged_and_an_earlier_backup_does_not_adopt_that(layout, disk, older, tmp_path):
+    def changes():
+        return {path: path.stat().st_ctime_ns for path in (disk / "kajitori-volumes").rglob("*")}
+
+    back_up(layout.root, archive := tmp_path / "objects")
+    before = changes()
+    start(layout, volume_dir="")
+    assert changes() == before
+    shutil.rmtree(layout.root)
+    with pytest.raises(CommandError, match="were moved to") as error:
+        restore(layout.root, archive)
+    run_fix(error)
+    restore(layout.root, archive)
+    assert start_pod(layout) == "later"
+
+
+@pytest.mark.parametrize(
+    ("command", "options"), [(restore, {"yes": True}), (restore, {"volume_dir": ""}), (restore_volumes, {})]
+)
+def test_a_restore_stops_at_volumes_that_have_survived(layout, disk, older, archive, command, options):
+    shutil.rmtree(layout.root)
+    with pytest.raises(CommandError, match=r"in use since 2.*made at 2.*--keep-volumes`.*--replace-volumes`"):
+        command(layout.root, archive, **options)
+
+
+def test_a_restore_of_lost_objects_can_keep_the_present_volumes_and_adds_the_missing(layout, tmp_path):
+    add_volume(layout, "b")
+    back_up(layout.root, archive := tmp_path / "archive", volumes=True)
+    start(layout)
+    rows(layout).write_text("later")
+    shutil.rmtree(layout.volumes / "pvc-b")
+    layout.store.unlink()
+    with pytest.raises(CommandError, match="exist twice"):
+        restore(layout.root, archive)
+    restore(layout.root, archive, keep_volumes=True)
+    assert (start_pod(layout), (layout.volumes / "pvc-b/rows").read_text()) == ("later", "first")

@@ -88,6 +88,46 @@ def test_another_disk_that_is_full_or_missing(owner: Owner) -> None:
 
 
 @exhaustive
+def test_a_hidden_copy_a_read_only_disk_and_a_lost_system_disk(owner: Owner) -> None:
+    for name in ("ssd", "new"):
+        owner.sh(f"mkdir /mnt/{name}; truncate -s 96M /mnt/{name}.img; mkfs.ext4 -q /mnt/{name}.img")
+    mount = "mount -o loop /mnt/ssd.img /mnt/ssd"
+
+    def assert_waits(reason: str) -> None:
+        assert reason in owner.succeeds(UP)
+        assert reason in owner.fails("status")
+        eventually(lambda: reason in " ".join(owner.sh("kajitori why pod/app || true").split()), "the cause", WAIT_S)
+        assert not owner.rows("app")
+
+    owner.start()
+    follow_the_guide(owner)
+    owner.succeeds(DOWN)
+    owner.sh(f"mount -o loop /mnt/ssd.img /mnt/new; cp -a /mnt/ssd/. /mnt/new; umount /mnt/new; {mount}")
+    owner.succeeds(UP)
+    owner.write("mounted")
+    owner.succeeds(DOWN)
+    owner.sh("umount /mnt/ssd")
+    assert_waits("they are older")
+    owner.sh(mount)
+    assert owner.last_row() == "mounted"
+
+    owner.succeeds(DOWN)
+    owner.sh("mount -o remount,ro /mnt/ssd; mount -o loop /mnt/new.img /mnt/new")
+    assert_waits("is read-only")
+    owner.succeeds(DOWN, f"{UP} --volume-dir /mnt/new")
+    assert owner.last_row() == "mounted"
+
+    owner.succeeds("backup --volumes /mnt/backup")
+    owner.write("unsaved")
+    owner.succeeds(DOWN)
+    owner.sh(f"rm -r {owner.data_dir}")
+    owner.sh(owner.fails("restore /mnt/backup").split("`")[1])
+    owner.succeeds(UP, f"image load {busybox_archive()}")
+    assert owner.last_row() == "unsaved"
+    owner.succeeds("status")
+
+
+@exhaustive
 def test_rejecting_admission_and_a_copied_directory(owner: Owner) -> None:
     owner.start()
     version = "admissionregistration.k8s.io/v1"
@@ -139,6 +179,7 @@ def test_the_volumes_and_the_backup_of_a_release_open_whole(owner: Owner, commit
 
     owner.succeeds(UP)
     assert_whole()
+    owner.sh("test -s /var/lib/kajitori/volumes/.pvc-generation")
     if has_volumes:
         owner.write("mistake")
     if has_backup:

@@ -23,6 +23,7 @@ from kajitori.cluster.datadir.locks import (
 )
 from kajitori.cluster.datadir.record import BrokenRecord, ClusterRecord, read_record
 from kajitori.cluster.datadir.volume_disk import purge_disk
+from kajitori.cluster.datadir.volume_use import end_use
 from kajitori.cluster.host.processes import GRACE_S, STOP_LIMIT_S, end_orphans, end_process, stop_limit_s
 from kajitori.cluster.host.service_unit import Service
 from kajitori.cluster.reports import Stopped
@@ -78,6 +79,8 @@ def down(  # noqa: C901
         end_orphans(layout)
         # A failure on the host must not leave keys on the disk. The record is kept for another attempt.
         failure = _stop_nodes(layout, record, nodes, grace_s, purge=purge) if nodes else ""
+        if nodes and not failure:
+            end_use(layout)
         if leaves:
             from kajitori.cluster.nodes.self_removal import delete_itself
 

@@ -27,7 +27,7 @@ from kajitori.cluster.datadir.datastore_check import reject_lost_state
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running
 from kajitori.cluster.datadir.record import SWITCH_PORT, ClusterRecord, require_record, require_server
-from kajitori.cluster.datadir.volume_inventory import reject_missing_disk
+from kajitori.cluster.datadir.volume_copies import describe_unusable
 from kajitori.cluster.host.clock_skew import skewed_clocks
 from kajitori.cluster.host.processes import components_of, is_component, read_state, workers_of
 from kajitori.cluster.host.saturation import describe_saturation, find_saturated
@@ -117,12 +117,11 @@ def _stopped(layout: Layout, record: ClusterRecord, nodes: Mapping[str, str]) ->
 def _data_status(layout: Layout, record: ClusterRecord) -> str:
     try:
         reject_lost_state(layout, record)
-        reject_missing_disk(layout)
         if record.nodes:
             check_volumes(layout, record)
+        return describe_unusable(layout) or "ok"
     except (CommandError, OSError) as error:
         return str(error)
-    return "ok"
 
 
 def _component_status(layout: Layout, name: str) -> ComponentStatus:

@@ -7,8 +7,10 @@ from pathlib import Path
 from kajitori.cluster.datadir.data_dir import volume_directories
 from kajitori.cluster.datadir.layout import VOLUMES_ON_DISK, Layout
 from kajitori.cluster.datadir.record import ClusterRecord
-from kajitori.cluster.datadir.volume_disk import take_ownership, with_linked_disk
-from kajitori.cluster.datadir.volume_inventory import describe_missing_disk, reject_misplaced, take_inventory
+from kajitori.cluster.datadir.volume_copies import describe_unusable
+from kajitori.cluster.datadir.volume_disk import finish_move, take_ownership, with_linked_disk
+from kajitori.cluster.datadir.volume_inventory import reject_misplaced, take_inventory
+from kajitori.cluster.datadir.volume_use import advance_marks
 from kajitori.kit.console import warn
 
 
@@ -29,6 +31,7 @@ def check_volumes(layout: Layout, record: ClusterRecord) -> None:
 
 def place_volumes(layout: Layout, before: ClusterRecord | None, record: ClusterRecord) -> ClusterRecord:
     """Apply `--volume-dir` to a stopped machine. Returns the record to store. Raises OSError and CommandError."""
+    finish_move(layout)
     if record.volume_dir != (before.volume_dir if before else ""):
         from kajitori.cluster.backup.volume_move import move_volumes
 
@@ -36,8 +39,11 @@ def place_volumes(layout: Layout, before: ClusterRecord | None, record: ClusterR
     elif record.volume_dir and not os.path.lexists(layout.volumes):
         layout.volumes.symlink_to(Path(record.volume_dir, VOLUMES_ON_DISK))
     # A disk that is missing or full must not keep the other pods from running.
-    if problem := describe_missing_disk(layout):
-        warn(f"pods with claims wait, because {problem}")
+    with suppress(OSError):
+        if problem := describe_unusable(layout):
+            warn(f"pods with claims wait, because {problem}")
+        elif record.nodes and volume_directories(layout):
+            advance_marks(layout, is_in_use=True)
     with suppress(OSError):
         take_ownership(layout)
     return with_linked_disk(layout, record)

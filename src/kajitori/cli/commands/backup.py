@@ -52,8 +52,21 @@ def backup(data_dir: Path, archive: Path, volumes: bool) -> None:
 @click.option("--only-volumes", is_flag=True, help="Restore only this machine's volumes, also before it joins.")
 @click.option("--force", is_flag=True, help="Replace a cluster whose CA differs from the backup's.")
 @click.option("--volume-dir", metavar="DIR", help="On a new machine: the disk for the volumes, as in `up`.")
+@click.option(
+    "--keep-volumes/--replace-volumes",
+    default=None,
+    help="For volumes that both the machine and the backup have: keep the machine's data, or return to the backup's.",
+)
 @yes_option
-def restore(data_dir: Path, archive: Path, only_volumes: bool, force: bool, volume_dir: str | None, yes: bool) -> None:
+def restore(
+    data_dir: Path,
+    archive: Path,
+    only_volumes: bool,
+    force: bool,
+    volume_dir: str | None,
+    keep_volumes: bool | None,
+    yes: bool,
+) -> None:
     """Restore a backup into a stopped or new cluster.
 
     Images are kept, and so are volumes unless the backup contains them. ARCHIVE can be - for standard input.
@@ -70,10 +83,12 @@ def restore(data_dir: Path, archive: Path, only_volumes: bool, force: bool, volu
     volume_dir = volume_dir and str(Path(volume_dir).absolute())
     with releasing_name(data_dir):
         if only_volumes:
-            next_step = restore_volumes(data_dir, archive, yes=yes, volume_dir=volume_dir)
+            next_step = restore_volumes(data_dir, archive, yes=yes, volume_dir=volume_dir, keep_volumes=keep_volumes)
             progress(f"restored the volumes of {name} in {data_dir}: {next_step}")
             return
-        on_others = run_restore(data_dir, archive, force=force, yes=yes, volume_dir=volume_dir)
+        on_others = run_restore(
+            data_dir, archive, force=force, yes=yes, volume_dir=volume_dir, keep_volumes=keep_volumes
+        )
     progress(f"restored {name} in {data_dir}: start it with `kajitori up`")
     if on_others:
         progress(f"then, on each other server: {on_others}")

@@ -17,6 +17,8 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.kit.errors import CommandError
 
 VOLUMES_MEMBER = "volumes.tar"
+MARK_FIELD = "volume_mark"
+"""A field of a backup's record. Earlier releases ignore it, whereas they would reject another member."""
 STANDARD_STREAM = Path("-")
 _CHUNK_BYTES = 1 << 20
 
@@ -53,6 +55,8 @@ def unpack(layout: Layout, archive: Path, packed_volumes: Path | None = None) ->
                     target.symlink_to(packed_volumes)
                     target = packed_volumes
                 _write_file(content, target)
+                if target == layout.record:  # its time is that of the backup
+                    os.utime(target, (member.mtime, member.mtime))
 
 
 def _write_file(content: IO[bytes], target: Path) -> None:

@@ -15,7 +15,8 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.node_options import PATH_PATTERNS
 from kajitori.cluster.datadir.options import FLAG_FIELDS, ClusterOptions
 from kajitori.cluster.datadir.record import ClusterRecord
-from kajitori.cluster.datadir.volume_inventory import Volume, describe_missing_disk, take_inventory
+from kajitori.cluster.datadir.volume_copies import describe_unusable
+from kajitori.cluster.datadir.volume_inventory import Volume, take_inventory
 
 NAMES_SHOWN = 20
 _OUTPUTS = ("backup_dir", "volume_dir", "decision_log", "--audit-log-path")
@@ -83,7 +84,7 @@ def omitted_by_restore(
         yield f"files that options name ({_list(files)}): put them back before `kajitori up`"
     if record.nodes and not layout.node_folders():
         yield _IMAGES
-    if problem := describe_missing_disk(layout):
+    if problem := describe_unusable(layout):
         yield problem
     try:
         require_backup_disk(layout, record)

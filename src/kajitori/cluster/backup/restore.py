@@ -15,6 +15,14 @@ from pathlib import Path
 
 from kajitori.cluster.backup.archive import STANDARD_STREAM, VOLUMES_MEMBER, unpack
 from kajitori.cluster.backup.omissions import omitted_by_restore, read_contents
+from kajitori.cluster.backup.restore_copies import (
+    Choice,
+    describe_both,
+    prepare_marks,
+    present_in,
+    require_choice,
+    saved_names,
+)
 from kajitori.cluster.backup.restore_place import (
     list_restored_volumes,
     reject_other_paths,
@@ -25,7 +33,7 @@ from kajitori.cluster.backup.save import as_command_error
 from kajitori.cluster.backup.volumes import release_volumes, unpack_volumes
 from kajitori.cluster.datadir import data_dir
 from kajitori.cluster.datadir.backup_ledger import disown_backups
-from kajitori.cluster.datadir.datastore_check import reached_revision
+from kajitori.cluster.datadir.datastore_check import reached_revision, reject_lost_state
 from kajitori.cluster.datadir.known_servers import read_servers
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running, lock_data_dir
@@ -34,12 +42,13 @@ from kajitori.cluster.datadir.node_ip import with_chosen_address
 from kajitori.cluster.datadir.options import Scope, in_scope
 from kajitori.cluster.datadir.record import ETCD, BrokenRecord, ClusterRecord, UnfinishedRestore, read_record
 from kajitori.cluster.datadir.restore_commit import MissingDraft, Move, commit, recover, remove_drafts
+from kajitori.cluster.datadir.volume_copies import describe_read_only, describe_unusable
 from kajitori.cluster.datadir.volume_disk import with_linked_disk
 from kajitori.cluster.etcd.member import known_members
 from kajitori.cluster.etcd.membership import running_members
 from kajitori.cluster.host.processes import end_orphans
 from kajitori.kit.clock import SystemClock
-from kajitori.kit.console import confirm, progress
+from kajitori.kit.console import confirm, progress, warn
 from kajitori.kit.durability import open_directory, rename, sync_file_system
 from kajitori.kit.errors import CommandError
 from kajitori.kit.mounts import is_mount
@@ -65,9 +74,17 @@ _ONLY_KEYS = (
 )
 
 
-def restore(root: Path, archive: Path, *, force: bool = False, yes: bool = False, volume_dir: str | None = None) -> str:
+def restore(
+    root: Path,
+    archive: Path,
+    *,
+    force: bool = False,
+    yes: bool = False,
+    volume_dir: str | None = None,
+    keep_volumes: bool | None = None,
+) -> str:
     """Prepare the data directory so that `kajitori up` starts the saved cluster. Returns the steps to take on the other
-    servers, if there are any. Raises CommandError."""
+    servers, if there are any. `keep_volumes` is `Choice.keep`. Raises CommandError."""
     layout = Layout(root)
     data_dir.reject_foreign(layout)
     with suppress(MissingDraft):
@@ -83,22 +100,32 @@ def restore(root: Path, archive: Path, *, force: bool = False, yes: bool = False
         keeps_keys = _has_same_ca(layout, saved)
         if record.store not in _OWN_STORES:
             progress(_ONLY_KEYS)
-        if in_place:
-            _confirm(layout, archive, record, other_ca=not keeps_keys, force=force, yes=yes)
+        if in_place and not keeps_keys and not force:
+            _reject_other_ca(layout, archive)
         if present is None and volume_dir is None:
             use_saved_disk(layout, record)
+        names = saved_names(saved)
+        is_rollback = in_place and (yes or (keeps_keys and _is_intact(layout, present)))
+        if not is_rollback:
+            arguments = _arguments(root, archive, volume_dir, *["--force"] * force)
+            require_choice(layout, saved, names, Choice(keep_volumes, arguments))
+        kept = present_in(layout.volumes, names) if keep_volumes else set()
+        if in_place:
+            _confirm(layout, archive, record, names - kept, yes=yes)
         record = with_linked_disk(layout, record)
         others = _advice_for_others(layout, saved, keeps_keys=keeps_keys)
         contents = read_contents(saved.store)
         if not keeps_keys:
             disown_backups(layout)
-        volumes = _install(layout, saved, record, in_place=in_place, keeps_keys=keeps_keys)
+        volumes = _install(layout, saved, record, names, kept, in_place=in_place, keeps_keys=keeps_keys)
         for line in omitted_by_restore(layout, record, contents, volumes):
             progress(f"not restored: {line}")
     return others
 
 
-def restore_volumes(root: Path, archive: Path, *, yes: bool = False, volume_dir: str | None = None) -> str:
+def restore_volumes(
+    root: Path, archive: Path, *, yes: bool = False, volume_dir: str | None = None, keep_volumes: bool | None = None
+) -> str:
     """Restore only the volumes, on a stopped machine or before it joins. Returns the next step. Raises CommandError."""
     layout = Layout(root)
     data_dir.reject_foreign(layout)
@@ -117,20 +144,46 @@ def restore_volumes(root: Path, archive: Path, *, yes: bool = False, volume_dir:
         if present is None and volume_dir is None:
             use_saved_disk(layout, record)
         aside = layout.volumes_before_restore(new_stamp())
-        set_aside, install = _volume_moves(layout, packed, aside)
+        names = saved_names(saved)
+        if present is None and not yes:
+            arguments = _arguments(root, archive, volume_dir, "--only-volumes")
+            require_choice(layout, saved, names, Choice(keep_volumes, arguments))
+        kept = present_in(layout.volumes, names) if keep_volumes else set()
+        set_aside, install = _volume_moves(layout, packed, aside, names, kept)
+        restored = {target.name for _, target in install}
         if present:
-            reject_other_paths(layout, present, {target.name for _, target in install})
+            reject_other_paths(layout, present, restored)
         if set_aside:
-            confirm(f"This replaces {len(set_aside)} volume(s), which are moved to {aside}.", "Restore them?", yes=yes)
+            both = describe_both(layout.volumes, saved, restored)
+            confirm(f"{both} This moves the present ones to {aside}.", "Restore the backup's?", yes=yes)
+        install += prepare_marks(layout, saved, restored, kept)
         if present:
             end_orphans(layout)
             release_volumes(layout, present)
+            install += _moves(saved.expected_mark.parent, layout.expected_mark.parent, overwrite=True)
             commit(layout, present, set_aside, install)
+            if problem := describe_unusable(layout):
+                warn(f"pods with claims will wait, because {problem}")
             return "start this machine with `kajitori up`"
         for source, target in (*set_aside, *install):  # each volume is whole or missing, and no pod starts on that
             target.parent.mkdir(mode=0o700, exist_ok=True)
             rename(source, target)
     return f"run a join command with --name {node}"
+
+
+def _arguments(root: Path, archive: Path, volume_dir: str | None, *flags: str) -> tuple[str, ...]:
+    disk = () if volume_dir is None else ("--volume-dir", volume_dir)
+    return str(archive), "--data-dir", str(root), *disk, *flags
+
+
+def _is_intact(layout: Layout, present: ClusterRecord | None) -> bool:
+    if present is None:
+        return False
+    try:
+        reject_lost_state(layout, present)
+    except CommandError:
+        return False
+    return True
 
 
 @contextmanager
@@ -153,9 +206,12 @@ def _drafting(layout: Layout) -> Iterator[Layout]:
                 layout.root.rmdir()
 
 
-def _volume_moves(layout: Layout, packed: Path, aside: Path) -> tuple[list[Move], list[Move]]:
-    """Unpack the volumes. Returns the moves of the present ones, and of the restored ones."""
-    install = [(path, layout.volumes / path.name) for path in unpack_volumes(layout, packed)] if packed.exists() else []
+def _volume_moves(
+    layout: Layout, packed: Path, aside: Path, names: set[str], kept: set[str]
+) -> tuple[list[Move], list[Move]]:
+    """Unpack the volumes `names`, except for `kept`. Returns the moves of the present and the restored ones."""
+    unpacked = unpack_volumes(layout, packed, kept) if names - kept else []
+    install = [(path, layout.volumes / path.name) for path in unpacked]
     return [(path, aside / path.name) for _, path in install if os.path.lexists(path)], install
 
 
@@ -188,7 +244,8 @@ def _stopped_server(layout: Layout) -> ClusterRecord | None:
 def _checked(layout: Layout, archive: Path, reached: int) -> ClusterRecord:
     """Unpack the archive, verify it, and move its revision beyond `reached`. Returns its record."""
     progress(f"verifying {'standard input' if archive == STANDARD_STREAM else archive}")
-    saved, has_own_disk = Layout(layout.restore_draft), layout.volumes.is_symlink() and layout.volumes.is_dir()
+    saved = Layout(layout.restore_draft)
+    has_own_disk = layout.volumes.is_symlink() and layout.volumes.is_dir() and not describe_read_only(layout)
     saved.root.mkdir(mode=0o700)
     with open_directory(saved.root) as disk:
         unpack(saved, archive, layout.packed_volumes_draft.resolve() if has_own_disk else None)
@@ -227,15 +284,20 @@ def _content(path: Path) -> bytes | None:
     return path.read_bytes() if path.is_file() else None
 
 
-def _confirm(layout: Layout, archive: Path, record: ClusterRecord, *, other_ca: bool, force: bool, yes: bool) -> None:
-    if other_ca and has_content(layout.pki / "ca.key") and not force:
+def _reject_other_ca(layout: Layout, archive: Path) -> None:
+    if has_content(layout.pki / "ca.key"):
         raise CommandError(
             f"{archive} has a different CA than {layout.root}: it is a backup of another cluster, or older than a CA "
             "rotation; --force restores it with its CA, and the other machines must then join again"
         )
+
+
+def _confirm(layout: Layout, archive: Path, record: ClusterRecord, names: set[str], *, yes: bool) -> None:
+    """`names` are the volumes that will be restored."""
     replaced = "all objects" if record.store in _OWN_STORES else "the keys and settings"
-    has_volumes = (layout.restore_draft / VOLUMES_MEMBER).exists()
-    volumes = "The volumes that it contains are replaced too" if has_volumes else "Volumes are kept"
+    volumes = "Missing volumes are restored" if names else "Volumes are kept"
+    if both := describe_both(layout.volumes, Layout(layout.restore_draft), names):
+        volumes = f"{both} They are replaced too, unless you add --keep-volumes"
     warning = f"This replaces {replaced} of the cluster in {layout.root} with those in {archive}. {volumes}."
     confirm(warning, "Restore the backup?", yes=yes)
 
@@ -251,14 +313,24 @@ def _advice_for_others(layout: Layout, saved: Layout, *, keeps_keys: bool) -> st
     return "`kajitori store rejoin` and `kajitori up`"
 
 
-def _install(layout: Layout, saved: Layout, record: ClusterRecord, *, in_place: bool, keeps_keys: bool) -> set[str]:
+def _install(
+    layout: Layout,
+    saved: Layout,
+    record: ClusterRecord,
+    names: set[str],
+    kept: set[str],
+    *,
+    in_place: bool,
+    keeps_keys: bool,
+) -> set[str]:
     """With the same CA the present certificates stay: they are newer, and other servers may share an etcd CA that the
     backup does not have yet. Returns the names of the restored volumes."""
     stamp, packed = new_stamp(), saved.root / VOLUMES_MEMBER
     aside, volumes_aside = layout.before_restore(stamp), layout.volumes_before_restore(stamp)
-    set_aside, install = _volume_moves(layout, packed, volumes_aside)
+    set_aside, install = _volume_moves(layout, packed, volumes_aside, names, kept)
     restored = {target.name for _, target in install}
-    list_restored_volumes(layout, saved, record, restored)
+    list_restored_volumes(layout, saved, record, restored, kept)
+    install += prepare_marks(layout, saved, restored, kept)
     if install:
         release_volumes(layout, record)
     with open_directory(saved.root) as disk:

@@ -12,6 +12,7 @@ from kajitori.cluster.backup.volume_data import read_inventory, relocate_volumes
 from kajitori.cluster.backup.volume_move import move_volumes
 from kajitori.cluster.datadir.layout import VOLUMES_ON_DISK, Layout
 from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.cluster.datadir.volume_disk import finish_move
 from kajitori.cluster.datadir.volume_inventory import (
     is_same_place,
     link_command,
@@ -24,6 +25,7 @@ from kajitori.kit.errors import CommandError
 
 def use_given_disk(layout: Layout, present: ClusterRecord | None, volume_dir: str | None) -> None:
     """Apply `restore --volume-dir`. `present` is the record of the cluster that is being replaced."""
+    finish_move(layout)
     if volume_dir is None:
         return
     if present is None:
@@ -44,9 +46,15 @@ def use_saved_disk(layout: Layout, saved: ClusterRecord) -> None:
     move_volumes(layout, saved)
 
 
-def list_restored_volumes(layout: Layout, saved: Layout, record: ClusterRecord, restored: Collection[str]) -> None:
+def list_restored_volumes(
+    layout: Layout, saved: Layout, record: ClusterRecord, restored: Collection[str], kept: Collection[str]
+) -> None:
     """Adapt the objects of the unpacked backup `saved` to this data directory, and add the list of their volumes."""
-    relocate_volumes(layout, record, saved.store, restored)
+    # A kept volume that also exists at its object's path is rejected below, as a second copy.
+    at_own_path = {
+        Path(each.path).name for each in stored_volumes(saved.store, record) or () if os.path.lexists(each.path)
+    }
+    relocate_volumes(layout, record, saved.store, {*restored, *set(kept) - at_own_path})
     objects = stored_volumes(saved.store, record)
     if objects is None:
         reject_other_paths(layout, record, restored)

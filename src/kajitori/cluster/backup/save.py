@@ -5,6 +5,7 @@ verified and on disk.
 """
 
 import fcntl
+import json
 import os
 import shutil
 import socket
@@ -17,7 +18,7 @@ from typing import BinaryIO
 
 import apsw
 
-from kajitori.cluster.backup.archive import VOLUMES_MEMBER, verify_archive
+from kajitori.cluster.backup.archive import MARK_FIELD, VOLUMES_MEMBER, verify_archive
 from kajitori.cluster.backup.coverage import report_saved
 from kajitori.cluster.backup.omissions import omitted_by_backup, read_contents
 from kajitori.cluster.backup.volume_data import read_inventory
@@ -28,6 +29,7 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.lost_state import has_content
 from kajitori.cluster.datadir.record import ETCD, ClusterRecord, encode_record, require_record
 from kajitori.cluster.datadir.volume_inventory import Volume
+from kajitori.cluster.datadir.volume_mark import encode_mark, read_expected
 from kajitori.kit import durability
 from kajitori.kit.console import progress, warn
 from kajitori.kit.errors import CommandError
@@ -96,7 +98,7 @@ def write_backup(
         omitted = list(omitted_by_backup(layout, record, read_contents(copies.store), inventory, has_volumes=volumes))
         saved = pack_volumes(layout, inventory, scratch / VOLUMES_MEMBER, skips_busy=is_scheduled) if volumes else []
         copies.record.touch(mode=0o600)
-        copies.record.write_bytes(encode_record(layout, record))
+        copies.record.write_bytes(_encode_with_mark(layout, record))
         keys = (layout.pki, layout.settings) if is_server else ()
         with tarfile.open(draft, "w:gz", compresslevel=_COMPRESSION, dereference=True) as file:
             # The record comes last, so that an incomplete archive is recognised.
@@ -110,6 +112,13 @@ def write_backup(
     for line in () if is_scheduled else omitted:
         progress(f"not in the backup: {line}")
     return saved
+
+
+def _encode_with_mark(layout: Layout, record: ClusterRecord) -> bytes:
+    document = json.loads(encode_record(layout, record))
+    if expected := read_expected(layout):
+        document[MARK_FIELD] = encode_mark(expected)
+    return json.dumps(document, indent=2).encode()
 
 
 def _require_settings(layout: Layout, record: ClusterRecord) -> None:

@@ -1,24 +1,40 @@
 """Moves the volumes of a stopped machine to the disk that `--volume-dir` names, or back into the data directory.
 
-The copy is compared and on disk before it gets its name, and the original is kept. All functions raise OSError or
-CommandError.
+The copy is compared and on disk before it gets its name. The original is only read, so it may be on a failing disk, and
+an interrupted move can be repeated. All functions raise OSError or CommandError.
 """
 
 import asyncio
+import filecmp
 import math
-import os
+import shlex
 import shutil
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from kajitori.cluster.backup.volumes import release_volumes
-from kajitori.cluster.datadir.data_dir import volume_directories
+from kajitori.cluster.datadir.data_dir import remove_entry, volume_directories, volumes_in
 from kajitori.cluster.datadir.failure import about_file
-from kajitori.cluster.datadir.layout import VOLUMES_ON_DISK, Layout
+from kajitori.cluster.datadir.layout import VOLUME_MARK, VOLUMES_ON_DISK, Layout
 from kajitori.cluster.datadir.lost_state import new_stamp
 from kajitori.cluster.datadir.record import ClusterRecord
-from kajitori.cluster.datadir.volume_disk import check_volume_dir, linked_place, owner_file, take_ownership
+from kajitori.cluster.datadir.volume_copies import (
+    choice_command,
+    describe_copy,
+    describe_wrong_copy,
+)
+from kajitori.cluster.datadir.volume_disk import (
+    check_volume_dir,
+    linked_place,
+    moved_to,
+    note_move,
+    owner_file,
+    take_ownership,
+    was_used_by,
+)
 from kajitori.cluster.datadir.volume_inventory import describe_missing_disk, is_same_place
+from kajitori.cluster.datadir.volume_mark import Mark, next_mark, read_expected, read_mark, write_mark
 from kajitori.kit import durability
 from kajitori.kit.console import progress, warn
 from kajitori.kit.errors import CommandError
@@ -34,32 +50,103 @@ def move_volumes(layout: Layout, record: ClusterRecord) -> None:
     if place == linked_place(layout):
         return
     if place and layout.volumes.is_symlink() and place.is_dir() and is_same_place(place, layout.volumes):
-        layout.volumes.unlink()  # only the path of the disk changes
-    entries = volume_directories(layout)
-    is_occupied = place is not None and place.is_dir() and any(place.iterdir())
-    if entries and is_occupied:
-        raise CommandError(
-            f"both {layout.volumes.resolve()}, which the cluster uses, and {place} have volumes: move one of these "
-            "directories away"
-        )
-    _reject_unmovable(layout, entries)
-    if describe_missing_disk(layout) and not is_occupied:
-        warn(f"no volumes are moved, because {layout.volumes.readlink()} is missing: restore them from a backup")
-    release_volumes(layout, record)
-    if place is None:
-        _copy(entries, layout.move_draft)
-        _retire(layout)
+        _draft_link(layout, place)  # only the path of the disk changes
         durability.rename(layout.move_draft, layout.volumes)
         return
-    if not is_occupied:
-        _copy(entries, draft := place.with_name(f".{VOLUMES_ON_DISK}.draft"))
-        durability.rename(draft, place)
-    _retire(layout)
-    layout.volumes.symlink_to(place)
-    durability.sync_path(layout.root)
-    take_ownership(layout)
-    if place.stat().st_dev == layout.root.stat().st_dev:
+    entries = volume_directories(layout)
+    _reject_unmovable(layout, entries)
+    release_volumes(layout, record)
+    if place and volumes_in(place):
+        _move_to_occupied(layout, entries, place)
+    else:
+        _move_to_free(layout, entries, place)
+    _switch(layout, place)
+    with suppress(OSError):  # adopted volumes may be read-only
+        take_ownership(layout)
+    if place and place.stat().st_dev == layout.root.stat().st_dev:
         warn(f"--volume-dir {record.volume_dir} is on the disk of the data directory: check that your disk is mounted")
+
+
+def _move_to_free(layout: Layout, entries: Sequence[Path], place: Path | None) -> None:
+    if describe_missing_disk(layout):
+        warn(f"no volumes are moved, because {layout.volumes.readlink()} is missing: restore them from a backup")
+    elif entries and (problem := describe_wrong_copy(layout)):
+        raise CommandError(f"nothing was moved, because {problem}")
+    draft = place.with_name(f".{VOLUMES_ON_DISK}.draft") if place else layout.move_draft
+    # The data directory accepts both the next mark and the original's, until pods use one of the two copies.
+    _copy(entries, draft, next_mark(read_mark(layout.volumes), keeps_branch=True) if entries else None)
+    if place:
+        _set_aside(place, _aside_of(place), "the older volumes on that disk")
+        durability.rename(draft, place)
+
+
+def _move_to_occupied(layout: Layout, entries: Sequence[Path], place: Path) -> None:
+    """Adopt or replace the volumes in `place`, if the marks or the files show that this hides no newer data."""
+    expected, ours, theirs = read_expected(layout), read_mark(layout.volumes), read_mark(place)
+    if not entries:
+        if expected is None and moved_to(place):
+            raise CommandError(
+                f"the volumes in {describe_copy(place)} were moved to {moved_to(place)}: name that disk with "
+                f"--volume-dir; if it is lost, continue with this older copy: run `{_shell('rm', owner_file(place))}`, "
+                "and repeat this command"
+            )
+    elif describe_wrong_copy(layout):
+        if not (expected and expected.accepts(theirs)):
+            raise _undecided(layout, place)
+    elif theirs and theirs.previous_id == (ours.id if ours else "") and _has_same_files(entries, place):
+        progress(f"{place} has the complete copy of an earlier attempt")
+    elif (
+        expected and ours and theirs and (ours.is_after(theirs) or (ours.cluster == theirs.cluster and moved_to(place)))
+    ):
+        _move_to_free(layout, entries, place)
+    else:
+        raise _undecided(layout, place)
+
+
+def _undecided(layout: Layout, place: Path) -> CommandError:
+    ours = [_shell("mv", "-T", place, _aside_of(place))]
+    if describe_wrong_copy(layout):
+        ours.append(choice_command(layout, layout.volumes))
+    theirs = (
+        [] if layout.volumes.is_symlink() else [_shell("mv", "-T", layout.volumes, layout.before_move(new_stamp()))]
+    )
+    theirs.append(_shell("ln", "-sfT", place, layout.volumes))
+    if read_expected(layout):
+        theirs.append(choice_command(layout, place))
+    return CommandError(
+        f"both {describe_copy(layout.volumes)} and {describe_copy(place)} have volumes. To keep the first, run "
+        f"`{' && '.join(ours)}`; to keep the second, run `{' && '.join(theirs)}`. Neither deletes data. Then repeat "
+        "this command"
+    )
+
+
+def _shell(*words: object) -> str:
+    return shlex.join(map(str, words))
+
+
+def _aside_of(place: Path) -> Path:
+    return place.with_name(f"{VOLUMES_ON_DISK}.before-move.{new_stamp()}")
+
+
+def _has_same_files(entries: Sequence[Path], place: Path) -> bool:
+    if [entry.name for entry in entries] != [entry.name for entry in volumes_in(place)]:
+        return False
+    progress(f"comparing the volumes with those in {place}")
+    try:
+        return all(_is_same_entry(entry, place / entry.name) for entry in entries)
+    except OSError:
+        return False
+
+
+def _is_same_entry(entry: Path, copy: Path) -> bool:
+    """Raises OSError for directories that differ."""
+    if entry.is_symlink():
+        return entry.readlink() == copy.readlink()
+    if not entry.is_dir():
+        return filecmp.cmp(entry, copy, shallow=False)
+    verify_copy(entry, copy, since_s=math.inf)
+    verify_copy(copy, entry, since_s=math.inf)
+    return True
 
 
 def _reject_unmovable(layout: Layout, entries: Sequence[Path]) -> None:
@@ -72,15 +159,17 @@ def _reject_unmovable(layout: Layout, entries: Sequence[Path]) -> None:
             raise CommandError(f"volume {entry} is a relative link, which a move would break: make it absolute")
 
 
-def _copy(entries: Sequence[Path], draft: Path) -> None:
+def _copy(entries: Sequence[Path], draft: Path, mark: Mark | None) -> None:
     """Fill the new directory `draft`. After a failure, it is deleted."""
-    remove_tree(draft)
+    remove_entry(draft)
     try:
         draft.mkdir(mode=0o700)
         with durability.syncing_file_system(draft):
             for number, entry in enumerate(entries, 1):
                 progress(f"copying volume {number} of {len(entries)} to {draft.parent}")
                 _copy_entry(entry, draft / entry.name)
+        if mark:
+            write_mark(draft, mark)
     except OSError as error:
         remove_tree(draft)
         reason = about_file(error, draft.parent, "choose another --volume-dir")
@@ -96,18 +185,36 @@ def _copy_entry(entry: Path, copy: Path) -> None:
     verify_copy(entry, copy, since_s=math.inf)
 
 
-def _retire(layout: Layout) -> None:
-    """Free the name `volumes`. The originals get another name, so that no later start takes them for current data."""
-    place, aside = linked_place(layout), layout.before_move(new_stamp())
-    if layout.volumes.is_symlink() and place is None:
-        progress(f"the cluster no longer uses {layout.volumes.readlink()}")
-    elif volume_directories(layout):
-        aside = place.with_name(f"{VOLUMES_ON_DISK}.{aside.name}") if place else aside
-        durability.rename(place or layout.volumes, aside)
-        progress(f"the originals are in {aside}; delete it when your applications work")
-    elif layout.volumes.is_dir():
-        (place or layout.volumes).rmdir()
+def _draft_link(layout: Layout, place: Path) -> None:
+    remove_entry(layout.move_draft)
+    layout.move_draft.symlink_to(place)
+    durability.sync_path(layout.root)
+
+
+def _switch(layout: Layout, place: Path | None) -> None:
+    """Make `volumes` lead to the copy. No rename replaces a directory by a link, so `finish_move` covers the gap."""
+    former = linked_place(layout)
     if place:
-        owner_file(place).unlink(missing_ok=True)
-    if os.path.lexists(layout.volumes):
+        _draft_link(layout, place)
+    if not layout.volumes.is_symlink():
+        _set_aside(layout.volumes, layout.before_move(new_stamp()), "the originals")
+    else:
+        if former is None:
+            progress(f"the cluster no longer uses {layout.volumes.readlink()}")
         layout.volumes.unlink()
+    durability.rename(layout.move_draft, layout.volumes)
+    if former and former.is_dir():
+        progress(f"the originals are in {former}; make a new backup, and delete them when your applications work")
+        with suppress(OSError):  # the move is complete without this
+            if was_used_by(layout, former):
+                note_move(layout, former)
+
+
+def _set_aside(directory: Path, aside: Path, title: str) -> None:
+    if volumes_in(directory):
+        durability.rename(directory, aside)
+        progress(f"{title} are in {aside}; delete it when your applications work")
+    elif directory.is_dir():
+        for mark in directory.glob(f"*{VOLUME_MARK}*"):
+            mark.unlink()
+        directory.rmdir()

@@ -7,21 +7,23 @@ import asyncio
 import fcntl
 import os
 import subprocess
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 from kajitori.api.objects.local_path import IMAGE_FILE
+from kajitori.cluster.datadir.data_dir import volumes_in
 from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running
 from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.cluster.datadir.volume_copies import describe_read_only, describe_wrong_copy
 from kajitori.cluster.datadir.volume_format import holds_image
 from kajitori.cluster.datadir.volume_inventory import (
     Volume,
+    describe_missing_disk,
     list_titles,
     reject_misplaced,
-    reject_missing_disk,
     take_inventory,
 )
 from kajitori.kit import durability, tar
@@ -54,8 +56,9 @@ def pack_volumes(layout: Layout, volumes: Sequence[Volume], packed: Path, *, ski
 
 def _reject_unreachable(layout: Layout, volumes: Sequence[Volume]) -> None:
     """A single lost volume does not prevent the backup of the others, but a backup without any would be false."""
-    reject_missing_disk(layout)
     reject_misplaced(volumes)
+    if problem := describe_missing_disk(layout) or describe_wrong_copy(layout):
+        raise CommandError(problem)
     lost = [each for each in volumes if each.is_lost]
     if lost and not any(each.declared and each.is_present for each in volumes):
         raise CommandError(
@@ -145,9 +148,11 @@ def _containers_run(layout: Layout) -> bool:
     return any(node_is_running(HostNode(layout.root, node)) for node in layout.node_folders())
 
 
-def unpack_volumes(layout: Layout, packed: Path) -> list[Path]:
-    """Extract the volumes beside the present ones, and wait until they are on disk. Returns their directories."""
-    reject_missing_disk(layout)
+def unpack_volumes(layout: Layout, packed: Path, kept: Collection[str] = ()) -> list[Path]:
+    """Extract the volumes beside the present ones, and wait until they are on disk. Returns their directories,
+    except for those named in `kept`."""
+    if problem := describe_missing_disk(layout) or describe_read_only(layout):
+        raise CommandError(problem)
     progress("unpacking volumes")
     layout.volumes.mkdir(mode=0o700, exist_ok=True)
     layout.volumes_draft.mkdir(mode=0o700)
@@ -157,7 +162,7 @@ def unpack_volumes(layout: Layout, packed: Path) -> list[Path]:
     except OSError as error:
         raise CommandError(about_file(error, layout.volumes.resolve(), "")) from error
     found = []
-    for restored in sorted(layout.volumes_draft.iterdir()):
+    for restored in sorted(path for path in volumes_in(layout.volumes_draft) if path.name not in kept):
         present = layout.volumes / restored.name
         if is_mount(present):
             raise CommandError(f"volume {present} is a mount point, which cannot be replaced: unmount it")

@@ -6,7 +6,7 @@ import shutil
 from pathlib import Path
 
 from kajitori.cluster.datadir.failure import about_file
-from kajitori.cluster.datadir.layout import VOLUMES_ON_DISK, Layout
+from kajitori.cluster.datadir.layout import VOLUME_MARK, VOLUMES_ON_DISK, Layout
 from kajitori.kit.errors import CommandError
 from kajitori.kit.mounts import remove_tree
 from kajitori.kit.system import users
@@ -35,7 +35,12 @@ def entries(layout: Layout) -> list[Path]:
 
 def volume_directories(layout: Layout) -> list[Path]:
     """The entries of `volumes/`; `volume_inventory` says which of them pods use. Raises CommandError."""
-    return entries(Layout(layout.volumes)) if layout.volumes.is_dir() else []
+    return volumes_in(layout.volumes)
+
+
+def volumes_in(directory: Path) -> list[Path]:
+    """The entries of a copy of the volumes, without its mark and the drafts of that. Raises CommandError."""
+    return [path for path in entries(Layout(directory)) if VOLUME_MARK not in path.name] if directory.is_dir() else []
 
 
 def is_ours(layout: Layout) -> bool:
@@ -58,6 +63,8 @@ def has_run(layout: Layout) -> bool:
 def reject_foreign(layout: Layout) -> None:
     """Raises CommandError for a directory with files of other programs. Volumes of an earlier cluster may be there."""
     found = [path for path in entries(layout) if path not in (layout.sandbox.root, layout.start_lock)]
+    of_moves = (layout.move_draft, *layout.root.glob(layout.before_move("*").name))  # by a restore that then stopped
+    found = [path for path in found if path not in of_moves]
     if _has_kept_volumes(layout):
         found.remove(layout.volumes)
     if list(layout.settings.glob("*")) == [layout.kind]:

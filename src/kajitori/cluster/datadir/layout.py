@@ -9,6 +9,8 @@ from kajitori.cluster.datadir.sandbox import SandboxLayout
 
 VOLUMES_ON_DISK = "kajitori-volumes"
 """The name of the directory in --volume-dir to which `volumes` is a link."""
+VOLUME_MARK = ".pvc-generation"
+"""The mark in each copy of the volumes. With this name, earlier releases move it, and delete it in a purge."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -231,7 +233,7 @@ class Layout:
 
     @property
     def move_draft(self) -> Path:
-        """Where volumes are copied when they return from another disk."""
+        """What becomes `volumes` at the end of a move: the new link, or the copy that returns from another disk."""
         return self.root / ".move"
 
     def before_move(self, stamp: str) -> Path:
@@ -268,6 +270,11 @@ class Layout:
     def volume_list(self) -> Path:
         """This machine's PersistentVolumes. In this place, earlier releases ignore it, and delete it in a purge."""
         return self.root / "nodes" / "volumes.json"
+
+    @property
+    def expected_mark(self) -> Path:
+        """The mark of the copy of the volumes that pods used last."""
+        return self.root / "nodes" / "volumes.generation"
 
     @property
     def runtime(self) -> Path:

@@ -12,13 +12,17 @@ from dataclasses import replace
 from pathlib import Path
 
 from kajitori.cluster.datadir.data_dir import OF_VOLUMES, remove_entry
-from kajitori.cluster.datadir.layout import VOLUMES_ON_DISK, Layout
+from kajitori.cluster.datadir.layout import VOLUME_MARK, VOLUMES_ON_DISK, Layout
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.datadir.sandbox import PRIVATE_DIRECTORIES, this_sandbox
+from kajitori.cluster.datadir.volume_copies import describe_wrong_copy, is_move_unfinished
 from kajitori.cluster.datadir.volume_inventory import Volume, describe_missing_disk, take_inventory
 from kajitori.kit.console import warn
+from kajitori.kit.durability import rename
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
+
+_MOVED = ", which has moved them to "
 
 
 def linked_place(layout: Layout) -> Path | None:
@@ -33,12 +37,40 @@ def with_linked_disk(layout: Layout, record: ClusterRecord) -> ClusterRecord:
     return replace(record, volume_dir=str(place.parent) if place else "")
 
 
+def finish_move(layout: Layout) -> None:
+    """Complete a move that was interrupted in its last step."""
+    if is_move_unfinished(layout):
+        rename(layout.move_draft, layout.volumes)
+
+
 def owner_file(place: Path) -> Path:
     return place.with_name(f"{VOLUMES_ON_DISK}.owner")
 
 
-def _owner_of(place: Path) -> str:
+def _read_owner_file(place: Path) -> str:
     return os.fsdecode(owner_file(place).read_bytes()) if owner_file(place).exists() else ""
+
+
+def _owner_of(place: Path) -> str:
+    """Empty for a place without an owner, and for one whose volumes were moved away and then deleted."""
+    owner, moved, _ = _read_owner_file(place).partition(_MOVED)
+    return "" if moved and not place.exists() else owner
+
+
+def moved_to(place: Path) -> str:
+    """Return the directory to which these volumes were moved; empty if no move is known."""
+    return _read_owner_file(place).partition(_MOVED)[2]
+
+
+def note_move(layout: Layout, place: Path) -> None:
+    """Record the new place beside the originals, for the restore of a backup that still names the old one."""
+    note = f"{_identity(layout)}{_MOVED}{linked_place(layout) or layout.volumes}"
+    replace_file(owner_file(place), os.fsencode(note), durable=True)
+
+
+def was_used_by(layout: Layout, place: Path) -> bool:
+    """Whether a data directory with this path used the place last. A reinstalled machine may have another name."""
+    return _read_owner_file(place).partition(":")[2] == str(layout.root)
 
 
 def _identity(layout: Layout) -> str:
@@ -47,7 +79,8 @@ def _identity(layout: Layout) -> str:
 
 def take_ownership(layout: Layout) -> None:
     """A copy of the data directory has the same link. The one that has started last may purge the volumes."""
-    if (place := linked_place(layout)) and place.is_dir() and _owner_of(place) != _identity(layout):
+    place = linked_place(layout)
+    if place and place.is_dir() and _read_owner_file(place) != _identity(layout) and not describe_wrong_copy(layout):
         replace_file(owner_file(place), os.fsencode(_identity(layout)), durable=True)
 
 
@@ -56,7 +89,8 @@ def check_volume_dir(layout: Layout, volume_dir: str) -> None:
     directory, place = Path(volume_dir), Path(volume_dir, VOLUMES_ON_DISK)
     if not volume_dir or place == linked_place(layout):
         return
-    if not os.access(directory, os.W_OK | os.X_OK) or not directory.is_dir():
+    # The volumes on a read-only disk can be adopted, in order to move them.
+    if not (os.access(directory, os.W_OK | os.X_OK) or os.access(place, os.X_OK)) or not directory.is_dir():
         raise CommandError(f"--volume-dir {directory} is not a writable directory: mount its disk, and create it")
     if any(directory.resolve().is_relative_to(each.resolve()) for each in (layout.root, layout.volumes)):
         raise CommandError(f"--volume-dir {directory} is inside the data directory or its volumes: choose another")
@@ -71,7 +105,7 @@ def check_volume_dir(layout: Layout, volume_dir: str) -> None:
 
 def _is_owner(layout: Layout) -> bool:
     place = linked_place(layout)
-    return place is not None and _owner_of(place) == _identity(layout)
+    return place is not None and _owner_of(place) == _identity(layout) and not describe_wrong_copy(layout)
 
 
 def purged_volumes(layout: Layout, volumes: list[Volume]) -> list[Volume]:
@@ -89,7 +123,9 @@ def purge_disk(layout: Layout) -> None:
     if (place := linked_place(layout)) and _is_owner(layout):
         for volume in purged_volumes(layout, volumes):
             remove_entry(volume.entry)
-        owner_file(place).unlink()
+        layout.expected_mark.unlink(missing_ok=True)
+        for path in (*place.glob(f"*{VOLUME_MARK}*"), owner_file(place)):
+            path.unlink()
         with suppress(OSError):
             place.rmdir()
         kept.update(place.parent.glob(f"{VOLUMES_ON_DISK}*"))

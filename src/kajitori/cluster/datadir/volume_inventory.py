@@ -12,7 +12,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.layout import VOLUME_MARK, Layout
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
 
@@ -78,7 +78,8 @@ def take_inventory(layout: Layout, objects: Iterable[VolumeObject] | None = None
     """Return all volumes that have an object or an entry, by name. Without `objects`, the nodes' list is used."""
     declared = {Path(each.path).name: each for each in (read_volume_list(layout) if objects is None else objects)}
     entries = {path.name for path in layout.volumes.iterdir()} - {"lost+found"} if layout.volumes.is_dir() else set()
-    return [Volume(layout.volumes / name, declared.get(name)) for name in sorted({*declared, *entries})]
+    names = sorted(name for name in {*declared, *entries} if VOLUME_MARK not in name)
+    return [Volume(layout.volumes / name, declared.get(name)) for name in names]
 
 
 def read_volume_list(layout: Layout) -> list[VolumeObject]:
@@ -162,16 +163,8 @@ def reject_misplaced(volumes: Sequence[Volume]) -> None:
         raise CommandError(problem)
 
 
-def reject_missing_disk(layout: Layout) -> None:
-    """Raises CommandError."""
-    if problem := describe_missing_disk(layout):
-        raise CommandError(problem)
-
-
 def check_volume_path(layout: Layout, path: Path) -> None:
-    """Raises OSError if a node must not use, create or remove the provisioned volume at `path` now."""
-    if problem := describe_missing_disk(layout):
-        raise OSError(problem)
+    """Raises OSError if the path of a provisioned volume does not lead to its copy in the data directory."""
     if Volume(layout.volumes / path.name, VolumeObject(str(path))).is_misplaced:
         raise OSError(
             f"the volume's path {path} does not lead to its copy in {layout.volumes}, because the data directory was "

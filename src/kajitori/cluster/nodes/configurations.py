@@ -14,8 +14,8 @@ from kajitori.cluster.datadir.node_options import of_node, parse_label, parse_mo
 from kajitori.cluster.datadir.record import SWITCH_PORT, ClusterRecord, update_format
 from kajitori.cluster.datadir.sandbox import PRIVATE_DIRECTORIES, this_sandbox
 from kajitori.cluster.datadir.saved_volumes import saved_annotation
-from kajitori.cluster.datadir.volume_inventory import check_volume_path
 from kajitori.cluster.datadir.volume_objects import record_volumes
+from kajitori.cluster.datadir.volume_use import VolumeGuard
 from kajitori.cluster.etcd.member import CLIENT_PORT, PEER_PORT
 from kajitori.cluster.host.component_ports import (
     CONTROLLERS_PORT,
@@ -76,7 +76,7 @@ def kubelet_config(layout: Layout, record: ClusterRecord, node: str) -> KubeletC
         annotations={VOLUMES_DIR: str(layout.volumes), **saved_annotation(layout.node(node))},
         provider_id=_provider_id(layout, node),
         owns_volumes_in=partial(owns_volumes_in, layout),
-        check_volume_path=partial(check_volume_path, layout),
+        check_volume_path=VolumeGuard(layout).check_path,
         record_volumes=partial(record_volumes, layout, record),
         shares_machine=partial(_shares_machine, layout, record),
         node_of_init="" if is_first else record.name_of(1),
@@ -109,6 +109,7 @@ def _files_config(layout: Layout, record: ClusterRecord, node: str) -> NodeFiles
         read_only=frozenset(target for target, each in mounts.items() if each.is_read_only),
         shows_host=record.host_files,
         links_own=not record.has_pod_network,
+        check_directory=VolumeGuard(layout).check,
         claimed=partial(update_format, layout),
     )
 

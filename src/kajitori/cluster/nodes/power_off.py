@@ -10,12 +10,14 @@ from pathlib import Path
 
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import require_record
+from kajitori.cluster.datadir.volume_use import end_use
 from kajitori.cluster.nodes.pod_shutdown import shut_down_nodes
 
 
 def stop_containers(layout: Layout) -> None:
     record = require_record(layout)
     shut_down_nodes(layout, record, record.node_names)
+    end_use(layout)
 
 
 if __name__ == "__main__":

@@ -10,6 +10,16 @@ REPLACES_OPEN_FILES = sys.platform != "win32"
 """Whether a file can be replaced or deleted while a process has it open."""
 
 
+def identify_file(descriptor: int) -> str:
+    """Return a file's file system and inode. The device number would be the same for a disk that replaces another."""
+    status = os.fstat(descriptor)
+    if sys.platform == "win32":
+        file_system = status.st_dev
+    else:
+        file_system = os.fstatvfs(descriptor).f_fsid or status.st_dev
+    return f"{file_system}:{status.st_ino}"
+
+
 def flush_descriptor(descriptor: int) -> None:
     """On macOS, fsync leaves the data in the drive's cache."""
     os.fsync(descriptor)

@@ -7,6 +7,7 @@ from pathlib import Path
 from kajitori.api.meta import Object, annotations_of
 from kajitori.api.objects import local_path
 from kajitori.api.values.quantity import value
+from kajitori.kit.threads import in_own_thread
 from kajitori.kubelet.volumes.disk_image import grow_mounted_image, mount_image
 from kajitori.kubelet.volumes.interface import Placement, VolumePlugin, VolumeUse
 from kajitori.kubelet.volumes.local_directory import require_directory
@@ -27,7 +28,7 @@ class ProvisionedDirectories:
         assert volume is not None
         if use.spec.get("mountOptions"):
             raise MissingPart("mount options are not supported for this volume type")
-        self.check_path(directory)
+        await in_own_thread(lambda: self.check_path(directory))
         if local_path.NEW_ANNOTATION in annotations_of(volume):
             if local_path.is_created_in_advance(volume):
                 raise VolumePending(use.name, f"node {local_path.node_of(volume)} has not created the volume yet")

@@ -30,6 +30,7 @@ from kajitori.cluster.datadir.backups import claim_new_directory
 from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord, read_record, write_record
+from kajitori.cluster.datadir.volume_disk import with_linked_disk
 from kajitori.cluster.sandbox.registry import is_named
 from kajitori.kit.clock import Clock, SystemClock
 from kajitori.kit.console import progress
@@ -67,7 +68,7 @@ def join(options: JoinOptions) -> None:
     record, servers, identity = asyncio.run(introduce(layout, before, options, clock, ask_identity))
     data_dir.make(layout, with_runtime=True)
     try:
-        write_record(layout, record)
+        write_record(layout, with_linked_disk(layout, record))
         record = confined(layout, record)
         write_identity(layout, record, replace(identity, servers=servers))
         claim_new_directory(layout, before, record)

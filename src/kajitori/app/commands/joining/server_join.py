@@ -27,6 +27,7 @@ from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.known_servers import CERTIFIED, write_servers
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord, write_record
+from kajitori.cluster.datadir.volume_disk import with_linked_disk
 from kajitori.cluster.etcd.member import member_name, program
 from kajitori.cluster.etcd.membership import take_part
 from kajitori.kit.clock import Clock, SystemClock, within
@@ -55,7 +56,7 @@ def join_as_server(layout: Layout, before: ClusterRecord | None, options: JoinOp
     identity = layout.identity(record.joined_as)
     was_node = identity.exists()
     try:
-        write_record(layout, replace(record, store=keys.settings["store"]))
+        write_record(layout, replace(with_linked_disk(layout, record), store=keys.settings["store"]))
         record = confined(layout, install(layout, record, keys))
         if record.joined_as == FIRST_NODE:  # it also takes back the node network, Gateways and the status of Ingresses
             record = replace(record, joined_as="", machine_ip="", second_machine_ip="", first_server_ip=record.address)

@@ -1,0 +1,83 @@
+"""Decides whether pods may use the copy of the volumes that is in place, and words the fixes. All functions raise
+OSError."""
+
+import errno
+import os
+import shlex
+from pathlib import Path
+
+from kajitori.cluster.datadir.layout import VOLUME_MARK, Layout
+from kajitori.cluster.datadir.volume_inventory import describe_missing_disk, take_inventory
+from kajitori.cluster.datadir.volume_mark import Expected, Mark, read_expected, read_mark
+
+
+def describe_unusable(layout: Layout) -> str:
+    """Return why pods must wait for the volumes, with the fix; empty if they need not."""
+    return describe_missing_disk(layout) or describe_wrong_copy(layout) or describe_read_only(layout)
+
+
+def describe_wrong_copy(layout: Layout) -> str:
+    """Return the message about a copy that may lack the newest data; empty for the expected one."""
+    if is_move_unfinished(layout):
+        return "a move of the volumes was interrupted: `kajitori up` completes it"
+    expected = read_expected(layout)  # first, because a node that advances the marks writes it last
+    found = read_mark(layout.volumes)
+    if expected is None or expected.accepts(found) or not has_volume_data(layout):
+        return ""
+    return (
+        f"the volumes in {layout.volumes.resolve()} are not the expected copy: {_compare(found, expected)}. Mount the "
+        f"disk with the copy that was {expected.describe_age()}, or restore a backup; to continue without that "
+        f"copy's data, run `{choice_command(layout, layout.volumes)}`"
+    )
+
+
+def _compare(found: Mark | None, expected: Expected) -> str:
+    if found is None:
+        return "they are missing, or have no mark"
+    if found.id == expected.id:
+        return "they were copied while they were in use"
+    if found.cluster != expected.cluster:
+        return f"they belong to another cluster or machine ({found.describe_age()})"
+    return f"they {'are older' if expected.is_after(found) else 'have another history'} ({found.describe_age()})"
+
+
+def has_volume_data(layout: Layout) -> bool:
+    """Whether this machine has volumes, or should have."""
+    return any(each.is_lost or (each.is_present and not each.is_hidden) for each in take_inventory(layout))
+
+
+def is_move_unfinished(layout: Layout) -> bool:
+    """Whether a move has freed the name `volumes` for its draft. A copy gets its mark when it is complete."""
+    draft = layout.move_draft
+    return not os.path.lexists(layout.volumes) and (draft.is_symlink() or (draft / VOLUME_MARK).exists())
+
+
+def choice_command(layout: Layout, directory: Path) -> str:
+    """Return the shell command that makes this copy the expected one. It writes only to the data directory."""
+    words = ("cp", directory / VOLUME_MARK) if read_mark(directory) else ("rm", "-f")
+    return shlex.join(map(str, (*words, layout.expected_mark)))
+
+
+def describe_copy(directory: Path) -> str:
+    """Return the place of a copy, and its age."""
+    mark = read_mark(directory)
+    return f"{directory.resolve()} ({mark.describe_age() if mark else 'of unknown age'})"
+
+
+def describe_read_only(layout: Layout) -> str:
+    if not layout.volumes.is_dir() or not _is_read_only(layout.volumes):
+        return ""
+    move = "stop this machine, and run `kajitori up --volume-dir DIR`" if layout.record.exists() else "add --volume-dir"
+    return (
+        f"the disk of the volumes is read-only ({layout.volumes.resolve()}): see `dmesg`, and remount it; if it is "
+        f"failing, move the volumes to another disk: {move}"
+    )
+
+
+def _is_read_only(directory: Path) -> bool:
+    """After an error, ext4 may reject writes although its mount is still listed as writable."""
+    try:
+        os.close(os.open(directory / VOLUME_MARK, os.O_WRONLY))
+    except OSError as error:
+        return error.errno == errno.EROFS or not os.access(directory, os.W_OK)
+    return False
