@@ -31,10 +31,9 @@ def test_no_sequence_ends_on_an_old_copy(tmp_path):
     assert {"(killed)", "(mounts the disk late)", "(chooses in a restore)", "make_read_only"} <= steps.keys()
 
 
-@pytest.mark.skipif(not os.environ.get("KAJITORI_ALL_MACHINES"), reason="run by ./run exhaustive")
 def test_the_sequences_find_the_faults_of_a_release_without_marks(tmp_path):
     with export_source("822339fb") as source:
-        violations, _ = explore(tmp_path, 0, 40, PYTHONPATH=str(source))
+        violations, _ = explore(tmp_path, 0, SEQUENCES, PYTHONPATH=str(source))
     assert violations.keys() >= {
         "a restore replaces newer volumes without asking",
         "the application runs on an old copy",

@@ -268,6 +268,13 @@ def test_after_a_power_failure_only_the_original_is_used(layout, disk, older):
     assert "copied while they were in use" in describe_unusable(layout)
 
 
+def test_a_node_with_its_own_host_name_does_not_take_the_disk(layout, older, monkeypatch):
+    with monkeypatch.context() as of_node:
+        of_node.setattr("socket.gethostname", lambda: "another-name")
+        start_pod(layout)
+    assert describe_purged(layout, RECORD)
+
+
 def test_pods_start_on_a_full_disk(layout, monkeypatch):
     start(layout)
     end_use(layout)

@@ -120,7 +120,7 @@ def test_a_hidden_copy_a_read_only_disk_and_a_lost_system_disk(owner: Owner) -> 
     owner.succeeds("backup --volumes /mnt/backup")
     owner.write("unsaved")
     owner.succeeds(DOWN)
-    owner.sh(f"rm -r {owner.data_dir}")
+    owner.sh(f"rm -r {owner.data_dir}/*")
     owner.sh(owner.fails("restore /mnt/backup").split("`")[1])
     owner.succeeds(UP, f"image load {busybox_archive()}")
     assert owner.last_row() == "unsaved"

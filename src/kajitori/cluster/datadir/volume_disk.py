@@ -68,6 +68,12 @@ def note_move(layout: Layout, place: Path) -> None:
     replace_file(owner_file(place), os.fsencode(note), durable=True)
 
 
+def forget_move(layout: Layout) -> None:
+    """For originals that are in use again. A node cannot call `take_ownership`, because it has its own host name."""
+    if (place := linked_place(layout)) and moved_to(place):
+        replace_file(owner_file(place), os.fsencode(_owner_of(place)), durable=True)
+
+
 def was_used_by(layout: Layout, place: Path) -> bool:
     """Whether a data directory with this path used the place last. A reinstalled machine may have another name."""
     return _read_owner_file(place).partition(":")[2] == str(layout.root)

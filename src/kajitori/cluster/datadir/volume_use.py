@@ -8,7 +8,7 @@ from pathlib import Path
 
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.volume_copies import describe_unusable
-from kajitori.cluster.datadir.volume_disk import take_ownership
+from kajitori.cluster.datadir.volume_disk import forget_move
 from kajitori.cluster.datadir.volume_inventory import check_volume_path
 from kajitori.cluster.datadir.volume_mark import next_mark, read_expected, read_mark, write_expected, write_mark
 from kajitori.kit.errors import CommandError
@@ -26,8 +26,8 @@ class VolumeGuard:
         self._has_advanced = False
 
     def check_path(self, path: Path) -> None:
-        self.check()
         check_volume_path(self._layout, path)
+        self.check()
 
     def check(self) -> None:
         if problem := describe_unusable(self._layout):
@@ -38,7 +38,7 @@ class VolumeGuard:
             advance_marks(self._layout, is_in_use=True)
             self._has_advanced = True
             with suppress(OSError):
-                take_ownership(self._layout)
+                forget_move(self._layout)
         except OSError as error:
             if error.errno not in (errno.ENOSPC, errno.EDQUOT):  # only a pod or a cleanup may be able to free space
                 raise
