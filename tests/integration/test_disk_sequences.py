@@ -33,7 +33,7 @@ def test_no_sequence_ends_on_an_old_copy(tmp_path):
 
 def test_the_sequences_find_the_faults_of_a_release_without_marks(tmp_path):
     with export_source("822339fb") as source:
-        violations, _ = explore(tmp_path, 0, SEQUENCES, PYTHONPATH=str(source))
+        violations, _ = explore(tmp_path, 0, 40, PYTHONPATH=str(source))
     assert violations.keys() >= {
         "a restore replaces newer volumes without asking",
         "the application runs on an old copy",
