@@ -245,6 +245,23 @@ async def test_port_that_no_selected_pod_has_gets_an_event(monkeypatch: pytest.M
         )
 
 
+@pytest.mark.parametrize("direction", ["Ingress", "Egress"])
+async def test_rule_with_one_usable_port_gets_no_event(monkeypatch: pytest.MonkeyPatch, direction: str) -> None:
+    async with running_controller(monkeypatch) as bench:
+        await add_pod(bench, "proxy", "10.244.0.2", "here", "http")
+        policies = {
+            "name": [["http", "https"]],
+            "number": [["https", 80]],
+            "none": [["a", "b"]],
+            "two": [["http"], ["a"]],
+        }
+        for policy, ports in policies.items():
+            rules = [{"ports": [{"port": port} for port in of_rule]} for of_rule in ports]
+            await bench.policy(policy, policyTypes=[direction], **{direction.lower(): rules})
+        await bench.plane.virtual.advance(GRACE_S + 1)
+        assert await bench.events() == {"none": "PortUnknown", "two": "PortUnknown"}
+
+
 async def test_port_that_no_allowed_pod_has_gets_an_event(monkeypatch: pytest.MonkeyPatch) -> None:
     async with running_controller(monkeypatch) as bench:
         await add_pod(bench, "client", "10.244.0.2", "here", "own")

@@ -1,5 +1,4 @@
-"""Finds the ports that policies name although no pod has them at that end of the connections: such a rule allows
-nothing."""
+"""Finds the rules that allow nothing, because no pod at that end of the connections has any port that they name."""
 
 from collections.abc import Callable, Iterator, Mapping
 from functools import cache
@@ -15,8 +14,8 @@ GRACE_S = 10.0
 HasPort = Callable[[IPFamily, NamedPort], bool | None]
 """Whether any pod has the port; None if there is no pod that could have it."""
 
-_Use = tuple[Direction, int, str, str]
-"""A rule by its number, with the protocol and the name of a port."""
+_Use = tuple[Direction, int, frozenset[str]]
+"""A rule by its number, with the names of its ports."""
 
 _MESSAGES = {
     Direction.INGRESS: "an ingress rule allows no traffic: no selected pod has a port named {}",
@@ -25,16 +24,16 @@ _MESSAGES = {
 
 
 def named_ports(policy: Policy) -> Iterator[tuple[_Use, set[NamedPort]]]:
-    """The ports that each name may mean. Incoming connections use the names of the selected pods, outgoing ones those
-    of the other ends."""
+    """The ports that each rule's names may mean, unless it also has numbers. Incoming connections use the names of the
+    selected pods, outgoing ones those of the other ends."""
     own = Peers(policy.pods, policy.namespace)
     for direction in Direction:
         for number, rule in enumerate(policy.rules(direction) or ()):
-            for port in rule.ports:
-                if port.name:
-                    is_own = direction is Direction.INGRESS
-                    found = {NamedPort(own, port.protocol, port.name)} if is_own else of_others(rule.ends, port)
-                    yield (direction, number, port.protocol, port.name), found
+            names = frozenset(port.name for port in rule.ports)
+            for port in rule.ports if all(names) else ():
+                is_own = direction is Direction.INGRESS
+                found = {NamedPort(own, port.protocol, port.name)} if is_own else of_others(rule.ends, port)
+                yield (direction, number, names), found
 
 
 class PortNames:
@@ -78,6 +77,6 @@ class PortNames:
 
 
 def _message(uses: list[_Use]) -> str:
-    names = {way: sorted({name for each, _, _, name in uses if each is way}) for way in Direction}
+    names = {way: sorted({name for each, _, own in uses if each is way for name in own}) for way in Direction}
     reasons = (_MESSAGES[way].format(" or ".join(found)) for way, found in names.items() if found)
     return f"{'; '.join(reasons)}. Use the name of a container port, or a port number"
