@@ -363,3 +363,21 @@ def test_the_port_of_a_probe_is_not_blamed_while_the_application_waits_for_a_ser
     web["status"]["containerStatuses"][0]["ready"] = False
     text = ask([web, event(web, "Unhealthy", "Readiness probe failed: connection refused")], "web").text()
     assert ("the container has port 7000" in text) == is_blamed
+
+
+@pytest.mark.parametrize(
+    ("error", "says"),
+    [
+        ("read-only file system", "the read-only volume code has no mount point conf"),
+        ("permission denied", "error mounting"),
+        ("no such file or directory", "error mounting"),
+    ],
+)
+def test_a_failed_mount_is_not_blamed_on_the_program(error, says):
+    mounts = "volumeMounts: [{name: code, mountPath: /opt/a, readOnly: true}, {name: conf, mountPath: /opt/a/conf/}]"
+    web = pod("web", mounts, spec="volumes: [{name: code, emptyDir: {}}, {name: conf, configMap: {name: conf}}]")
+    message = f'error mounting "/var/x" to rootfs at "/opt/a/conf/": mkdir /run/x/rootfs/opt/a/conf: {error}: unknown'
+    ended = {"exitCode": 128, "reason": "StartError", "message": message}
+    text = ask([with_state(web, state={"terminated": ended}), FILE], "web").text()
+    assert says in text
+    assert not any(words in text for words in ("writes to", "defaultMode", "reads /"))

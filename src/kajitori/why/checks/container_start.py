@@ -1,5 +1,6 @@
 """The kubelet or the runtime cannot start a container, or its program cannot be executed."""
 
+import posixpath
 import re
 
 from kajitori.api.kinds import core
@@ -7,8 +8,10 @@ from kajitori.api.meta import Object
 from kajitori.api.objects.pods import node_name
 from kajitori.why.check import Finding, Findings, Rank, Text, check, unrecognized
 from kajitori.why.explanation import Evidence
-from kajitori.why.facts.containers import containers
+from kajitori.why.facts.containers import Container, containers
+from kajitori.why.facts.errors import NOT_STARTED
 from kajitori.why.facts.logs import log_of
+from kajitori.why.facts.mounts import mount_at, paths_in
 from kajitori.why.facts.status import quoted
 from kajitori.why.facts.variables import variables_of
 from kajitori.why.repairs import put
@@ -74,6 +77,12 @@ _OF_THE_RUNTIME = {
         "for one file, give its full path as mountPath and its key as subPath; for a directory, leave out subPath",
         "volume",
     ),
+    mount_point=Text(
+        "StartError",
+        _CANNOT + "mounts volume {volume} at {path}, but the read-only volume {outer} has no mount point {missing}",
+        "mount {volume} outside {directory}, or create {missing} in volume {outer} first",
+        "volume",
+    ),
     hook=Text(
         "PostStartHookError", _CANNOT + "is killed because its postStart hook fails", "correct or remove the hook"
     ),
@@ -112,12 +121,14 @@ async def find(pod: Object, view: View) -> Findings:
             yield Finding("hook", about, [quoted(hook)])
         elif ended and (match := (log := await log_of(each, view)).search(_FORMAT)):
             yield Finding("architecture", about, [log.evidence(match)])
-        elif ended.get("reason") in ("StartError", "ContainerCannotRun"):
+        elif ended.get("reason") in NOT_STARTED:
             error, command = ended.get("message") or "", each.spec.get("command") or [""]
             case = _classify_error(error)
             if case == "command" and len(command) == 1 and " " in command[0].strip() and not each.spec.get("args"):
                 commands = await each.edit(view, lambda spec: spec.update(command=["sh", "-c", *spec["command"]]))
                 yield Finding("one_word", about, [each.exit_evidence(ended)], commands)
+            elif nested := _find_missing_mount_point(each, error):
+                yield Finding("mount_point", about | nested, [each.exit_evidence(ended)])
             elif "$PATH" in error and (path := (await variables_of(each, view)).get("PATH")):
                 yield Finding("path", about | {"path": path.value}, [each.exit_evidence(ended)])
             else:
@@ -130,6 +141,23 @@ async def find(pod: Object, view: View) -> Findings:
         elif reason in _OTHERS:
             about |= {"error": message or reason, "code": ended.get("exitCode", "none")}
             yield Finding(_classify_error(message), about, reason=reason)
+
+
+def _find_missing_mount_point(container: Container, error: str) -> dict[str, str]:
+    """Return the mount that the runtime's error names, with the read-only volume around it; empty without one."""
+    if "read-only file system" not in error.lower():
+        return {}
+    for path in map(posixpath.normpath, paths_in(error)):
+        inner, outer = mount_at(container, path), mount_at(container, posixpath.dirname(path))
+        if inner and outer and inner.path == path:
+            return {
+                "volume": inner.name,
+                "path": path,
+                "outer": outer.name,
+                "directory": outer.path,
+                "missing": outer.file_at(path),
+            }
+    return {}
 
 
 def _classify_error(error: str) -> str:

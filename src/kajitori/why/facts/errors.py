@@ -417,6 +417,8 @@ KNOWN_ERRORS = {
 }
 """The first that matches a line applies."""
 _PATTERNS = {name: re.compile(each.pattern) for name, each in KNOWN_ERRORS.items()}
+NOT_STARTED = ("StartError", "ContainerCannotRun")
+"""The reasons with which a container ends before its program runs."""
 _GROUPS_MAX = 200
 _TRANSIENT = ("connection", "api_server", "hangup", "server_error", "peers", "kind")
 _OF_THE_SPEC = ("file", "permission", "read_only", "variable", "syntax", "database_file", "child_killed", "credentials")
@@ -447,7 +449,10 @@ async def _find_failure(container: Container, log: Log, view: View) -> Failure |
     if ended := container.failure(view.now_s):
         if log.lines:
             return _explain_exit(log)
-        return recognized("last termination", [(ended.get("message") or "").strip()])
+        failure = recognized("last termination", [(ended.get("message") or "").strip()])
+        # A program that never started has written and mounted nothing: these are the runtime's errors.
+        is_of_setup = failure.known == "read_only" or "error mounting" in failure.line
+        return failure._replace(known="") if is_of_setup and ended.get("reason") in NOT_STARTED else failure
     if not (error := _find_current_error(container, log, is_scan=view.is_scan)):
         return None
     failure = recognized(log.source, [log.continued(error)])
