@@ -7,6 +7,7 @@ import sys
 
 import pytest
 
+from kajitori.images.cache import cache_folder
 from tests.support.cluster.workstation import Workstation
 from tests.support.guides import GUIDES, matches_output, read_first_example
 from tools.harness.cluster import ROOT, TIMEOUT
@@ -57,6 +58,10 @@ def check_first_example(machine, tmp_path, guide):
     assert steps, "begin the guide with commands and their output"
     if guide in CONTINUED_BY:
         steps += read_first_example(GUIDES[CONTINUED_BY[guide]].read_text())
+    check_steps(machine, tmp_path, steps)
+
+
+def check_steps(machine, tmp_path, steps):
     for step in steps:
         done = type_commands(machine, tmp_path, step.script)
         printed = done.stdout.replace(str(tmp_path), "/root")
@@ -67,6 +72,15 @@ def check_first_example(machine, tmp_path, guide):
 @pytest.mark.parametrize("guide", sorted(GUIDES.keys() - {*MACHINES, *REPLACE_THE_CLUSTER, *CONTINUED_BY.values()}))
 def test_the_first_example_prints_what_the_guide_shows(machine, tmp_path, guide):
     check_first_example(machine, tmp_path, guide)
+
+
+@pytest.mark.parametrize("guide", ["images"])
+def test_the_example_with_a_dependency_from_pypi(machine, tmp_path, guide):
+    install, *steps = read_first_example(GUIDES[guide].read_text().partition("dependencies from PyPI")[2])
+    # The machine has no network, so the host runs pip, and provides the layer of Debian's packages.
+    subprocess.run((sys.executable, *install.script.split()[1:]), cwd=tmp_path, check=True, timeout=300)
+    (tmp_path / ".cache").symlink_to(cache_folder().parents[1])
+    check_steps(machine, tmp_path, steps)
 
 
 @pytest.mark.parametrize("guide", REPLACE_THE_CLUSTER)

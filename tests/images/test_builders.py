@@ -134,7 +134,8 @@ def test_the_image_of_docker_engine_is_saved_and_becomes_an_oci_archive(tmp_path
         (".", {"tags": ("Web:1",)}, "-t Web:1 is not a valid image name"),
         (".", {"platform": "linux/amd64,linux/arm64"}, "is not one platform"),
         (".", {}, "has no Dockerfile or Containerfile: build .*image.toml instead"),
-        ("image.toml", {}, "these options need the directory of a Dockerfile"),
+        ("image.toml", {"tags": ("Web:1",)}, "-t Web:1 is not a valid image name"),
+        ("image.toml", {"target": "a"}, "these options need the directory of a Dockerfile"),
     ],
 )
 def test_mistakes_are_named_with_their_fix(tmp_path, source, options, message):

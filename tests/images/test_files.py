@@ -6,12 +6,23 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.images.files import write_files_layer
+from kajitori.images.file_digests import FileDigests
+from kajitori.images.file_layers import write_layer
+from kajitori.images.files import place_files
+from kajitori.images.sources import Copy, read_files
 from kajitori.images.spec import ImageDefinition
 from kajitori.kit.errors import CommandError
 
 PACKAGES = {"./usr/bin": "directory", "./usr/bin/dash": "file", "./tmp": "directory", "./run": "directory"}
 LINKS = {"./bin": "usr/bin", "./usr/bin/sh": "dash", "./var/run": "/run", "./loop": "loop"}
+
+
+def write_files_layer(files, packages, output, unmasked=0):
+    copies = [Copy(source, target) for source, target in files]
+    digests = FileDigests(output.with_name("digests"), 0)
+    placed, warnings = place_files([(copy, read_files(copy, digests)) for copy in copies], packages)
+    write_layer(placed, output, unmasked)
+    return warnings
 
 
 def layer(folder: Path, *files: tuple[str, str]) -> tuple[dict[str, str], list[str]]:

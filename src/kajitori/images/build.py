@@ -1,4 +1,4 @@
-"""`kajitori image build` makes one layer of packages (cached, and shared between images), and one of files."""
+"""`kajitori image build` makes one layer of packages (cached, and shared between images), and layers of files."""
 
 import os
 import re
@@ -7,40 +7,64 @@ import shutil
 import subprocess
 import tempfile
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import ExitStack
 from itertools import takewhile
 from pathlib import Path
 
-from kajitori.images.cache import cache_folder, mark_used, trim
-from kajitori.images.files import write_files_layer
+from kajitori.images.cache import cache_folder, cache_key, mark_used, trim, use_layer
+from kajitori.images.file_digests import FileDigests
+from kajitori.images.file_layers import Files, split_into_layers, write_layer
+from kajitori.images.files import place_files
 from kajitori.images.mirrors import host_sources, keyring_options
-from kajitori.images.oci import Layer, write_archive
+from kajitori.images.oci import Layer, describe_image, write_image
+from kajitori.images.sources import Sources, find_unwanted, read_files
 from kajitori.images.spec import ImageDefinition, read_definition
 from kajitori.kit.console import progress, warn
 from kajitori.kit.errors import CommandError
+from kajitori.kit.files import draft_of
+from kajitori.kit.system.locks import try_lock
 from kajitori.kit.waiting import TRANSFER_S, waiting_for
 
 # Files that no container reads, and leftovers of the build.
 _LEFT_OUT = ("/usr/share/doc/*", "/usr/share/man/*", "/usr/share/locale/*", "/usr/share/info/*")
+LARGE_BYTES_MIN = 16 << 20
+"""From this size of `[files]` on, their digests are kept, and a build that is loaded updates the previous archive."""
 
 
-def build_image(definition_path: Path, output: Path | None) -> Path:
-    """Build the archive and return its path; without any change in definition and files, the old one is returned."""
-    definition = read_definition(definition_path)
+def build_image(
+    definition_path: Path, output: Path | None, tags: Sequence[str] = (), load: Callable[[Path], None] | None = None
+) -> Path:
+    """Build the archive, pass it to `load`, and return its path. Without any change, the old one is used."""
+    definition = read_definition(definition_path, tags)
     _warn(str(definition_path), definition.warnings)
-    cache = cache_folder()
+    cache, project = cache_folder(), cache_key(str(definition_path.resolve()))
     cache.mkdir(parents=True, exist_ok=True)
-    built = cache / f"{definition.digest}.oci.tar"
-    if not built.exists():
-        began = time.monotonic()
-        _build(definition, cache, built)
-        progress(f"built {definition.name} in {time.monotonic() - began:.0f} s")
-        trim(cache)
-    mark_used(built)
-    if output is None:
-        return built
-    shutil.copyfile(built, output)
-    return output
+    digests = FileDigests(cache / f"digests-{project}.json", time.time())
+    with waiting_for(f"the files of {definition.name} to be read"):
+        sources = [(copy, read_files(copy, digests)) for copy in definition.files]
+    for copy, files in sources:
+        _warn(str(definition_path), find_unwanted(copy, files))
+    if is_large := sum(file.size for _, files in sources for file in files) >= LARGE_BYTES_MIN:
+        digests.save()
+    built, previous = cache / f"{definition.compute_digest(sources)}.oci.tar", None
+    with ExitStack() as stack:
+        if load and is_large and not built.exists():
+            series = f"loaded-{project}"
+            # Without the lock, another command still reads the previous archive.
+            if try_lock(stack.enter_context((cache / f"{series}.lock").open("w")).fileno()):
+                built = cache / f"{series}-{built.name}"
+                previous = next(cache.glob(f"{series}-*"), None)
+        if not built.exists():
+            began = time.monotonic()
+            _build(definition, sources, built, previous)
+            progress(f"built {definition.name} in {time.monotonic() - began:.0f} s")
+            trim(cache)
+        mark_used(built)
+        archive = built if output is None else Path(shutil.copyfile(built, output))
+        if load:
+            load(archive)
+    return archive
 
 
 def _warn(subject: str, warnings: Iterable[str]) -> None:
@@ -48,23 +72,43 @@ def _warn(subject: str, warnings: Iterable[str]) -> None:
         warn(f"{subject}: {warning}")
 
 
-def _build(definition: ImageDefinition, cache: Path, built: Path) -> None:
-    with tempfile.TemporaryDirectory(dir=cache) as scratch:
-        packages = _packages_layer(definition, cache) if definition.packages else None
-        layers = [Layer.of(packages)] if packages else []
-        if definition.files:
-            files = Path(scratch) / "files.tar"
-            _warn(definition.name, write_files_layer(definition.files, packages, files, definition.unmasked))
-            layers.append(Layer.of(files))
-        if not layers:
-            raise CommandError(f"image {definition.name} is empty: give it `packages` or [files]")
-        write_archive(built, definition.name, layers, definition.config())
+def _build(definition: ImageDefinition, sources: Sources, built: Path, previous: Path | None) -> None:
+    if not definition.packages and not sources:
+        raise CommandError(f"image {definition.name} is empty: give it `packages` or [files]")
+    cache = built.parent
+    packages = _packages_layer(definition, cache) if definition.packages else None
+    with (
+        tempfile.TemporaryDirectory(dir=cache) as scratch,
+        waiting_for(f"the files of {definition.name} to be packed"),
+    ):
+        layers = [use_layer(packages)] if packages else []
+        if sources:
+            placed, warnings = place_files(sources, packages)
+            _warn(definition.name, warnings)
+            large, rest = split_into_layers(placed)
+            layers += [use_layer(_files_layer(files, definition.unmasked, cache)) for files in large]
+            top = Path(scratch) / "files.tar"
+            write_layer(rest, top, definition.unmasked)
+            layers.append(Layer.of(top))
+        manifest, config = describe_image(layers, definition.config())
+        write_image(built, [definition.name, *definition.other_names], manifest, config, layers, previous)
+
+
+def _files_layer(files: Files, unmasked: int, cache: Path) -> Path:
+    key = cache_key(oct(unmasked), *(part for name, file in files.items() for part in (name, file.fingerprint)))
+    layer = cache / f"files-{key}.tar"
+    if not layer.exists():
+        with draft_of(layer) as draft:
+            write_layer(files, draft, unmasked)
+            with draft.open("rb") as written:
+                os.fsync(written)  # every later build trusts it, also after a power failure
+            draft.rename(layer)
+    return layer
 
 
 def _packages_layer(definition: ImageDefinition, cache: Path) -> Path:
     layer = cache / f"packages-{definition.packages_digest}.tar"
     if layer.exists():
-        mark_used(layer)
         return layer
     if shutil.which("mmdebstrap") is None:
         raise CommandError("mmdebstrap, which builds images, is missing: apt-get install mmdebstrap")

@@ -7,6 +7,7 @@ from pathlib import Path
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.images.load import load_images, nodes_to_load_into
 from kajitori.images.node_images import NodeImages, local_nodes
+from kajitori.images.oci import check_tags
 from kajitori.images.options import DockerfileOptions
 from kajitori.kit.errors import CommandError
 
@@ -22,15 +23,15 @@ def build(data_dir: Path, source: Path, options: DockerfileOptions, output: Path
         archive = build_dockerfile(source, options, _first_node(data_dir), read_base_sources(data_dir))
         if output is not None:
             archive = Path(shutil.copyfile(archive, output))
-    elif options != DockerfileOptions(builder=options.builder):
+        if load:
+            load_images(data_dir, [archive])
+        return archive
+    if options != DockerfileOptions(tags=options.tags, builder=options.builder):
         raise CommandError(f"these options need the directory of a Dockerfile, but {source} is a file")
-    else:
-        from kajitori.images.build import build_image
+    from kajitori.images.build import build_image
 
-        archive = build_image(source, output)
-    if load:
-        load_images(data_dir, [archive])
-    return archive
+    check_tags(options.tags)
+    return build_image(source, output, options.tags, (lambda built: load_images(data_dir, [built])) if load else None)
 
 
 def _first_node(data_dir: Path) -> NodeImages | None:

@@ -6,11 +6,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from kajitori.api.values.images import parse_image
 from kajitori.images.dockerfile.ignore import ignore_file
 from kajitori.images.dockerfile.outline import Outline, outline
 from kajitori.images.dockerfile.syntax import parse
-from kajitori.images.oci import canonical_name
+from kajitori.images.oci import canonical_name, check_tags
 from kajitori.images.options import DockerfileOptions
 from kajitori.images.platforms import Platform
 from kajitori.kit.errors import CommandError
@@ -49,7 +48,9 @@ class BuildRequest:
 
 def build_request(context: Path, options: DockerfileOptions) -> BuildRequest:
     """Raises CommandError and OSError."""
-    _check_tags(context, options.tags)
+    if not options.tags:
+        raise CommandError(f"the image needs a name: kajitori image build {shlex.quote(str(context))} -t NAME:TAG")
+    check_tags(options.tags)
     try:
         platform = Platform.parse(options.platform) if options.platform else None
     except ValueError as error:
@@ -82,14 +83,6 @@ def _secret(given: str) -> Secret:
     if not (path := Path(source or name)).exists():
         raise CommandError(f"the file {path} of the secret {name} does not exist: check --secret")
     return Secret(name, str(path), is_variable=False)
-
-
-def _check_tags(context: Path, tags: Sequence[str]) -> None:
-    if not tags:
-        raise CommandError(f"the image needs a name: kajitori image build {shlex.quote(str(context))} -t NAME:TAG")
-    for tag in tags:
-        if (image := parse_image(tag)) is None or image.digest:
-            raise CommandError(f"-t {tag} is not a valid image name: use lowercase, such as web:1 or example.org/web:1")
 
 
 def _default_file(context: Path) -> Path:

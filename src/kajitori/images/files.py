@@ -1,29 +1,16 @@
-"""The layer of an image's `[files]`, placed over its packages as `COPY` in a Dockerfile does."""
+"""Places an image's `[files]` over its packages, as `COPY` in a Dockerfile does."""
 
-import os
 import posixpath
 import stat
 import tarfile
-from collections.abc import Iterable, Iterator
 from pathlib import Path
 
+from kajitori.images.sources import SourceFile, Sources
 from kajitori.kit.errors import CommandError
 
 _LINKS_MAX = 40
 """The kernel's limit on symbolic links in one path."""
 _WHITEOUT = ".wh."
-
-
-def walk(source: Path) -> Iterator[tuple[Path, str]]:
-    """The source and everything below it, each with its relative path. Only a link that is the source is followed."""
-
-    def below(path: Path, relative: str) -> Iterator[tuple[Path, str]]:
-        yield path, relative
-        if stat.S_ISDIR(path.lstat().st_mode):
-            for child in sorted(path.iterdir()):
-                yield from below(child, posixpath.join(relative, child.name))
-
-    return below(source.resolve(), "")
 
 
 class _Tree:
@@ -36,19 +23,22 @@ class _Tree:
         if packages is not None:
             with tarfile.open(packages) as layer:
                 for entry in layer:
-                    self.add(posixpath.normpath(f"/{entry.name}").lstrip("/"), entry)
+                    name = posixpath.normpath(f"/{entry.name}").lstrip("/")
+                    self.add(name, entry.linkname if entry.issym() else "", is_directory=entry.isdir())
 
-    def add(self, name: str, entry: tarfile.TarInfo) -> None:
+    def add(self, name: str, link: str, *, is_directory: bool) -> None:
         self.links.pop(name, None)
-        if entry.issym():
-            self.links[name] = entry.linkname
+        if link:
+            self.links[name] = link
         else:
-            (self.directories if entry.isdir() else self.files).add(name)
+            (self.directories if is_directory else self.files).add(name)
         while (name := posixpath.dirname(name)) not in self.directories:
             self.directories.add(name)
 
     def resolve(self, path: str) -> str:
         """The path with all links followed, never above the image's root. Raises ValueError."""
+        if (name := path.lstrip("/")) in self.directories and name not in self.links:
+            return name
         found, rest, links = "", path.split("/"), 0
         while rest:
             part = rest.pop(0)
@@ -86,45 +76,26 @@ class _Tree:
         return name
 
 
-def write_files_layer(
-    files: Iterable[tuple[Path, str]], packages: Path | None, output: Path, unmasked: int = 0
-) -> list[str]:
-    """Files belong to root and keep their modes, plus those bits of `unmasked` that their owner has. Equal files give
-    equal bytes. Returns warnings."""
+def place_files(sources: Sources, packages: Path | None) -> tuple[dict[str, SourceFile], list[str]]:
+    """Return the files by their names in the image, and warnings. Raises CommandError."""
     tree, warnings = _Tree(packages), []
-    added: dict[str, Path] = {}
-    with tarfile.open(output, "w") as layer:
-        for source, target in files:
-            try:
-                is_into = not source.is_dir() and (target.endswith("/") or tree.resolve(target) in tree.directories)
-                start = posixpath.join(target, source.name) if is_into else target
-                for path, relative in walk(source):
-                    name = _add(layer, tree, path, posixpath.join(start, relative) if relative else start, unmasked)
-                    if name in added:
-                        warnings.append(f"{path} replaces {added[name]} at /{name}")
-                    if name:
-                        added[name] = path
-            except ValueError as wrong:
-                raise CommandError(f"{source} cannot be copied to {target}: {wrong}") from None
-    dangling = [name for name in added if name in tree.links and not tree.exists(name)]
-    return warnings + [f"/{name} is a link to {tree.links[name]}, which is not in the image" for name in dangling]
-
-
-def _add(layer: tarfile.TarFile, tree: _Tree, path: Path, target: str, unmasked: int) -> str:
-    """The name of the new entry; empty for a directory and for a socket."""
-    mode = os.lstat(path).st_mode
-    name = tree.place(target, is_directory=stat.S_ISDIR(mode))
-    # An existing directory keeps its owner and mode, such as those of /tmp.
-    if name in tree.directories or stat.S_ISSOCK(mode):
-        return ""
-    entry = layer.gettarinfo(path, name)
-    entry.uid = entry.gid = entry.mtime = 0
-    entry.mode |= (entry.mode >> 6 & 0o7) * 0o011 & unmasked
-    entry.uname = entry.gname = "root"
-    if entry.isreg():
-        with path.open("rb") as content:
-            layer.addfile(entry, content)
-    else:
-        layer.addfile(entry)
-    tree.add(name, entry)
-    return "" if entry.isdir() else name
+    placed: dict[str, SourceFile] = {}
+    for copy, files in sources:
+        source, target = copy.source, copy.target
+        try:
+            is_into = not source.is_dir() and (target.endswith("/") or tree.resolve(target) in tree.directories)
+            start = posixpath.join(target, source.name) if is_into else target
+            for file in files:
+                path = posixpath.join(start, file.relative) if file.relative else start
+                name = tree.place(path, is_directory=file.is_directory)
+                if name in tree.directories:
+                    continue  # an existing directory keeps its owner and mode, such as those of /tmp
+                if name in placed:
+                    warnings.append(f"{file.path} replaces {placed[name].path} at /{name}")
+                placed[name] = file
+                tree.add(name, file.content if stat.S_ISLNK(file.mode) else "", is_directory=file.is_directory)
+        except ValueError as wrong:
+            raise CommandError(f"{source} cannot be copied to {target}: {wrong}") from None
+    dangling = [name for name in placed if name in tree.links and not tree.exists(name)]
+    warnings += [f"/{name} is a link to {tree.links[name]}, which is not in the image" for name in dangling]
+    return placed, warnings

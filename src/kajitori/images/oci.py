@@ -3,14 +3,18 @@
 import hashlib
 import io
 import json
+import os
 import platform
 import tarfile
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
-from kajitori.api.values.images import full_repository
+from kajitori.api.values.images import full_repository, parse_image
+from kajitori.kit.errors import CommandError
 from kajitori.kit.files import draft_of
 
 MANIFEST_TYPE = "application/vnd.oci.image.manifest.v1+json"
@@ -43,8 +47,20 @@ def canonical_name(name: str) -> str:
     return name if ":" in name.rpartition("/")[2] else f"{name}:latest"
 
 
+def check_tags(tags: Iterable[str]) -> None:
+    """Raises CommandError if a value of `-t` cannot name an image."""
+    for tag in tags:
+        if (image := parse_image(tag)) is None or image.digest:
+            raise CommandError(f"-t {tag} is not a valid image name: use lowercase, such as web:1 or example.org/web:1")
+
+
 def write_archive(output: Path, name: str, layers: Sequence[Layer], config: dict[str, Any]) -> None:
     """Write one image with one name."""
+    write_image(output, [name], *describe_image(layers, config), layers)
+
+
+def describe_image(layers: Sequence[Layer], config: dict[str, Any]) -> tuple[bytes, bytes]:
+    """Return the blobs of an image's manifest and configuration."""
     image = {
         "architecture": architecture(),
         "os": "linux",
@@ -59,25 +75,54 @@ def write_archive(output: Path, name: str, layers: Sequence[Layer], config: dict
         "config": descriptor_of(CONFIG_TYPE, image_blob),
         "layers": [layer_descriptor(layer) for layer in layers],
     }
-    write_image(output, [name], json.dumps(manifest).encode(), image_blob, layers)
+    return json.dumps(manifest).encode(), image_blob
 
 
-def write_image(output: Path, names: Sequence[str], manifest: bytes, config: bytes, layers: Iterable[Layer]) -> None:
-    """Write one image from its blobs; the file appears either complete or not at all."""
+def write_image(
+    output: Path,
+    names: Sequence[str],
+    manifest: bytes,
+    config: bytes,
+    layers: Iterable[Layer],
+    recycled: Path | None = None,
+) -> None:
+    """Write one image from its blobs; the file appears either complete or not at all.
+
+    `recycled` is an earlier archive that is changed into the new one, so that its first layers need not be written.
+    """
     entry = descriptor_of(MANIFEST_TYPE, manifest)
     keys = ("io.containerd.image.name", "org.opencontainers.image.ref.name")
     entries = [entry | {"annotations": dict.fromkeys(keys, canonical_name(name))} for name in names]
     index = {"schemaVersion": 2, "mediaType": "application/vnd.oci.image.index.v1+json", "manifests": entries}
+    missing = {f"blobs/sha256/{layer.digest}": layer for layer in layers}
     # Each writer has a draft of its own: the same image may be built twice at the same time.
     with draft_of(output, 0o666) as draft:
-        with tarfile.TarFile(draft, "w", copybufsize=1 << 20) as archive:
+        if recycled is not None:
+            recycled.rename(draft)
+            for name in _truncate_to_members(draft, missing):
+                del missing[name]
+        with draft.open("ab") as file, tarfile.TarFile(fileobj=file, mode="w", copybufsize=1 << 20) as archive:
+            for name, layer in missing.items():
+                archive.add(layer.path, name)
             _add(archive, "oci-layout", b'{"imageLayoutVersion":"1.0.0"}')
             _add(archive, "index.json", json.dumps(index).encode())
             for blob in (manifest, config):
                 _add(archive, f"blobs/sha256/{hashlib.sha256(blob).hexdigest()}", blob)
-            for layer in {layer.digest: layer for layer in layers}.values():
-                archive.add(layer.path, f"blobs/sha256/{layer.digest}")
         draft.rename(output)
+
+
+def _truncate_to_members(path: Path, wanted: Container[str]) -> list[str]:
+    """Cut an archive off before its first member that is not wanted, and return the names of those that remain."""
+    kept, end = [], 0
+    with suppress(tarfile.TarError), tarfile.open(path, "r:") as archive:
+        # A member is complete if another one follows it.
+        for member, following in pairwise(archive):
+            if member.name not in wanted:
+                break
+            kept.append(member.name)
+            end = following.offset
+    os.truncate(path, end)
+    return kept
 
 
 def layer_descriptor(layer: Layer) -> dict[str, Any]:

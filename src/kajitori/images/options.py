@@ -6,7 +6,7 @@ from pathlib import Path
 
 @dataclass(frozen=True, slots=True)
 class DockerfileOptions:
-    """The options of `image build` that apply only to Dockerfiles."""
+    """The options of `image build` for a Dockerfile. Only `tags` also applies to an image.toml."""
 
     tags: tuple[str, ...] = ()
     file: Path | None = None

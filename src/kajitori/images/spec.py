@@ -3,25 +3,27 @@
 name = "notes:1"                      # repository and tag
 packages = ["nodejs", "node-pg"]      # of Debian, with what they depend on
 [files]                               # from beside the definition -> to an absolute path
-"app/" = "/app"
+"app/" = "/app"                       # or { to = "/app", exclude = ["**/*.log"], dockerignore = true }
 [config]
 user = "1000:1000"                    # also: workdir, entrypoint, command, env (a table), ports (8080 or "53/udp")
 entrypoint = ["node", "/app/server.js"]
 """
 
-import hashlib
 import os
 import posixpath
 import re
 import shlex
 import signal
 import tomllib
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from kajitori.images.files import walk
+from kajitori.images.cache import cache_key
+from kajitori.images.dockerfile.errors import Rejected
+from kajitori.images.dockerfile.ignore import parse_ignore_line
+from kajitori.images.sources import Copy, Sources
 from kajitori.kit.errors import CommandError
 
 _KEYS: dict[str, type] = {"name": str, "packages": list, "suite": str, "files": dict, "config": dict, "run": list}
@@ -30,6 +32,7 @@ _CONFIG_KEYS: dict[str, type] = {
     **dict.fromkeys(("entrypoint", "command", "ports"), list),
     "env": dict,
 }
+_COPY_KEYS: dict[str, type] = {"to": str, "exclude": list, "dockerignore": bool}
 _PART = r"[a-z0-9]+(?:(?:\.|_|__|-+)[a-z0-9]+)*"
 _REGISTRY = r"(?:localhost|(?=[^/]*[.:])[a-zA-Z0-9][a-zA-Z0-9.-]*)(?::\d+)?/"
 _NAME = re.compile(rf"(?:{_REGISTRY})?{_PART}(?:/{_PART})*(?::\w[\w.-]{{0,127}})?", re.ASCII)
@@ -39,21 +42,27 @@ _STRING_OR_COMMENT = re.compile(
 )
 _OTHER_BASE = re.compile(r"[=,\[]\s*(0x[0-9a-fA-F_]+|0o[0-7_]+|0b[01_]+)(?=[ \t]*(?:[,\]}]|$))", re.MULTILINE)
 """A hexadecimal, octal or binary value. The parser keeps only its number, while the image needs its text."""
-_IN_TOML: dict[type, str] = {str: 'text ("...")', list: 'a list (["...", "..."])', dict: "a table"}
+_IN_TOML: dict[type, str] = {
+    str: 'text ("...")',
+    list: 'a list (["...", "..."])',
+    dict: "a table",
+    bool: "true or false",
+}
 _LAYER_REVISION = "2"
 """Changes when the same packages give another layer, so that a cached one is not used."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ImageDefinition:
-    """A definition, read and checked. `files` maps sources on this host to paths in the image."""
+    """A definition, read and checked."""
 
     name: str
+    other_names: tuple[str, ...] = ()
     suite: str = "bookworm"
     packages: tuple[str, ...] = ()
     run: tuple[str, ...] = ()
     """Shell commands that are run in the installed packages, before the files are copied."""
-    files: tuple[tuple[Path, str], ...] = ()
+    files: tuple[Copy, ...] = ()
     user: str = ""
     workdir: str = ""
     stop_signal: str = ""
@@ -69,7 +78,7 @@ class ImageDefinition:
     @property
     def packages_digest(self) -> str:
         """Names the layer of packages; images with the same packages share it."""
-        return _digest(_LAYER_REVISION, self.suite, *sorted(self.packages), *self.run)
+        return cache_key(_LAYER_REVISION, self.suite, *sorted(self.packages), *self.run)
 
     @property
     def unmasked(self) -> int:
@@ -77,11 +86,13 @@ class ImageDefinition:
         os.umask(umask := os.umask(0o077))
         return 0 if self.user.partition(":")[0] in ("", "0", "root") else umask & 0o055
 
-    @property
-    def digest(self) -> str:
-        """Names the whole image, including the contents of its files."""
-        contents = (part for source, target in self.files for part in _contents(source, target))
-        return _digest(self.packages_digest, repr(self.config()), self.name, oct(self.unmasked), *contents)
+    def compute_digest(self, sources: Sources) -> str:
+        """Return a name for the whole image, including the contents and times of its files."""
+        parts = [self.packages_digest, repr(self.config()), self.name, *self.other_names, oct(self.unmasked)]
+        for copy, files in sources:
+            parts += (copy.target, copy.source.name)
+            parts += (part for file in files for part in (file.relative, file.fingerprint))
+        return cache_key(*parts)
 
     def config(self) -> dict[str, Any]:
         """The object `config` of the OCI image configuration."""
@@ -97,21 +108,6 @@ class ImageDefinition:
             if value:
                 config[key] = value
         return config
-
-
-def _digest(*parts: str) -> str:
-    return hashlib.sha256("\0".join(parts).encode()).hexdigest()[:16]
-
-
-def _contents(source: Path, target: str) -> Iterator[str]:
-    yield from (target, source.name)
-    for path, relative in walk(source):
-        yield from (relative, str(path.lstat().st_mode))
-        if path.is_symlink():
-            yield str(path.readlink())
-        elif path.is_file():
-            with path.open("rb") as file:
-                yield hashlib.file_digest(file, "sha256").hexdigest()
 
 
 class _Float(str):
@@ -140,16 +136,16 @@ def _load(path: Path) -> dict[str, Any]:
     return document
 
 
-def read_definition(path: Path) -> ImageDefinition:
-    """Read the file. Raises CommandError, which names the file and the key."""
+def read_definition(path: Path, tags: Sequence[str] = ()) -> ImageDefinition:
+    """Read the file; `tags` replace its name. Raises CommandError, which names the file and the key."""
     document = _load(path)
     _check(path, document, _KEYS)
     config = document.get("config", {})
     config |= {key: str(config[key]) for key in ("user", "stop_signal") if type(config.get(key)) is int}
     _check(path, config, _CONFIG_KEYS, " of [config]")
-    if not document.get("name"):
+    if not tags and not document.get("name"):
         raise CommandError(f'{path}: `name` is missing: write name = "repository:tag" above the first [table]')
-    if not _NAME.fullmatch(document["name"]):
+    if not tags and not _NAME.fullmatch(document["name"]):
         raise CommandError(
             f"{path}: an image cannot have the `name` {document['name']!r}: write it in lower case, like repository:tag"
         )
@@ -162,11 +158,12 @@ def read_definition(path: Path) -> ImageDefinition:
         if not name or "=" in name:
             raise CommandError(f"{path}: {name!r} of [config.env] is not the name of a variable")
     return ImageDefinition(
-        name=document["name"],
+        name=tags[0] if tags else document["name"],
+        other_names=tuple(tags[1:]),
         suite=document.get("suite", "bookworm"),
         packages=_list(path, document, "packages"),
         run=_list(path, document, "run"),
-        files=_files(path, document.get("files", {})),
+        files=tuple(_read_copy(path, key, value) for key, value in document.get("files", {}).items()),
         user=config.get("user", ""),
         workdir=posixpath.join("/", config["workdir"]) if config.get("workdir") else "",
         stop_signal=config.get("stop_signal", ""),
@@ -178,15 +175,40 @@ def read_definition(path: Path) -> ImageDefinition:
     )
 
 
-def _files(path: Path, table: dict[str, Any]) -> tuple[tuple[Path, str], ...]:
-    files = tuple((path.parent / source, target) for source, target in _texts(path, table, " of [files]").items())
-    for source, target in files:
-        if not source.exists():
-            why = f"is a link to {source.readlink()}, which does not exist" if source.is_symlink() else "does not exist"
-            raise CommandError(f"{path}: {source} {why}: correct the name below [files]")
-        if not target.startswith("/"):
-            raise CommandError(f"{path}: the target `{target}` of {source.name} must begin with /")
-    return files
+def _read_copy(path: Path, key: str, value: Any) -> Copy:
+    """Read an entry of [files], whose value is a target, or a table with the target and options."""
+    if not isinstance(value, dict):
+        value = {"to": _texts(path, {key: value}, " of [files]")[key]}
+    if "to" not in value:
+        raise CommandError(
+            f'{path}: `{key}` of [files] has no target: write "/path" or {{ to = "/path" }}; '
+            "a key with a dot needs quotes"
+        )
+    source, where = path.parent / key, f" of `{key}` in [files]"
+    _check(path, value, _COPY_KEYS, where)
+    if not source.exists():
+        why = f"is a link to {source.readlink()}, which does not exist" if source.is_symlink() else "does not exist"
+        raise CommandError(f"{path}: {source} {why}: correct the name below [files]")
+    if not value["to"].startswith("/"):
+        raise CommandError(f"{path}: the target `{value['to']}` of {source.name} must begin with /")
+    try:
+        exclude = tuple(map(parse_ignore_line, _list(path, value, "exclude", where)))
+    except Rejected as error:
+        raise CommandError(f"{path}: `exclude`{where}: {error}") from None
+    if exclude and not source.is_dir():
+        raise CommandError(f"{path}: `exclude`{where} needs a directory, but {source} is a file: remove `exclude`")
+    applies = value.get("dockerignore")
+    ignore_files = () if applies is False else _find_ignore_files(path.parent, source)
+    if applies and not ignore_files:
+        raise CommandError(f"{path}: {source} has no .dockerignore: create one, or remove `dockerignore`{where}")
+    return Copy(source, value["to"], exclude, ignore_files, bool(applies))
+
+
+def _find_ignore_files(context: Path, source: Path) -> tuple[Path, ...]:
+    """Return the source's own `.dockerignore`, and that beside the definition if the source is below it."""
+    is_below = os.path.relpath(source, context).partition("/")[0] not in (".", "..")
+    candidates = (directory / ".dockerignore" for directory in ((context, source) if is_below else (source,)))
+    return tuple(each for each in candidates if each.is_file())
 
 
 def _warnings(document: dict[str, Any], config: dict[str, Any]) -> Iterator[str]:

@@ -59,11 +59,16 @@ def read_ignore_file(path: Path) -> Patterns:
     patterns = []
     for number, line in enumerate(os.fsdecode(path.read_bytes()).removeprefix("\ufeff").split("\n"), 1):
         if line.strip() and not line.startswith("#"):
-            sign = "!" if line.strip().startswith("!") else ""
-            text = line.strip().removeprefix(sign).strip()
             with at_line(path, number):
-                patterns.append(Pattern.of(sign + (text and (clean(text).removeprefix("/") or "/"))))
+                patterns.append(parse_ignore_line(line))
     return Patterns(patterns)
+
+
+def parse_ignore_line(line: str) -> Pattern:
+    """A leading slash has no meaning. Raises Rejected."""
+    sign = "!" if line.strip().startswith("!") else ""
+    text = line.strip().removeprefix(sign).strip()
+    return Pattern.of(sign + (text and (clean(text).removeprefix("/") or "/")))
 
 
 def ignore_file(context: Path, dockerfile: Path) -> Path | None:

@@ -1,0 +1,138 @@
+"""Reads the files that an entry of `[files]` copies, and finds those that probably do not belong in an image."""
+
+import os
+import posixpath
+import stat
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import NamedTuple
+
+from kajitori.images.dockerfile.ignore import Matches, Pattern, Patterns, read_ignore_file
+from kajitori.images.file_digests import FileDigests
+from kajitori.kit.errors import CommandError
+
+_PRIVATE = (".env", ".git")
+_NAMED_MAX = 5
+
+
+@dataclass(frozen=True, slots=True)
+class Copy:
+    """An entry of `[files]`."""
+
+    source: Path
+    target: str
+    exclude: tuple[Pattern, ...] = ()
+    ignore_files: tuple[Path, ...] = ()
+    """The `.dockerignore` files in the source or above it."""
+    applies_ignore_files: bool = False
+    """Otherwise, they only cause warnings."""
+
+
+class SourceFile(NamedTuple):
+    """A file, link or directory of the host."""
+
+    path: str
+    relative: str
+    """Empty for the source itself."""
+    mode: int
+    modified_s: int
+    size: int = 0
+    content: str = ""
+    """A file's SHA-256, or a link's target."""
+    inode: tuple[int, int] = (0, 0)
+    """With its device."""
+
+    @property
+    def is_directory(self) -> bool:
+        return stat.S_ISDIR(self.mode)
+
+    @property
+    def fingerprint(self) -> str:
+        return f"{self.mode} {self.modified_s} {self.content}"
+
+
+Sources = Sequence[tuple[Copy, Sequence[SourceFile]]]
+
+
+class _Filter:
+    """Matches the paths below a source. `prefix` is the source's own path, as the patterns see it."""
+
+    def __init__(self, patterns: Patterns, prefix: str = "") -> None:
+        self._patterns, self._prefix = patterns, prefix
+        self._results: dict[str, tuple[bool, Matches]] = {"": (False, ())}
+
+    @classmethod
+    def read(cls, ignore_file: Path, source: Path) -> "_Filter":
+        prefix = os.path.relpath(source, ignore_file.parent)
+        return cls(read_ignore_file(ignore_file), "" if prefix == "." else prefix)
+
+    def excludes(self, relative: str, *, with_content: bool = False) -> bool:
+        path = f"{self._prefix}/{relative}".strip("/")
+        is_excluded, _ = self._match(path)
+        return is_excluded and not (with_content and self._patterns.may_except_below(path))
+
+    def _match(self, path: str) -> tuple[bool, Matches]:
+        if path not in self._results:
+            _, of_parent = self._match(path.rpartition("/")[0])
+            self._results[path] = self._patterns.match(path, of_parent)
+        return self._results[path]
+
+
+def read_files(copy: Copy, digests: FileDigests) -> list[SourceFile]:
+    """Return the source and what is copied from below it, parents first. Only a link that is the source is followed."""
+    filters = [_Filter(Patterns(copy.exclude))] if copy.exclude else []
+    if copy.applies_ignore_files:
+        filters += [_Filter.read(each, copy.source) for each in copy.ignore_files]
+    return _read(str(copy.source.resolve()), "", filters, digests)
+
+
+def _read(path: str, relative: str, filters: Sequence[_Filter], digests: FileDigests) -> list[SourceFile]:
+    status = os.lstat(path)
+    mode, modified_s = status.st_mode, int(status.st_mtime)
+    if stat.S_ISSOCK(mode) or any(each.excludes(relative, with_content=stat.S_ISDIR(mode)) for each in filters):
+        return []
+    if stat.S_ISLNK(mode):
+        return [SourceFile(path, relative, mode, modified_s, content=str(Path(path).readlink()))]
+    if not stat.S_ISDIR(mode):
+        content = digests.get(path, status) if stat.S_ISREG(mode) else ""
+        return [SourceFile(path, relative, mode, modified_s, status.st_size, content, (status.st_dev, status.st_ino))]
+    below = []
+    for child in sorted(os.scandir(path), key=lambda child: child.name):
+        below += _read(child.path, posixpath.join(relative, child.name), filters, digests)
+    if not below and any(each.excludes(relative) for each in filters):
+        return []
+    # A directory's own time also changes with excluded and temporary files, which must not change the image.
+    newest_s = max((each.modified_s for each in below), default=modified_s)
+    return [SourceFile(path, relative, mode, newest_s), *below]
+
+
+def find_unwanted(copy: Copy, files: Sequence[SourceFile]) -> Iterator[str]:
+    """Yield warnings about copied files that usually hold secrets, or that a `.dockerignore` excludes."""
+    if not files:
+        yield f"nothing is copied to {copy.target}, because {copy.source} itself is excluded or a socket"
+    if private := [each.relative for each in files if posixpath.basename(each.relative) in _PRIVATE]:
+        patterns = ", ".join(sorted({f'"**/{posixpath.basename(each)}"' for each in private}))
+        yield (
+            f"the image gets {_list_paths(copy, private)}, which may hold secrets: "
+            f'write {{ to = "{copy.target}", exclude = [{patterns}] }} as the target'
+        )
+    for ignore_file in () if copy.applies_ignore_files else copy.ignore_files:
+        try:
+            patterns_of_file = _Filter.read(ignore_file, copy.source)
+        except (CommandError, OSError) as error:
+            yield f"the copied files are not compared with {ignore_file}: {error}"
+            continue
+        found = {
+            one.relative for one in files if patterns_of_file.excludes(one.relative, with_content=one.is_directory)
+        }
+        if outermost := sorted(each for each in found if not each or posixpath.dirname(each) not in found):
+            yield (
+                f"the image gets {_list_paths(copy, outermost)}, which {ignore_file} excludes: "
+                f'write {{ to = "{copy.target}", dockerignore = true }} as the target, or false to keep them'
+            )
+
+
+def _list_paths(copy: Copy, paths: Sequence[str]) -> str:
+    more = f" and {len(paths) - _NAMED_MAX} more" if len(paths) > _NAMED_MAX else ""
+    return ", ".join(str(copy.source / each) for each in paths[:_NAMED_MAX]) + more
