@@ -54,6 +54,33 @@ async def test_a_service_gets_the_addresses_of_all_machines(loops: Any) -> None:
         assert given(loops, "web") == []
 
 
+def show_address(loops: Any, name: str) -> str:
+    return next(each for each in SERVICE.columns if each.name == "External-IP").cell(loops.api.one(SERVICE, name), 0)
+
+
+async def test_the_table_follows_the_forwarded_ports_and_the_status_keeps_its_address(loops: Any) -> None:
+    async with loops.started([LoadBalancerController]):
+        put_service(loops, "web", ports=[{"port": port, "protocol": "TCP"} for port in (8080, 8443)])
+        for words, shown in (
+            (f"{FIRST}:8080/TCP=8080 {FIRST}:8443/TCP=8443", "127.0.0.1"),
+            (f"{FIRST}:8443/TCP=8443 {FIRST}:8080/TCP=28080", "127.0.0.1:28080,127.0.0.1:8443"),
+            (f"{FIRST}:8080/UDP=8080 {SECOND}:8080/TCP=8080 {FIRST}:8443/TCP=@example.org text", FIRST),
+            (f"{FIRST}:8443/TCP=8443", "<none>,127.0.0.1:8443"),
+        ):
+            forwarding = node("node-1", FIRST)
+            forwarding["metadata"]["annotations"]["kajitori.io/forwarded-ports"] = words
+            loops.api.put(NODE, forwarding)
+            await loops.settle()
+            assert show_address(loops, "web") == shown
+            assert loops.api.one(SERVICE, "web")["status"]["loadBalancer"] == {
+                "ingress": [{"ip": FIRST, "ipMode": "VIP"}]
+            }
+        foreign = {"loadBalancer": {"ingress": [{"ip": SECOND}]}}
+        loops.api.edit(SERVICE, "web", lambda service: service["status"].update(foreign))
+        await loops.settle()
+        assert show_address(loops, "web") == SECOND
+
+
 async def test_addresses_set_by_another_controller_are_left_alone(loops: Any) -> None:
     async with loops.started([LoadBalancerController]):
         loops.api.put(NODE, node("node-1", FIRST))

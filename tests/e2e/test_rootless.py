@@ -118,6 +118,8 @@ def test_two_clusters_of_an_ordinary_user_run_side_by_side_and_leave_nothing(use
     plain.shows("a rootless node cannot use an NFS volume", "events", "--for=pod/nfs")
     for name in ("Ingress HTTP", "NodePort default/web:30080", "LoadBalancer default/web:80"):
         dev.serves(name)
+    dev.shows(f" 127.0.0.1:{dev.port('LoadBalancer default/web:80')} ", "get", "service", "web")
+    dev.shows("hello", "exec", "web", "--", "wget", "-qO-", dev.kubectl("get", "service/web", "-o", "jsonpath={..ip}"))
     dev.shows("137", "get", "pod", "greedy", "-o", "jsonpath={..exitCode}")
     plain.shows("has only the ids 0 to 65536", "get", "pod", "unmapped", "-o", "jsonpath={.status.message}")
     listening = user.machine.run("ss", "-Hltun").stdout.splitlines()

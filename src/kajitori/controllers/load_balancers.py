@@ -26,6 +26,7 @@ from kajitori.api.meta import (
     status_of,
 )
 from kajitori.api.objects.exposure import find_internal_mark, is_internal, is_private_address
+from kajitori.api.objects.forwarded_ports import FORWARDED, FORWARDED_PORTS, find_host_address
 from kajitori.api.objects.machines import SERVES_INGRESS, STREAM_PORTS, internal_ips, machine_addresses
 from kajitori.api.services import LOAD_BALANCER_CONDITION, load_balancer_addresses
 from kajitori.api.times import timestamp
@@ -247,7 +248,8 @@ class LoadBalancerController(Controller):
             if problems and (before is None or before["message"] != message):
                 self.events.event(service, "Warning", reason, message)
         ingress = [{"ip": address, "ipMode": "VIP"} for address in addresses]
-        await self._write(service, {"ingress": ingress} if ingress else {}, condition)
+        on_host = find_host_address(self.nodes.list(), addresses[0], ports_of(service)) if addresses else ""
+        await self._write(service, {"ingress": ingress} if ingress else {}, condition, on_host)
         return None
 
     def _report_ignored(self, service: Object, message: str, reported: str) -> None:
@@ -352,12 +354,18 @@ class LoadBalancerController(Controller):
                 if (endpoint.get("conditions") or {}).get("ready") is not False:
                     yield endpoint.get("nodeName") or ""
 
-    async def _write(self, service: Object, balancer: Object, condition: Mapping[str, str] | None) -> None:
-        """Write the Service's addresses and its condition; None removes the condition."""
+    async def _write(
+        self, service: Object, balancer: Object, condition: Mapping[str, str] | None, on_host: str = ""
+    ) -> None:
+        """Write the Service's addresses, its condition, and its address on a sandbox's host. Empty ones are removed."""
         status = status_of(service)
-        conditions = [dict(each) for each in status.get("conditions") or () if condition or each["type"] != SERVED]
-        if condition:
-            set_condition(conditions, dict(condition), timestamp(self.clock.now()))
+        conditions = [dict(each) for each in status.get("conditions") or ()]
+        forwarded = {"type": FORWARDED, "status": "True", "reason": "PortForwarded", "message": on_host}
+        for name, wanted in ((SERVED, condition), (FORWARDED, forwarded if on_host else None)):
+            if wanted:
+                set_condition(conditions, dict(wanted), timestamp(self.clock.now()))
+            else:
+                conditions = [each for each in conditions if each["type"] != name]
         new = {**status, "loadBalancer": balancer, "conditions": conditions}
         if not conditions:
             del new["conditions"]
@@ -386,6 +394,8 @@ def _near_pods(candidates: list[Machine], nodes: set[str], given: list[str]) -> 
 
 
 def _node_changed(new: Object, old: Object) -> bool:
-    """Whether a node's update changes its readiness, or anything else that `machines` reads from it."""
+    """Whether a node's update changes its readiness, its forwarded ports, or anything that `machines` reads."""
+    if annotations_of(new).get(FORWARDED_PORTS) != annotations_of(old).get(FORWARDED_PORTS):
+        return True
     is_machine_changed = any(machines([new], family) != machines([old], family) for family in ("IPv4", "IPv6"))
     return is_machine_changed or condition_is(new, "Ready") != condition_is(old, "Ready")

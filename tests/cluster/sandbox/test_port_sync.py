@@ -6,7 +6,7 @@ import pytest
 
 from kajitori.api.kinds.core import SERVICE
 from kajitori.client.cache import Cache
-from kajitori.cluster.sandbox.object_ports import service_ports
+from kajitori.cluster.sandbox.object_ports import describe_load_balancers, service_ports
 from kajitori.cluster.sandbox.port_sync import PortSync
 from kajitori.kit.clock import VirtualClock
 from tests.support.cluster.fixed_api import FixedApi
@@ -36,6 +36,8 @@ async def sandbox():
     box = Sandbox()
     box.api, box.clock = FixedApi(), VirtualClock()
     cache, sync = Cache(box.api, box.clock), PortSync("services", box.forward, box.events, box.clock)
+    box.reports = []
+    sync.on_forwarded = lambda forwards: box.reports.append(describe_load_balancers(forwards))
     async with running(cache.run(), sync.follow(cache.informer(SERVICE), partial(service_ports, node_ip="10.0.0.1"))):
         await box.clock.advance(1)
         yield box
@@ -54,3 +56,12 @@ async def test_a_failure_is_retried_without_further_warnings(sandbox):
     sandbox.failure = ""
     await sandbox.clock.advance(30)
     assert [each[1:3] for each in sandbox.events] == [("Warning", "PortNotForwarded"), ("Normal", "PortForwarded")]
+
+
+async def test_the_ports_of_load_balancers_are_reported_while_they_are_forwarded(sandbox):
+    spec = {"type": "LoadBalancer", "ports": [{"port": 80, "nodePort": 30080}]}
+    status = {"loadBalancer": {"ingress": [{"ip": "10.0.2.100"}]}}
+    sandbox.api.put(SERVICE, {"metadata": {"name": "web", "namespace": "a"}, "spec": spec, "status": status})
+    await sandbox.clock.advance(1)
+    await sandbox.put(30080)
+    assert sandbox.reports == ["", "10.0.2.100:80/TCP=7", ""]

@@ -15,8 +15,9 @@ from kajitori.api.columns.cells import (
     labels,
     selector,
 )
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, condition_of
 from kajitori.api.objects.default_classes import OF_INGRESS, is_default
+from kajitori.api.objects.forwarded_ports import FORWARDED
 from kajitori.api.resource import Column
 
 
@@ -27,6 +28,8 @@ def _external_ip(service: Object) -> str:
             return joined(external)
         case "LoadBalancer":
             balancer = addresses(at(service, "status.loadBalancer.ingress"))
+            if balancer and (forwarded := condition_of(service, FORWARDED)):
+                balancer = forwarded.get("message") or balancer
             return joined([*([balancer] if balancer else []), *external], empty="<pending>")
         case "ExternalName":
             return str(at(service, "spec.externalName", ""))

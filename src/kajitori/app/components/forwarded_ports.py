@@ -1,14 +1,14 @@
 """The services of a node in a sandbox that forward its ports to the host's loopback."""
 
 import asyncio
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 
 from kajitori.client.events import EventRecorder
 from kajitori.client.informer import Informer
 from kajitori.cluster.datadir.sandbox import SandboxLayout
 from kajitori.cluster.sandbox.control import Message, request
-from kajitori.cluster.sandbox.object_ports import ObjectPort, pod_ports, port_of, service_ports
+from kajitori.cluster.sandbox.object_ports import ObjectPort, describe_load_balancers, pod_ports, port_of, service_ports
 from kajitori.cluster.sandbox.port_sync import PortSync, node_group
 from kajitori.kit.clock import Clock
 from kajitori.network.gateway.controller import Gateways
@@ -25,8 +25,10 @@ class ForwardedPorts:
         self._node_ip = node_ip
         self._sync = partial(PortSync, forward=forward, events=events, clock=clock)
 
-    async def of_services(self, services: Informer) -> None:
-        await self._sync("services").follow(services, partial(service_ports, node_ip=self._node_ip))
+    async def of_services(self, services: Informer, report: Callable[[str], None]) -> None:
+        sync = self._sync("services")
+        sync.on_forwarded = lambda forwards: report(describe_load_balancers(forwards))
+        await sync.follow(services, partial(service_ports, node_ip=self._node_ip))
 
     async def of_pods(self, node: str, pods: Informer) -> None:
         await self._sync(node_group(node)).follow(pods, pod_ports)

@@ -183,8 +183,10 @@ class _Node:
             pods = cache.informer(POD, field_selector=f"spec.nodeName={self._name}")
             services.append(self._components.keep("forwarding of host ports", partial(ports.of_pods, self._name, pods)))
             if self._number == 1:
-                of_services = partial(ports.of_services, self._shared.informer(SERVICE))
+                of_services = partial(ports.of_services, self._shared.informer(SERVICE), self._reports.report_forwards)
                 services.append(self._components.keep("port forwarding", of_services))
+        else:
+            self._reports.report_forwards("")
         client = self._client(self._name)
         services += [self._reports.watch_processes(), self._reports.annotate_node(client, cache)]
         services.append(self._reports.watch_machine(self._kernel))

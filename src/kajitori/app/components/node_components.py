@@ -12,6 +12,7 @@ from kajitori.api.errors import StatusError
 from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import ObjectKey, annotations_of
 from kajitori.api.objects.components import KUBELET, STOPPED
+from kajitori.api.objects.forwarded_ports import FORWARDED_PORTS
 from kajitori.app.components.component_logs import read_component_log
 from kajitori.app.components.machine_report import MachineReport
 from kajitori.client.cache import Cache
@@ -70,6 +71,7 @@ class NodeComponents:
         self._stoppable = [each for each in stoppable_components(record) if each.process in processes]
         self._services: dict[str, list[_Service]] = {}
         self._pods: ComponentPods | None = None
+        self._forwards: dict[str, str | None] = {}
         self._changed = asyncio.Event()
         self._machine = MachineReport(layout, record, clock) if self._is_first else None
         self.annotated = asyncio.Event()
@@ -185,6 +187,11 @@ class NodeComponents:
                 group.create_task(self._machine.follow_files(self._changed.set))
                 group.create_task(self._machine.follow_volumes(self._changed.set))
 
+    def report_forwards(self, text: str) -> None:
+        """Set the Node's annotation FORWARDED_PORTS. Until the first call, it keeps its value from before a restart."""
+        self._forwards = {FORWARDED_PORTS: text or None}
+        self._changed.set()
+
     async def annotate_node(self, client: Client, cache: Cache) -> None:
         """Runs until cancelled, also without a kubelet or mirror pods. It writes only what has changed."""
         nodes = cache.informer(NODE, field_selector=f"metadata.name={self._node}")
@@ -193,7 +200,7 @@ class NodeComponents:
             self._changed.clear()
             if (node := nodes.get(ObjectKey("", self._node))) is None:
                 continue
-            wanted = self._annotations()
+            wanted = {**self._annotations(), **self._forwards}
             try:
                 if any(annotations_of(node).get(name) != value for name, value in wanted.items()):
                     await client.patch(NODE, self._node, {"metadata": {"annotations": wanted}})

@@ -1,14 +1,16 @@
 """The ports of Services, pods, Gateways and the Ingress's ConfigMaps that are forwarded to the host's loopback."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from kajitori.api.meta import Object, key_of, status_of
+from kajitori.api.objects.forwarded_ports import format_target
 from kajitori.api.objects.pods import containers_of, host_ports, is_terminal
 from kajitori.api.services import load_balancer_addresses
 from kajitori.cluster.sandbox.ports import KINDS, Wanted
 
 _UNPRIVILEGED, _FALLBACK, _FALLBACKS = 1024, 20_000, 10_000
+_BALANCER = "LoadBalancer"
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,11 +35,18 @@ def service_ports(service: Object, node_ip: str) -> Iterator[ObjectPort]:
         protocol = port.get("protocol") or "TCP"
         places = [("NodePort", node_ip, port.get("nodePort"))]
         if service["spec"].get("type") == "LoadBalancer":
-            places += [("LoadBalancer", address, port["port"]) for address in load_balancer_addresses(service)[:1]]
+            places += [(_BALANCER, address, port["port"]) for address in load_balancer_addresses(service)[:1]]
         for kind, address, number in places:
             if number and protocol in KINDS:
                 owner = {**service, "apiVersion": "v1", "kind": "Service"}
                 yield port_of(owner, kind, protocol, number, (address, number))
+
+
+def describe_load_balancers(forwards: Iterable[Object]) -> str:
+    """Return the annotation FORWARDED_PORTS for the forwards in a response of the sandbox."""
+    own = (each for each in forwards if each["name"].startswith(f"{_BALANCER} "))
+    words = (f"{format_target(each['address'], each['port'], each['protocol'])}={each['host_port']}" for each in own)
+    return " ".join(sorted(words))
 
 
 def pod_ports(pod: Object) -> Iterator[ObjectPort]:

@@ -38,6 +38,8 @@ class PortSync:
         self._changes = Changes(clock, _GATHER_S)
         self._forwarded: list[ObjectPort] | None = None
         self._reported: set[tuple[str, str]] = set()
+        self.on_forwarded: Callable[[list[Message]], None] = lambda _forwards: None
+        """Gets all forwards of the group after each change."""
 
     def mark(self) -> None:
         """The ports may have changed."""
@@ -65,6 +67,7 @@ class PortSync:
             return
         self._forwarded = None
         response = await self._forward(replacement(self._group, ports))
+        self.on_forwarded(response["forwards"])
         owners = {each.wanted.name: each.owner for each in ports}
         news = [(each, "Normal", f"is at 127.0.0.1:{each['host_port']}") for each in response["forwards"]]
         news += [(each, WARNING, f"is not forwarded to the host: {why}") for each, why in response["failures"]]
