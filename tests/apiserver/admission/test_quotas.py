@@ -364,3 +364,12 @@ def test_allocated_resources_count_even_if_the_spec_requests_less():
     assert str(usage_of(("", "pods"), shrinking)["requests.cpu"]) == "3"
     spec = {"type": "LoadBalancer", "allocateLoadBalancerNodePorts": False, "ports": [{"nodePort": 30001}, {"port": 2}]}
     assert str(usage_of(("", "services"), {"spec": spec})["services.nodeports"]) == "1"
+
+
+def test_a_pod_that_gets_a_deadline_is_charged_to_its_new_scope() -> None:
+    admission = QuotaAdmission({"pods": "1"}, scopes=["Terminating"])
+    a, b = (admission.admit(core.POD, pod(name)) for name in "ab")
+    a = admission.admit(core.POD, pod("a", activeDeadlineSeconds=60), a)
+    with pytest.raises(Forbidden, match="exceeded quota: q, requested: pods=1, used: pods=1"):
+        admission.admit(core.POD, pod("b", activeDeadlineSeconds=60), b)
+    admission.admit(core.POD, pod("a", activeDeadlineSeconds=30), a)

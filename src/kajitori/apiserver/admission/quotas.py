@@ -130,7 +130,8 @@ class ResourceQuota(Plugin):
         if kind in _UNCOUNTED or request.subresource not in ("", "resize"):
             return
         old = request.old
-        if old is not None and kind == PODS and request.subresource != "resize":
+        is_pod_update = kind == PODS and request.subresource != "resize"
+        if old is not None and is_pod_update and _has_deadline(old) == _has_deadline(subject(request)):
             return
         quotas = list(self._objects.cached_list(core.RESOURCE_QUOTA, request.namespace))
         if not (quotas or self._limited) or (old is not None and not _takes_more(quotas, kind, subject(request), old)):
@@ -172,6 +173,11 @@ def _takes_more(quotas: list[Object], kind: Kind, obj: Object, old: Object) -> b
     if growth(usage_of(kind, obj), usage_of(kind, old)) or _owner(kind, obj) != _owner(kind, old):
         return True
     return any(falls_under(quota, kind, obj) and not falls_under(quota, kind, old) for quota in quotas)
+
+
+def _has_deadline(pod: Object) -> bool:
+    """Whether the pod is in the scope Terminating. No other scope of a pod can change."""
+    return pod["spec"].get("activeDeadlineSeconds") is not None
 
 
 def _owner(kind: Kind, obj: Object) -> str:
