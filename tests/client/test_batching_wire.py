@@ -11,7 +11,7 @@ from kajitori.client.wire import WireResponse
 from kajitori.kit.clock import VirtualClock
 
 PODS, BATCH = "/api/v1/namespaces/a/pods", "/kajitori/v1/batch"
-BINDINGS = (f"{PODS}/x/binding", "/api/v1/namespaces/b/pods/y/binding")
+BINDINGS = (f"{PODS}/x/binding", f"{PODS}/y/binding")
 
 
 class Server:
@@ -49,8 +49,9 @@ async def test_simultaneous_bindings_share_a_request_and_get_their_own_responses
         (BINDINGS, b"x" * 16385, False),
         ((PODS, PODS), b"{}", False),
         ((PODS, "/api/v1/namespaces/b/pods"), b"{}", True),
+        ((BINDINGS[0], "/api/v1/namespaces/b/pods/y/binding"), b"{}", False),
     ],
-    ids=["alone", "newline", "large", "no binding", "two collections"],
+    ids=["alone", "newline", "large", "no binding", "two collections", "two namespaces"],
 )
 async def test_other_writes_are_sent_singly(targets, body, all_writes):
     server = Server(all_writes=all_writes)

@@ -8,11 +8,12 @@ from typing import Any, NamedTuple
 
 from kajitori.api.batches import METHODS, PATH, WRITE_BYTES_MAX, WRITES_MAX, separated, write_path
 from kajitori.client.interface import Disconnected
-from kajitori.client.transport import TransportSettings
+from kajitori.client.transport import TransportSettings, share_of
 from kajitori.client.wire import Wire, WireResponse
 from kajitori.kit import shortcuts
 from kajitori.kit.clock import Clock
 from kajitori.kit.deadlines import Deadlines
+from kajitori.kit.shares import SharedSlots
 
 RETRY_S = 60.0
 """How long writes are sent one by one after a server rejected a batch. The next server may accept it."""
@@ -20,7 +21,7 @@ _WRITES_PER_CONNECTION = 3
 """Enough that client and server work at the same time, and few enough for the queues of API Priority and Fairness."""
 
 _Group = tuple[str, tuple[tuple[str, str], ...]]
-"""The collection's path (empty for bindings) and the headers. A slow webhook delays only writes of its own group."""
+"""The collection's path and the headers. A slow webhook delays only writes of its own group."""
 
 
 class _Write(NamedTuple):
@@ -39,7 +40,9 @@ class BatchingWire:
         self._wire = wire
         self._clock = clock
         self._all_writes = all_writes
-        self._slots = asyncio.Semaphore(settings.connections * _WRITES_PER_CONNECTION)
+        self._slots = SharedSlots(
+            settings.connections * _WRITES_PER_CONNECTION, settings.spare_connections * _WRITES_PER_CONNECTION
+        )
         self._timeout_s = settings.timeout_s
         self._deadlines = Deadlines(clock, settings.timeout_s)
         self._gathered: dict[_Group, list[_Write]] = {}
@@ -59,8 +62,8 @@ class BatchingWire:
         # A batch has one write per line, so a body must not contain a newline.
         fits = is_wanted and len(body) <= WRITE_BYTES_MAX and b"\n" not in body
         if fits and (path_match := write_path(target)) and self._clock.monotonic() >= self._no_batches_until_s:
-            # Writes are grouped by collection, but all bindings form one group.
-            collection = "" if path_match["binding"] else path_match["collection"]
+            # Any client may batch bindings, so they are kept apart from other writes of pods.
+            collection = path_match["collection"] + (path_match["binding"] or "")
             return self._write_with_timeout(collection, method, target, body, headers)
         return self._wire.request(method, target, body, headers)
 
@@ -82,7 +85,9 @@ class BatchingWire:
         self, collection: str, method: str, path: str, body: bytes, headers: Mapping[str, str]
     ) -> WireResponse:
         """Queue a write for the batch that is sent in the next event loop iteration, and return its response."""
-        async with self._slots:
+        share = share_of(path, body, headers)
+        await self._slots.acquire(*share)
+        try:
             loop = asyncio.get_running_loop()
             # The first write of this iteration schedules the sending for all of them.
             if not self._gathered:
@@ -90,14 +95,15 @@ class BatchingWire:
             write = _Write(f"{method} {path} ".encode() + body, loop.create_future())
             group = (collection, tuple(headers.items()))  # a batch has one set of headers
             self._gathered.setdefault(group, []).append(write)
-            try:
-                response = await write.response
-                if response is None:  # it was alone in its group, or the server has rejected the batch
-                    response = await self._wire.request(method, path, body, headers)
-                return response
-            except asyncio.CancelledError:
-                self._cancel_unwanted()
-                raise
+            response = await write.response
+            if response is None:  # it was alone in its group, or the server has rejected the batch
+                response = await self._wire.request(method, path, body, headers)
+            return response
+        except asyncio.CancelledError:
+            self._cancel_unwanted()
+            raise
+        finally:
+            self._slots.release(*share)
 
     def _cancel_unwanted(self) -> None:
         """Cancel the batches whose writes nobody waits for.

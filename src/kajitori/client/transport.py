@@ -1,12 +1,14 @@
 """Requests over a small pool of connections to one server, and streams that each have a connection of their own."""
 
 import asyncio
+import re
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from typing import TypeVar
 from urllib.parse import urlsplit
 
+from kajitori.api.batches import PATH as BATCH_PATH
 from kajitori.client.connection import Address, Connection, encode_lines, open_streams
 from kajitori.client.credentials import Authorization, impersonation_headers
 from kajitori.client.idle_connections import IdleConnections
@@ -16,11 +18,13 @@ from kajitori.client.renewed_tls import RenewedAddress
 from kajitori.client.wire import WireResponse
 from kajitori.kit.clock import Clock
 from kajitori.kit.deadlines import Deadlines
+from kajitori.kit.shares import SharedSlots
 
 T = TypeVar("T")
 
 # Methods of requests that may be sent again when a kept connection turns out to be dead (RFC 9110, 9.2.2).
 SAFE_METHODS = frozenset({"GET", "HEAD", "OPTIONS"})
+_NAMESPACE = re.compile(r"/namespaces/([^/?]+)(/events\b)?")
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,11 +32,23 @@ class TransportSettings:
     """The limits of a transport.
 
     `connections` limits concurrent requests (further ones wait their turn, within `timeout_s`); watches are not
-    counted.
+    counted. With `spare_connections`, that is the limit of one namespace, and others can use these too.
     """
 
     connections: int = 8
     timeout_s: float = 60.0
+    spare_connections: int = 0
+
+
+def share_of(target: str, body: bytes, headers: Mapping[str, str]) -> tuple[str, str]:
+    """The owner and the group whose share a request uses: its namespace, and its controller's token.
+
+    Events have a share of their own, because a recorder sends those of all namespaces in one order.
+    """
+    if target == BATCH_PATH:  # all its writes are for one namespace
+        target = body.split(b" ", 2)[1].decode()
+    found = _NAMESPACE.search(target)
+    return (found[2] or found[1]) if found else "", headers.get("Authorization", "")
 
 
 class Transport:
@@ -59,9 +75,9 @@ class Transport:
         self._authorization = Authorization(access, clock)
         self._settings = settings
         self._deadlines = Deadlines(clock, settings.timeout_s)
-        self._idle = IdleConnections(clock, settings.connections)
+        self._idle = IdleConnections(clock, settings.connections + settings.spare_connections)
         self._streams: set[Connection] = set()
-        self._slots = asyncio.Semaphore(settings.connections)
+        self._slots = SharedSlots(settings.connections, settings.spare_connections)
         self._closed = False
 
     @property
@@ -124,20 +140,28 @@ class Transport:
         return Disconnected(f"{self.address}: {method} {target}: no response within {self._settings.timeout_s:g} s")
 
     async def _request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> WireResponse:
-        """Send a request when a slot is free, read the whole response, and keep the connection for reuse."""
-        async with self._slots:
-            self._check_open()
-            head = self._head(method, target, body, headers)
-            again = method in SAFE_METHODS  # a write whose response was lost may have been applied
-            address = self.address
-            connection, status, response_headers = await self._idle.request(address, head, body, again=again)
-            try:
-                response = WireResponse(status, response_headers, await connection.body())
-            except BaseException:
-                connection.close()
-                raise
-            self._idle.keep(connection, address)
-            return response
+        """Send a request when a slot is free."""
+        share = share_of(target, body, headers) if self._settings.spare_connections else ("", "")
+        await self._slots.acquire(*share)
+        try:
+            return await self._exchange(method, target, body, headers)
+        finally:
+            self._slots.release(*share)
+
+    async def _exchange(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> WireResponse:
+        """Send a request, read the whole response, and keep the connection for reuse."""
+        self._check_open()
+        head = self._head(method, target, body, headers)
+        again = method in SAFE_METHODS  # a write whose response was lost may have been applied
+        address = self.address
+        connection, status, response_headers = await self._idle.request(address, head, body, again=again)
+        try:
+            response = WireResponse(status, response_headers, await connection.body())
+        except BaseException:
+            connection.close()
+            raise
+        self._idle.keep(connection, address)
+        return response
 
     def _check_open(self) -> None:
         if self._closed:

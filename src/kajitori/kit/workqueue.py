@@ -14,12 +14,13 @@ fails; otherwise the key is never handed out again. In any state, a key can also
 
 Nothing preempts a coroutine, so the queue also keeps a worker from taking the whole process: `get` regularly yields to
 the event loop, and a key that keeps requeuing itself without a delay and without progress gets a back-off.
+After `share_workers`, a key whose owner has its share of the workers lets the keys of other owners pass.
 """
 
 import asyncio
 import logging
 from collections import deque
-from collections.abc import Hashable
+from collections.abc import Callable, Hashable
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Generic, TypeVar
@@ -27,6 +28,7 @@ from typing import Generic, TypeVar
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, NeverSettles, Timer, VirtualClock, wake_later
 from kajitori.kit.series import Durations
+from kajitori.kit.shares import Shares, spare_for
 
 K = TypeVar("K", bound=Hashable)
 
@@ -49,6 +51,7 @@ class _Pass:
     """The processing of one key, from `get` to `done`."""
 
     began_s: float
+    owner: str
     has_progress: bool = False
     again_s: float | None = None
     """The delay below NO_DELAY_S with which the pass has requeued its own key, if it has."""
@@ -72,10 +75,14 @@ class WorkQueue(Generic[K]):
         self._clock = clock
         self._backoff = backoff or Backoff(initial_s=0.005, max_s=60.0)
         self._ready: deque[K] = deque()
+        self._passed_over: dict[str, deque[K]] = {}
+        """Keys that were first in `_ready` while their owner had its share, by owner."""
+        self._shares: Shares | None = None
+        self._owner_of: Callable[[K], str] = lambda _: ""
         self._queued_at_s: dict[K, float] = {}
-        """Exactly the keys of `_ready`."""
+        """Exactly the keys of `_ready` and `_passed_over`."""
         self._processing: dict[K, _Pass] = {}
-        """Disjoint from `_ready`."""
+        """Disjoint from `_queued_at_s`."""
         self._dirty: set[K] = set()
         """A subset of `_processing`."""
         self._failures: dict[K, int] = {}
@@ -92,7 +99,14 @@ class WorkQueue(Generic[K]):
         """How long keys waited for a worker, and how long the work on them took."""
 
     def __len__(self) -> int:
-        return len(self._ready)
+        return len(self._queued_at_s)
+
+    def share_workers(self, each: int, owner_of: Callable[[K], str]) -> int:
+        """Give one owner at most `each` workers, and return how many to start. Call it while none is running."""
+        spare = spare_for(each)
+        if spare:
+            self._shares, self._owner_of = Shares(each, spare), owner_of
+        return each + spare
 
     def add(self, key: K) -> None:
         if running := self._processing.get(key):
@@ -103,8 +117,37 @@ class WorkQueue(Generic[K]):
         elif key not in self._queued_at_s:
             self.added += 1
             self._queued_at_s[key] = self._clock.monotonic()
-            self._ready.append(key)
-            self._wake_one()
+            if self._passed_over and (earlier := self._passed_over.get(self._owner_of(key))):
+                earlier.append(key)
+            else:
+                self._ready.append(key)
+                self._wake_one()
+
+    def _next_owner(self) -> str | None:
+        """The owner of the next key to hand out; None if there is no such key."""
+        if self._shares is None:
+            return "" if self._ready else None
+        for owner in self._passed_over:
+            if self._shares.allows(owner):
+                return owner
+        while self._ready and self._shares.free:
+            owner = self._owner_of(self._ready[0])
+            if self._shares.allows(owner):
+                return owner
+            self._passed_over.setdefault(owner, deque()).append(self._ready.popleft())
+        return None
+
+    def _take_key(self, owner: str) -> K:
+        earlier = self._passed_over.pop(owner, None)
+        key = (earlier or self._ready).popleft()
+        if earlier:
+            self._passed_over[owner] = earlier
+        if self._shares is not None:
+            self._shares.count(1, owner)
+            # Keys that were passed over have used up their wakeups.
+            if earlier is not None and self._next_owner() is not None:
+                self._wake_one()
+        return key
 
     def _wake_one(self) -> None:
         while self._waiters:
@@ -156,29 +199,29 @@ class WorkQueue(Generic[K]):
 
     async def wait(self) -> None:
         """Returns when a key is ready, without taking it."""
-        while not self._ready:
+        while self._next_owner() is None:
             waiter: asyncio.Future[None] = asyncio.get_running_loop().create_future()
             self._waiters.append(waiter)
             try:
                 await waiter
             except asyncio.CancelledError:
-                if waiter.done() and not waiter.cancelled() and self._ready:
+                if waiter.done() and not waiter.cancelled() and self._queued_at_s:
                     self._wake_one()  # another waiter takes the key
                 raise
 
     async def get(self) -> K:
         """Wait for the next key, and take it."""
-        if self._ready and self._keys_until_yield <= 0:
+        if self._queued_at_s and self._keys_until_yield <= 0:
             self._keys_until_yield = KEYS_PER_YIELD
             await asyncio.sleep(0)
-        if not self._ready:
+        while (owner := self._next_owner()) is None:
             await self.wait()
             self._keys_until_yield = KEYS_PER_YIELD
         self._keys_until_yield -= 1
-        key = self._ready.popleft()
+        key = self._take_key(owner)
         now_s = self._clock.monotonic()
         self.waits.add(now_s - self._queued_at_s.pop(key), BUCKETS_S)
-        self._processing[key] = _Pass(now_s)
+        self._processing[key] = _Pass(now_s, owner)
         _CURRENT_PASS.set(self._processing[key])
         return key
 
@@ -187,6 +230,8 @@ class WorkQueue(Generic[K]):
         ended = self._processing.pop(key, None)
         if ended is None:
             return
+        if self._shares is not None:
+            self._shares.count(-1, ended.owner)
         duration_s = self._clock.monotonic() - ended.began_s
         self.works.add(duration_s, BUCKETS_S)
         is_slow = duration_s >= SLOW_PASS_S

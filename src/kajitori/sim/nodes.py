@@ -128,7 +128,7 @@ class SimulatedNodes:
             async with asyncio.TaskGroup() as group:
                 group.create_task(self._renew())
                 group.create_task(self._volumes.run())
-                for _ in range(self._config.workers):
+                for _ in range(self._queue.share_workers(self._config.workers, lambda key: key.namespace)):
                     group.create_task(self._work())
         finally:
             for end in unsubscribe:

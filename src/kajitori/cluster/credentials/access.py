@@ -13,6 +13,7 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import require_record
 from kajitori.kit.clock import Clock
 from kajitori.kit.errors import CommandError
+from kajitori.kit.shares import spare_for
 from kajitori.kit.system.sockets import HAS_UNIX_SOCKETS
 from kajitori.kit.system.support import go_platform
 from kajitori.kit.version import VERSION
@@ -30,13 +31,16 @@ def client_of(options: ComponentOptions, identity: str, clock: Clock, *, acts: b
 
     With `acts`, that identity only watches and requests tokens; everything else is done as the service accounts.
     """
-    many = (
-        TransportSettings(connections=_MANY_CONNECTIONS) if identity in (CONTROL_PLANE, SCHEDULER, SIMULATOR) else None
-    )
     access = access_of(options, identity)
     batches = bool(access.socket) and (acts or identity in (SCHEDULER, SIMULATOR))
     client_type = HttpClient if access.provider else DirectClient
-    return client_type(access, clock, _agent(identity), many, acts=acts, batches=batches)
+    return client_type(access, clock, _agent(identity), transport_settings(identity), acts=acts, batches=batches)
+
+
+def transport_settings(identity: str) -> TransportSettings:
+    """The connections of a component, of which one namespace never holds all."""
+    each = _MANY_CONNECTIONS if identity in (CONTROL_PLANE, SCHEDULER, SIMULATOR) else TransportSettings().connections
+    return TransportSettings(connections=each, spare_connections=spare_for(each))
 
 
 def _agent(identity: str) -> str:
