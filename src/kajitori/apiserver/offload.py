@@ -11,6 +11,7 @@ from contextvars import ContextVar
 from typing import ParamSpec, TypeVar
 
 from kajitori.kit.computation import compute
+from kajitori.kit.shares import SharedSlots
 
 LARGE_BYTES = 64 * 1024
 """Documents up to this size cost less than a tenth of a second, whatever their content; offloading costs 0.1 ms."""
@@ -19,6 +20,8 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 
+NAMESPACE: ContextVar[str] = ContextVar("namespace", default="")
+"""That of the current request. Namespaces take turns in the thread."""
 _is_inline: ContextVar[bool] = ContextVar("inline", default=False)
 
 
@@ -36,6 +39,7 @@ class Offloader:
 
     def __init__(self) -> None:
         self._thread: ThreadPoolExecutor | None = None
+        self._turns = SharedSlots(each=1, spare=1)
         self.busy = 0
         """The number of calls that are queued or running in the thread."""
 
@@ -62,8 +66,13 @@ class Offloader:
         if self._thread is None:
             self._thread = ThreadPoolExecutor(1, thread_name_prefix="large-documents")
         self.busy += 1
+        namespace = NAMESPACE.get()
         try:
-            return await compute(work, self._thread)
+            await self._turns.acquire(namespace)
+            try:
+                return await compute(work, self._thread)
+            finally:
+                self._turns.release(namespace)
         finally:
             self.busy -= 1
 

@@ -24,7 +24,7 @@ from kajitori.apiserver.flow.control import Flow, FlowControl
 from kajitori.apiserver.flow.seated_stream import SEATED_FROM_BYTES, SeatedStream
 from kajitori.apiserver.flow.write_turns import WriteTurns
 from kajitori.apiserver.metrics.requests import ServerMetrics
-from kajitori.apiserver.offload import Offloader
+from kajitori.apiserver.offload import NAMESPACE, Offloader
 from kajitori.apiserver.requests.info import LONG_SUBRESOURCES, RequestInfo, attributes_of, request_info
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, Attributes, Credentials, User, Verdict, decided
 from kajitori.apiserver.requests.negotiation import ProtobufWish, protobuf_wish
@@ -220,14 +220,22 @@ class Pipeline:
         resource, query = context.resource, context.request.query
         mutating = info.verb in _MUTATING
         width = self._flow.width_of(flow, resource, query) if info.verb in _WIDE and resource is not None else 1
-        waited = None if self._flow.enter(flow, width, mutating) else await self._flow.wait(flow, width, mutating)
+        NAMESPACE.set(info.namespace)
+        owner = flow.owner if mutating else None
+        if owner and not self._flow.writes.try_acquire(owner):
+            await self._flow.wait_for_share(flow)
         try:
-            if mutating and (turn := self._turns.wait()) is not None:
-                await turn
-            response = await self._dispatch(info, context)
-        except BaseException:
-            self._flow.leave(flow, width, mutating, waited)
-            raise
+            waited = None if self._flow.enter(flow, width, mutating) else await self._flow.wait(flow, width, mutating)
+            try:
+                if mutating and (turn := self._turns.wait()) is not None:
+                    await turn
+                response = await self._dispatch(info, context)
+            except BaseException:
+                self._flow.leave(flow, width, mutating, waited)
+                raise
+        finally:
+            if owner:
+                self._flow.writes.release(owner)
         if response.document_bytes > SEATED_FROM_BYTES and response.stream is not None:
             response.stream = SeatedStream(self._flow, self._clock, flow, width, waited).over(response.stream)
         else:

@@ -67,8 +67,8 @@ class SoftLimitReached(Exception):
     """The caller's `inline_budget` ran out before the cost limit did. Evaluate again outside the event loop."""
 
 
-EVENT_LOOP_COST_MAX = 400_000
-"""The cost that may be spent on the event loop: about a tenth of a second. One authorization check fits into it."""
+EVENT_LOOP_COST_MAX = 40_000
+"""The cost that may be spent on the event loop: about 10 ms."""
 
 NO_OVERLOAD = "no such overload"
 

@@ -8,6 +8,7 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
+from kajitori.apiserver.admission.costly_expressions import CostlyExpressions
 from kajitori.apiserver.admission.matching import is_namespace, namespace_of_request
 from kajitori.apiserver.admission.metrics import AdmissionMetrics
 from kajitori.apiserver.admission.versions import Versions, shown_in
@@ -28,6 +29,7 @@ class AdmissionDependencies:
     clock: Clock
     worker_group: WorkerGroup | None = None
     metrics: AdmissionMetrics = field(init=False)
+    costly: CostlyExpressions = field(init=False, default_factory=CostlyExpressions)
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "metrics", AdmissionMetrics(self.clock.monotonic))

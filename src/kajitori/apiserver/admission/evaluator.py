@@ -23,10 +23,11 @@ from kajitori.api.meta import Object, spec_of, status_of
 from kajitori.apiserver.admission.evaluation_context import EvaluationContext
 from kajitori.apiserver.requests.interfaces import Attributes, User, Verdict
 from kajitori.apiserver.requests.interfaces import decided as verdict_of
-from kajitori.kit.computation import compute
 
 _LEAST = 100
 """The least cost that is counted for each expression on the event loop, because there may be thousands of them."""
+_WITH_AUTHORIZER_COST_MAX = 400_000
+"""The limit on the event loop into which one authorization check fits. Its cost is high, but it takes no time."""
 _NAMESPACE_METADATA = (
     "name",
     "generateName",
@@ -52,10 +53,14 @@ class Evaluator:
         self._responses: Responses = inputs.responses
         self._evaluation = Evaluation(_seen(inputs), own, budget)
         self._spent = 0
+        self._variables_authorize = any(AUTHORIZER in each.source for each in own.values())
 
     async def of(self, expression: Expression) -> Outcome:
         """Evaluates an expression. Raises OutOfBudget."""
-        self._evaluation.limit = EVENT_LOOP_COST_MAX
+        if self._inputs.around.costly.has(self._inputs.request.namespace, expression.source):
+            return await self._of_dear(expression)
+        may_authorize = self._variables_authorize or AUTHORIZER in expression.source
+        self._evaluation.limit = _WITH_AUTHORIZER_COST_MAX if may_authorize else EVENT_LOOP_COST_MAX
         try:
             outcome = await decided(lambda: self._evaluation.of(expression), self._responses, self._ask)
         except SoftLimitReached:
@@ -69,9 +74,10 @@ class Evaluator:
 
     async def _of_dear(self, expression: Expression) -> Outcome:
         self._evaluation.limit = CALL_LIMIT
+        costly, namespace = self._inputs.around.costly, self._inputs.request.namespace
         while True:
             try:
-                return await compute(lambda: self._evaluation.of(expression))
+                return await costly.run(namespace, expression.source, lambda: self._evaluation.of(expression))
             except AuthorizationPending as waiting:
                 self._responses[waiting.query] = await self._ask(waiting.query)
 

@@ -20,7 +20,7 @@ from kajitori.api.meta import name_of
 from kajitori.api.resource import Resource
 from kajitori.apiserver.flow.configuration import Configuration, level_name
 from kajitori.apiserver.flow.counters import SchemaCounters
-from kajitori.apiserver.flow.level import Level
+from kajitori.apiserver.flow.level import UNLIMITED, Level
 from kajitori.apiserver.flow.limits import allocate
 from kajitori.apiserver.flow.matching import distinguisher
 from kajitori.apiserver.flow.queues import QueuedRequest, deal
@@ -32,7 +32,9 @@ from kajitori.apiserver.worker_group import WorkerGroup
 from kajitori.kit import shortcuts
 from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock, Timer
+from kajitori.kit.deadlines import Deadlines
 from kajitori.kit.numbers import unsigned
+from kajitori.kit.shares import SharedSlots
 
 WAIT_S_MAX = 15.0
 """Longest wait for a seat, a quarter of upstream's request timeout; then the request is rejected."""
@@ -41,6 +43,8 @@ DIVIDE_EVERY_S = 1.0
 POLL_S = 0.002
 """While requests wait, a worker checks this often for seats that other workers have returned."""
 OBJECTS_A_SEAT, LIST_WIDTH_MAX = 100, 10
+WRITES_OF_ONE_MIN = 200
+"""One namespace or user can have a third of the server's seats for its writes in a level, and at least this many."""
 _HALF_LIFE_S = 300.0
 _REMEMBERED_MAX = 4096
 """Most remembered flows: requests of one user and kind share an entry. When this is reached, all are forgotten and
@@ -53,10 +57,12 @@ Future = asyncio.Future[None]
 class Flow:
     """Requests that are treated alike: those of one schema, from one user or for one namespace."""
 
-    __slots__ = ("counters", "headers", "identity", "level", "lines")
+    __slots__ = ("counters", "headers", "identity", "level", "lines", "owner")
 
     def __init__(self, level: Level, counters: SchemaCounters, identity: str, schema_uid: str) -> None:
         self.level, self.counters, self.identity = level, counters, identity
+        self.owner = None if level.exempt else (level.name, identity.partition("\0")[2])
+        """Whose share of the writes this flow uses: its level, and its namespace or user."""
         self.headers = (
             ("X-Kubernetes-PF-FlowSchema-UID", schema_uid),
             ("X-Kubernetes-PF-PriorityLevel-UID", level.uid),
@@ -82,9 +88,14 @@ class FlowControl:
         self._total = total
         self._table = worker_group.seats if worker_group is not None else None
         self._count_of = count_of
+        self._writes_of_one = max(total // 3, WRITES_OF_ONE_MIN)
+        self.writes = SharedSlots(self._writes_of_one, UNLIMITED)
+        """A write takes one of these before its seat. Fair queuing only decides who gets a seat that becomes free, but
+        writes that wait for a webhook free none, and would borrow all that the other levels can lend."""
         self._flows: BoundedCache[tuple[object, ...], Flow] = BoundedCache(
             shortcuts.cache_size("access-decisions", _REMEMBERED_MAX)
         )
+        self._share_deadlines = Deadlines(clock, WAIT_S_MAX)
         self._retry: dict[str, RetryAfter] = {}
         self._stops: list[Callable[[], None]] = []
         self._divided_s = self._table.divided_s if self._table is not None else [-math.inf]
@@ -199,6 +210,15 @@ class FlowControl:
             counters.dequeued(width, waited_s, seated)
         self._count(counters, width, mutating)
         return waiting
+
+    async def wait_for_share(self, flow: Flow) -> None:
+        """Waits for a slot of `writes`, after `try_acquire` found none. Raises TooManyRequests."""
+        if self.writes.count_waiting(flow.owner) >= 2 * self._writes_of_one:
+            raise self._reject(flow, "queue-full")
+        try:
+            await self._share_deadlines.within(self.writes.acquire(flow.owner))
+        except TimeoutError:
+            raise self._reject(flow, "time-out") from None
 
     def leave(
         self, flow: Flow, width: int, mutating: bool, waited: QueuedRequest | None, *, is_list: bool = False

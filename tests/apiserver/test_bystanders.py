@@ -1,0 +1,62 @@
+"""One namespace or user holds only a part of the seats and of the threads."""
+
+import asyncio
+import threading
+from collections import Counter
+
+from kajitori.api.kinds.core import CONFIG_MAP
+from kajitori.apiserver.admission.costly_expressions import CostlyExpressions
+from kajitori.apiserver.bootstrap.flowcontrol import flow_control
+from kajitori.apiserver.offload import LARGE_BYTES, NAMESPACE, Offloader
+from kajitori.apiserver.requests.interfaces import User
+from kajitori.testing.cluster import ControlPlane
+from tests.support.apiserver.silent_admission import SilentIn
+
+
+async def test_writes_that_wait_for_admission_take_a_third_of_the_seats():
+    async with ControlPlane() as plane:
+        for resource, obj in flow_control():
+            await plane.client.create(resource, obj)
+        await plane.settle()
+        silent, client = SilentIn(plane, "a"), plane.client_of(User("system:kube-scheduler", ("system:authenticated",)))
+
+        def create(namespace):
+            return asyncio.ensure_future(client.create(CONFIG_MAP, {"metadata": {"generateName": "a"}}, namespace))
+
+        flood = [create("a") for _ in range(610)]
+        await plane.virtual.advance(3)
+        bystander = create("b")
+        await plane.settle()
+        assert bystander.result() and silent.calls == 200 and sum(each.done() for each in flood) == 10
+        await plane.virtual.advance(13)
+        silent.responds.set()
+        results = await asyncio.gather(*flood, return_exceptions=True)
+        assert Counter(type(each).__name__ for each in results) == {"dict": 200, "TooManyRequests": 410}
+        assert await create("a")
+
+
+async def test_a_namespace_evaluates_one_costly_expression_at_a_time():
+    costly, may_end, begun = CostlyExpressions(), threading.Event(), []
+
+    def evaluate():
+        begun.append("a")
+        return may_end.wait(60)
+
+    flood = asyncio.gather(*(costly.run("a", "x", evaluate) for _ in range(40)))
+    await asyncio.sleep(0)
+    assert await costly.run("b", "x", lambda: len(begun)) <= 1
+    assert costly.has("a", "x") and not costly.has("b", "x")
+    may_end.set()
+    assert all(await flood) and not costly.has("a", "x")
+
+
+async def test_namespaces_take_turns_with_large_documents():
+    offloader, order = Offloader(), []
+
+    async def request(namespace):
+        NAMESPACE.set(namespace)
+        await offloader.run(LARGE_BYTES + 1, order.append, namespace)
+
+    await asyncio.gather(*map(request, "aaaab"))
+    offloader.close()
+    assert "".join(order) == "abaaa"
