@@ -5,6 +5,7 @@ import contextlib
 import logging
 from collections.abc import Callable, Hashable, Iterable
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, ClassVar, Generic, TypeVar
 
 from kajitori.api.errors import AlreadyExists, Conflict, Forbidden, NotFound, StatusError
@@ -12,8 +13,10 @@ from kajitori.api.meta import Object, ObjectKey, controller_kind_of, controller_
 from kajitori.api.resource import Resource
 from kajitori.client.informer import Handler, Trait
 from kajitori.client.interface import Disconnected, WatchEventType
+from kajitori.client.set_aside import SetAside
 from kajitori.controllers.context import Context
-from kajitori.kit.activity import working_on
+from kajitori.controllers.names import account_of
+from kajitori.kit.activity import SUSPECTS, working_on
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.workqueue import WorkQueue
 
@@ -104,6 +107,7 @@ class Loop(Generic[K]):
         self.writes = context.writes
         name = getattr(self, "name", type(self).__name__)  # a subclass may set its name later
         self.queue: WorkQueue[K] = WorkQueue(context.clock, Backoff(initial_s=0.005, max_s=60.0), name)
+        self._set_aside = SetAside(context.clock, context.recorder(name)) if SUSPECTS else None
 
     async def reconcile(self, key: K) -> float | None:
         """Move the object towards its desired state. Returns the seconds after which to requeue it, or None."""
@@ -127,9 +131,20 @@ class Loop(Generic[K]):
         """
         raise NotImplementedError
 
+    def _namespace_of_key(self, key: K) -> str:
+        """The namespace to whose share of the workers a key belongs."""
+        return key.namespace if isinstance(key, ObjectKey) else ""
+
+    def _object_of_key(self, key: K) -> Object | None:
+        """The cached object that a key stands for, if there is one."""
+        return None
+
     async def run(self) -> None:
         """Work until cancelled. If this fails, `run.ControllerManager` starts it again."""
         worker_count = self.context.settings.workers.get(self.name, self.workers)
+        # A user's own controller may rely on its exact number of workers.
+        if account_of(type(self)):
+            worker_count = self.queue.share_workers(worker_count, self._namespace_of_key)
         workers: list[asyncio.Future[None]] = []
         try:
             await self.queue.wait()  # most controllers of a small cluster never have work
@@ -159,6 +174,9 @@ class Loop(Generic[K]):
 
         :meta private:
         """
+        if self._set_aside and (wait_s := self._set_aside.wait_s(self.name, key, partial(self._object_of_key, key))):
+            self.queue.add_after(key, wait_s)
+            return
         try:
             again_s = await working_on(self.name, key, self.reconcile(key))
         except (Conflict, NotFound, AlreadyExists) as error:
@@ -198,6 +216,12 @@ class Controller(Loop[ObjectKey]):
             for obj in self.context.informer(source.resource).list():
                 for key in source.keys(obj):
                     self.queue.add(key)
+
+    def _object_of_key(self, key: ObjectKey) -> Object | None:
+        for source in self.sources():
+            if (obj := self.context.get(source.resource, key)) is not None and key in source.keys(obj):
+                return obj
+        return None
 
     def _handler(self, source: Source) -> Handler:
         """The informer's handler that queues the keys of a changed object."""

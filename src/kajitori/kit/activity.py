@@ -15,6 +15,9 @@ Arguments = TypeVarTuple("Arguments")
 LABEL_BYTES = 400
 """A longer label is cut off."""
 
+SUSPECTS: dict[str, float] = {}
+"""The labels of the work on which earlier runs of this process stalled, with the wall time at which to try again."""
+
 _published: memoryview | None = None
 
 
@@ -27,6 +30,11 @@ def publish_in(memory: memoryview | None) -> None:
 def read_label(memory: bytes) -> str:
     """Return the published label, such as `job default/backup`; empty if the work is about no object."""
     return printable(memory.decode(errors="replace"))
+
+
+def label_of(kind: str, key: object) -> str:
+    """Return the label of this work, as `read_label` shows it."""
+    return read_label(_label(kind, key))
 
 
 def call_working_on(kind: str, key: object, function: Callable[[*Arguments], T], *arguments: *Arguments) -> T:

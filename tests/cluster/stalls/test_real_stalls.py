@@ -16,6 +16,7 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.host.processes import Component, read_state
 from kajitori.cluster.stalls import own_loop
+from kajitori.cluster.stalls.suspects import Suspects
 from kajitori.cluster.stalls.verdict import Cause
 from kajitori.cluster.supervisor import supervise
 from kajitori.kit.clock import VirtualClock
@@ -25,7 +26,7 @@ from tests.support.doubles import reroot, stub, write_files
 PROGRAM = """
 import asyncio, ctypes, itertools, os, threading
 from kajitori.cluster.stalls.heartbeat import Heartbeat
-from kajitori.kit.activity import working_on
+from kajitori.kit.activity import SUSPECTS, working_on
 
 async def reconcile():
     await asyncio.sleep(0)
@@ -88,6 +89,19 @@ async def test_a_stuck_process_is_restarted_and_leaves_its_stack_and_object(supe
         status = _component_status(layout, "own")
     assert status.running and not status.stall and status.last_stall.endswith("(working on job a/b)")
     assert " in reconcile\n" in layout.log("own").read_text()
+
+
+async def test_the_next_run_learns_which_object_has_stalled(supervised):
+    async with supervised("print([*SUSPECTS], flush=True); threading.Event().wait()") as (layout, clock):
+        await until(lambda: read_state(layout, "own").restarts, clock)
+        await until(lambda: "['job a/b']" in layout.errors("own").read_text())
+
+
+def test_the_back_off_of_an_object_doubles_with_each_stall():
+    suspects = Suspects()
+    for label, now_s in (("a", 0), ("over", 0), ("a", 700), ("b", 800)):
+        suspects.add(label, now_s)
+    assert suspects.current(900) == {"a": 1900, "b": 1400}
 
 
 async def test_a_stopped_process_is_not_restarted(supervised):

@@ -168,7 +168,7 @@ WITHOUT_EFFECT = tuple(dict.fromkeys((_UNNEEDED + UNNEEDED).split()))
 """Flags of kube-controller-manager that are accepted but ignored, with a warning."""
 
 _TITLE = "Controller manager flags"
-_CONCURRENT = tuple(Option(name, "Number of workers.", "number", hidden=True) for name in CONCURRENT)
+_CONCURRENT = tuple(Option(name, "Number of workers for one namespace.", "number", hidden=True) for name in CONCURRENT)
 CONTROLLERS = OptionTable(
     "controllers",
     _TITLE,

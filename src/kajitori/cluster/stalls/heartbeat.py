@@ -1,10 +1,12 @@
 """The file that a process shares with its parent: a count of beats, the label of its current work, and its stacks."""
 
 import asyncio
+import json
 import logging
 import mmap
 import os
-from contextlib import ExitStack
+from collections.abc import Mapping
+from contextlib import ExitStack, suppress
 
 from kajitori.kit import activity
 from kajitori.kit.system.children import inherited_pipe
@@ -21,7 +23,8 @@ logger = logging.getLogger("kajitori.supervisor")
 
 
 class Heartbeat:
-    """Both processes also share the file's position, which is the end of the stacks."""
+    """Both processes also share the file's position, which is the end of the stacks. Before the first beat, the
+    place of the stacks has the value for `activity.SUSPECTS`."""
 
     def __init__(self, descriptor: int) -> None:
         self.descriptor = descriptor
@@ -29,13 +32,13 @@ class Heartbeat:
         self._discard_stacks()
 
     @classmethod
-    def create(cls) -> "Heartbeat | None":
+    def create(cls, suspects: Mapping[str, float] | None = None) -> "Heartbeat | None":
         """Create one for a child. Returns None on failure, which must not keep the child from starting."""
         try:
             with ExitStack() as on_failure:
                 descriptor = open_unnamed_file()
                 on_failure.callback(os.close, descriptor)
-                os.write(descriptor, bytes(_STACKS_OFFSET))
+                os.write(descriptor, bytes(_STACKS_OFFSET) + json.dumps(suspects or {}).encode())
                 heartbeat = cls(descriptor)
                 on_failure.pop_all()
         except (OSError, ValueError) as error:
@@ -49,6 +52,8 @@ class Heartbeat:
         if not (variable := os.environ.pop(HEARTBEAT, "")):
             return None
         heartbeat = cls(inherited_pipe(variable))
+        with suppress(ValueError):  # the supervisor of an earlier release has written nothing
+            activity.SUSPECTS.update(json.loads(os.read(heartbeat.descriptor, _STACKS_BYTES_MAX)))
         activity.publish_in(memoryview(heartbeat._memory)[_LABEL_OFFSET:])
         heartbeat._beat()
         return heartbeat

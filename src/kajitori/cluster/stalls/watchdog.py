@@ -4,10 +4,11 @@ import asyncio
 import logging
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from kajitori.cluster.stalls.heartbeat import Heartbeat
+from kajitori.cluster.stalls.suspects import Suspects
 from kajitori.cluster.stalls.verdict import CHECK_S, START_LIMIT_S, Silence
 from kajitori.kit import log
 from kajitori.kit.clock import Clock
@@ -37,6 +38,8 @@ class Watchdog:
     """The parent lowers this when the process is ready."""
     killed_for: str = ""
     """The stall for which the process was killed."""
+    suspects: Suspects = field(default_factory=Suspects)
+    """Gets the work during which the process is killed."""
 
     @contextmanager
     def watching(self, heartbeat: Heartbeat | None) -> Iterator[None]:
@@ -82,6 +85,8 @@ class Watchdog:
 
     def _kill(self, silence: Silence) -> None:
         self.killed_for = silence.report
+        if silence.label:
+            self.suspects.add(silence.label, self.clock.now())
         self.process.send_signal(signals.SIGKILL)  # the handler of SIGTERM would need the event loop
         self._log(f"killed {self.name} after a stall of {silence.length_s:.0f} s")
 

@@ -65,13 +65,19 @@ def import_shared() -> None:
 
 
 def start_component(
-    name: str, command: Sequence[str], layout: Layout, launch: Launch, *, is_watched: bool = True
+    name: str,
+    command: Sequence[str],
+    layout: Layout,
+    launch: Launch,
+    *,
+    is_watched: bool = True,
+    suspects: Mapping[str, float] | None = None,
 ) -> Started:
     """Raises OSError."""
     layout.logs.mkdir(parents=True, exist_ok=True)
     with open_output(layout.errors(name)) as errors:
         reader, writer = os.pipe()
-        heartbeat = Heartbeat.create() if is_watched else None
+        heartbeat = Heartbeat.create(suspects) if is_watched else None
         try:
             process = launch(command, errors.fileno(), writer, heartbeat.descriptor if heartbeat else None)
         except OSError:

@@ -8,6 +8,7 @@ import contextlib
 import logging
 import signal
 import time
+from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any
@@ -25,6 +26,7 @@ from kajitori.cluster.host.processes import (
     stop_limit_s,
 )
 from kajitori.cluster.host.stopped import forget_stops
+from kajitori.cluster.stalls.suspects import Suspects
 from kajitori.cluster.stalls.verdict import LIMIT_S
 from kajitori.cluster.stalls.watchdog import Watchdog
 from kajitori.cluster.supervisor.backup_schedule import schedule_backups
@@ -78,6 +80,7 @@ class Supervisor:
         self._states: dict[str, ComponentState] = {}
         self._adopted: dict[str, ComponentState] = {}
         self._watchdogs: dict[str, Watchdog] = {}
+        self._suspects: defaultdict[str, Suspects] = defaultdict(Suspects)
         """The watchdog of each component's latest run."""
         self._stopping = False
         self._ready: set[str] = set()
@@ -264,7 +267,9 @@ class Supervisor:
             self._update_state(component, stall=stall)
 
         name = component.name
-        self._watchdogs[name] = Watchdog(name, process, self._layout.log(name), note, SystemClock())
+        self._watchdogs[name] = Watchdog(
+            name, process, self._layout.log(name), note, SystemClock(), suspects=self._suspects[name]
+        )
         return self._watchdogs[name]
 
     def _killed_for(self, component: Component) -> str:
@@ -283,7 +288,9 @@ class Supervisor:
     def _start(self, component: Component) -> Started:
         if component.name in self._forked:
             return self._forked.pop(component.name)
-        return start_component(component.name, command_of(component, self._layout), self._layout, execute_command)
+        command = command_of(component, self._layout)
+        suspects = self._suspects[component.name].current(SystemClock().now())
+        return start_component(component.name, command, self._layout, execute_command, suspects=suspects)
 
     def _update_state(self, component: Component, **changes: Any) -> None:
         if (state := self._states.get(component.name)) is not None:

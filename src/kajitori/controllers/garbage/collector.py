@@ -47,6 +47,14 @@ class GarbageCollector(Loop[Uid]):
         for uid in self.graph:
             self.queue.add(uid)
 
+    def _namespace_of_key(self, key: Uid) -> str:
+        node = self.graph.get(key)
+        return node.key.namespace if node else ""
+
+    def _object_of_key(self, key: Uid) -> Object | None:
+        node = self.graph.get(key)
+        return self.context.get(node.resource, node.key) if node else None
+
     async def run(self) -> None:
         # An owner may merely be unknown until every kind has been listed once.
         await self.kinds.ready()
