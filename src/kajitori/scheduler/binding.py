@@ -15,7 +15,7 @@ from kajitori.scheduler.model.pod_view import PodView
 from kajitori.scheduler.placements import Attempt
 
 WRITES_AT_ONCE = 192
-"""Concurrent requests to the server; further ones wait for a free slot."""
+"""Concurrent requests for one namespace; further ones wait for a free slot."""
 BACKOFF = Backoff(initial_s=0.1, max_s=5.0)
 
 

@@ -3,7 +3,10 @@
 import asyncio
 import logging
 from collections.abc import Coroutine, Iterator, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
 from typing import Any
+from weakref import WeakValueDictionary
 
 import numpy as np
 
@@ -13,6 +16,7 @@ from kajitori.api.meta import Object, ObjectKey
 from kajitori.client.cache import Cache
 from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Client, Disconnected
+from kajitori.client.set_aside import SetAside
 from kajitori.kit.activity import call_working_on
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
@@ -20,6 +24,7 @@ from kajitori.kit.exposition import Family
 from kajitori.scheduler.binding import WRITES_AT_ONCE, Binder, NotPermitted, NotPrepared
 from kajitori.scheduler.core import SchedulingCore
 from kajitori.scheduler.decide import Profile
+from kajitori.scheduler.devices.sliced_attempts import SlicedAttempts
 from kajitori.scheduler.explain.dump import dump
 from kajitori.scheduler.explain.queries import serve_queries
 from kajitori.scheduler.extender import Extender, ExtenderResults, ExtenderSettings, consult, review
@@ -29,6 +34,7 @@ from kajitori.scheduler.metrics import SchedulerMetrics
 from kajitori.scheduler.model.pod_view import DEFAULT_SCHEDULER, PodView
 from kajitori.scheduler.placements import Attempt
 from kajitori.scheduler.queueing.queue import BACKOFF, UNSCHEDULABLE_MAX_S
+from kajitori.scheduler.queueing.writes_in_flight import WritesInFlight
 from kajitori.scheduler.results.reporting import SCHEDULER_ERROR, UNSCHEDULABLE, Reporter
 from kajitori.scheduler.scoring import ScoreLog
 from kajitori.scheduler.watches import Watches, store_of
@@ -41,6 +47,10 @@ scores_log = logging.getLogger("kajitori.scheduler.scores")
 
 EFFORT_MAX = 64
 """Decisions without a pause, some 10 ms; one about many nodes, or with a search for victims, counts as several."""
+SLICE_S = 0.03
+"""Decisions without a pause end after this time, whatever their effort. In virtual time, they take none."""
+COSTLY_S = 0.25
+"""After a longer attempt, its namespace lets the others pass for as long as the attempt took."""
 
 
 class Scheduler:
@@ -78,24 +88,27 @@ class Scheduler:
         self._queue = self.core.queue
         self._cluster = self.core.cluster
         self._bindings: dict[str, asyncio.Task[None]] = {}
-        self._watches = Watches(cache, self.core, self._cancel_binding)
+        self._watches = Watches(cache, self.core, self._cancel_binding, SetAside(clock, recorder))
+        self._clock = clock
+        self._sliced = SlicedAttempts(self._cluster, self._queue)
         self._handle = Handle(self._cluster, client, cache, clock, asyncio.Semaphore(WRITES_AT_ONCE), self._progress)
         self._extenders = [Extender(settings, clock) for settings in extenders]
-        self._binder = Binder(self._handle, self._extenders)
+        self._write_slots: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
+        """By namespace, while it has writes."""
         self._reporters = {
             each: Reporter(client, clock, recorder if each == name else EventRecorder(client, clock, each), each)
             for each in profiles
         }
         self._metrics = SchedulerMetrics(clock, self._queue, self._cluster, lambda: len(self._bindings))
-        self._effort = 0
-        """Effort since other tasks on the loop could run."""
+        self._effort, self._busy_s = 0, 0.0
+        """The effort and the time of the decisions since other tasks on the loop could run."""
         self._tasks: set[asyncio.Task[None]] = set()
-        self._writing: set[asyncio.Task[None]] = set()
+        self._writing = WritesInFlight(clock, self._queue, WRITES_AT_ONCE)
         """Tasks that write the result of an attempt. The next attempt waits while there are too many."""
         self._may_continue = asyncio.Event()
         self._paused = False
-        self._group_status = asyncio.Lock()
-        """Keeps the status writes of pod groups in order."""
+        self._group_status: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
+        """Keeps the status writes of each namespace's pod groups in order."""
 
     def metrics(self) -> Iterator[Family]:
         """The scheduler's Prometheus metrics."""
@@ -142,26 +155,55 @@ class Scheduler:
         """Schedule pods until cancelled."""
         for informer in self._watches.informers:
             await informer.synced()
-        self._start(serve_queries(self._handle.client, self.core), counts=False)
+        self._start(serve_queries(self._handle.client, self.core), None)
         try:
             while True:
-                while self._paused or len(self._writing) >= WRITES_AT_ONCE:
-                    self._may_continue.clear()
-                    await self._may_continue.wait()
+                while (overdue_in_s := self._writing.make_room()) or self._paused:
+                    await self._wait_for_change(overdue_in_s)
                 if (pod := self._queue.pop()) is None:
                     await self._queue.changed()
                     continue
                 if concerned := [extender for extender in self._extenders if extender.concerns(pod)]:
                     await self._consult(pod, concerned)
-                else:
-                    self._schedule(pod)
+                elif rest_s := self._schedule_slice(pod):
+                    await self._clock.sleep(rest_s)
                 # The waits above do not yield while there are pods and free slots, and other tasks need this loop too.
-                if self._effort >= EFFORT_MAX:
-                    self._effort = 0
+                if self._effort >= EFFORT_MAX or self._busy_s >= SLICE_S:
+                    self._effort, self._busy_s = 0, 0.0
                     await asyncio.sleep(0)
         finally:
             for task in self._tasks:
                 task.cancel()
+
+    async def _wait_for_change(self, limit_s: float) -> None:
+        """Wait for `resume` or the end of a write, and at most `limit_s` unless that is 0."""
+        self._may_continue.clear()
+        timer = self._clock.call_later(limit_s, self._may_continue.set) if limit_s else None
+        try:
+            await self._may_continue.wait()
+        finally:
+            if timer:
+                timer.cancel()
+
+    def _schedule_slice(self, pod: PodView) -> float:
+        """Work on a pod for one slice. Returns the seconds for which to leave the event loop to others."""
+        began_s = self._clock.monotonic()
+        # The pods of a gang are assumed one after the other, so their attempt cannot pause.
+        is_decided = self._schedule(pod, may_pause=not self.core.is_in_gang(pod))
+        took_s = self._clock.monotonic() - began_s
+        self._busy_s += took_s
+        if took_s > (COSTLY_S if is_decided else 0.0):
+            self._queue.hold(pod.namespace)
+            self._clock.call_later(took_s, partial(self._queue.release, pod.namespace))
+        # A controller needs many iterations of the loop for one request, so a single one between attempts is too few.
+        return took_s / 4 if took_s >= SLICE_S else 0.0
+
+    def _handle_for(self, pod: PodView) -> Handle:
+        """The handle whose `writes` are those of the pod's namespace."""
+        slots = self._write_slots.get(pod.namespace)
+        if slots is None:
+            slots = self._write_slots[pod.namespace] = asyncio.Semaphore(WRITES_AT_ONCE)
+        return replace(self._handle, writes=slots)
 
     async def _consult(self, pod: PodView, extenders: Sequence[Extender]) -> None:
         """Schedule a pod with the help of extenders. As upstream, the next pod waits until they have responded."""
@@ -185,34 +227,43 @@ class Scheduler:
         if pod.uid in self._queue:  # it may have been deleted or bound while the extenders were asked
             self._schedule(pod, opinions)
 
-    def _schedule(self, pod: PodView, opinions: ExtenderResults | None = None) -> None:
-        """Decide about a pod from the queue, and start the writes that follow."""
+    def _schedule(self, pod: PodView, opinions: ExtenderResults | None = None, *, may_pause: bool = False) -> bool:
+        """Decide about a pod from the queue, and start the writes that follow. False if the attempt has paused."""
         log = self._score_log(pod) if scores_log.isEnabledFor(logging.DEBUG) else None
         lap = self._metrics.stopwatch(pod.scheduler)
-        attempts = call_working_on("pod", f"{pod.namespace}/{pod.name}", self.core.schedule, pod, opinions, lap, log)
+
+        def decide() -> list[Attempt]:
+            return call_working_on("pod", f"{pod.namespace}/{pod.name}", self.core.schedule, pod, opinions, lap, log)
+
+        attempts = self._sliced.run(pod.uid, decide) if may_pause else decide()
+        if attempts is None:
+            self._effort = EFFORT_MAX
+            self._queue.put_back(pod.uid)
+            return False
         for attempt in attempts:
             # `run` yields to other tasks after a certain effort. Many nodes, and a search for victims, take as long as
             # several plain decisions.
             self._effort += 1 + len(self._cluster.nodes) // 2500 + attempt.searched // 8
             self._carry_out(attempt)
+        return True
 
     def _carry_out(self, attempt: Attempt) -> None:
         """Start a task that writes the attempt's result, so that the next decision need not wait for the server."""
         pod = attempt.pod
         if attempt.group_result:
-            self._start(self._report_group(attempt, *attempt.group_result))
+            self._start(self._report_group(attempt, *attempt.group_result), pod)
         if attempt.error:
             self._metrics.attempted("error", pod.scheduler, attempt.began_s)
-            self._start(self._report(pod, attempt.error, SCHEDULER_ERROR))
+            self._start(self._report(pod, attempt.error, SCHEDULER_ERROR), pod)
             return
         self._metrics.decided(attempt.began_s)
         if attempt.node:
             # A pod that waits may do so for minutes, so it must not hold up the others.
-            self._bindings[pod.uid] = self._start(self._bind(attempt), counts=not attempt.waits)
+            self._bindings[pod.uid] = self._start(self._bind(attempt), None if attempt.waits else pod)
         else:
             self._metrics.preempted(len(attempt.remedy.victims))
             self._metrics.attempted("unschedulable", pod.scheduler, attempt.began_s)
-            self._start(self._reject(attempt))
+            self._start(self._reject(attempt), pod)
 
     def _score_log(self, pod: PodView) -> ScoreLog:
         """Returns a function that logs scores in upstream's format."""
@@ -228,15 +279,15 @@ class Scheduler:
 
         return log
 
-    def _start(self, work: Coroutine[Any, Any, None], *, counts: bool = True) -> asyncio.Task[None]:
+    def _start(self, work: Coroutine[Any, Any, None], counts_for: PodView | None) -> asyncio.Task[None]:
         """Run `work` as a task that is cancelled when the scheduler stops.
 
-        With `counts`, it is one of the writes in progress; at `WRITES_AT_ONCE` of them, scheduling pauses.
+        With `counts_for`, it is one of the writes in progress; at `WRITES_AT_ONCE` of them, scheduling pauses.
         """
         task = asyncio.create_task(work)
         self._tasks.add(task)
-        if counts:
-            self._writing.add(task)
+        if counts_for:
+            self._writing.add(task, counts_for.namespace)
         task.add_done_callback(self._done)
         return task
 
@@ -256,17 +307,18 @@ class Scheduler:
         """Bind an assumed pod to its node. If that fails, the pod gives up its place and returns to the queue."""
         pod = attempt.pod
         lap = self._metrics.stopwatch(pod.scheduler)
+        binder = Binder(self._handle_for(pod), self._extenders)
         try:
             if attempt.waits:
                 await self._announce(pod, attempt.node)
-            await self._binder.carry_out(attempt, lap)
+            await binder.carry_out(attempt, lap)
         except NotPermitted as why:
             await self._not_bound(attempt, str(why), UNSCHEDULABLE)
         except NotPrepared as error:
             await self._not_bound(attempt, str(error), SCHEDULER_ERROR)
         except Exception as error:  # a user's plugin may raise any exception
             # The pod keeps its place until it is certain that the server gave it no node.
-            if await self._binder.node_of(pod) == attempt.node:
+            if await binder.node_of(pod) == attempt.node:
                 self._bound(attempt)
             elif isinstance(error, NotFound | Conflict):  # the pod was deleted or has another node: nothing to report
                 self._forget(attempt)
@@ -300,7 +352,7 @@ class Scheduler:
     async def _announce(self, pod: PodView, node: str) -> None:
         """Write where the pod will run while it waits, for other components such as a cluster autoscaler."""
         try:
-            async with self._handle.writes:
+            async with self._handle_for(pod).writes:
                 await self._reporters[pod.scheduler].nominated(pod, node)
         except (StatusError, Disconnected) as error:
             logger.info("failed to write the nominated node of pod %s/%s: %s", pod.namespace, pod.name, error)
@@ -311,7 +363,7 @@ class Scheduler:
         await self._report(pod, attempt.message, UNSCHEDULABLE)
         try:
             if remedy.action:
-                await remedy.action(self._handle)
+                await remedy.action(self._handle_for(pod))
             for other in attempt.displaced:
                 await self._reporters[other.scheduler].nominated(other, "")
             await self._reporters[pod.scheduler].preempted(self._take_back(attempt), pod, remedy.node or "")
@@ -347,7 +399,7 @@ class Scheduler:
         elif why:
             reason = UNSCHEDULABLE
         try:
-            async with self._group_status:
+            async with self._group_status.setdefault(key.namespace, asyncio.Lock()):
                 if group := self._cluster.objects(POD_GROUP).get(key):
                     await self._reporters[attempt.pod.scheduler].group_attempted(group, reason, why)
         except (StatusError, Disconnected) as error:
@@ -357,7 +409,7 @@ class Scheduler:
         """Write why a pod has no node, into its status and as an event."""
         nomination = self._cluster.nominated.get(pod.uid)
         try:
-            async with self._handle.writes:
+            async with self._handle_for(pod).writes:
                 reporter = self._reporters[pod.scheduler]
                 await reporter.failed(pod, message, reason, nomination.node if nomination else "")
         except NotFound:

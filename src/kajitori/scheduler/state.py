@@ -83,6 +83,8 @@ class SchedulerState:
         )
         self.placements = Placements(cluster, self.queue)
         self.records = DecisionRecords()
+        self.set_aside: set[str] = set()
+        """The UIDs of the pending pods that are kept out of the queue, because they have stalled the process."""
         self._recording = records
         cluster.wake, cluster.retry_after = self.queue.something_changed, self.queue.retry_after
         for kind in trackers:

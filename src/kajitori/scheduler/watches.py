@@ -6,12 +6,15 @@ from functools import partial
 from kajitori.api.kinds import core
 from kajitori.api.kinds.dynamic_resources import DEVICE_TAINT_RULE
 from kajitori.api.meta import Object, ObjectKey, key_of, name_of, uid_of
-from kajitori.api.objects.pods import is_terminal
+from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.api.resource import Resource
 from kajitori.api.served import is_served, served
 from kajitori.client.cache import Cache
 from kajitori.client.informer import Informer
 from kajitori.client.interface import WatchEventType
+from kajitori.client.set_aside import SetAside
+from kajitori.kit.activity import call_working_on
+from kajitori.kit.clock import Timer, wake_later
 from kajitori.scheduler.state import SchedulerState
 
 
@@ -46,8 +49,12 @@ def store_of(cache: Cache, kind: Resource) -> Mapping[ObjectKey, Object]:
 class Watches:
     """Passes the informers' events to the scheduler. `on_gone(uid)` is called when a pod finishes or is deleted."""
 
-    def __init__(self, cache: Cache, state: SchedulerState, on_gone: Callable[[str], None]) -> None:
+    def __init__(
+        self, cache: Cache, state: SchedulerState, on_gone: Callable[[str], None], set_aside: SetAside | None = None
+    ) -> None:
         self._state = state
+        self._set_aside = set_aside
+        self._retries: dict[ObjectKey, Timer] = {}
         self._on_gone = on_gone
         self.nodes, self.pods = cache.informer(core.NODE), cache.informer(core.POD)
         others = {kind: cache.informer(served(kind)) for kind in state.cluster.stores if _is_watched(kind)}
@@ -61,14 +68,35 @@ class Watches:
     def close(self) -> None:
         for end in self._ends:
             end()
+        for timer in self._retries.values():
+            timer.cancel()
 
     def _on_pod(self, kind: WatchEventType, pod: Object, old: Object | None) -> None:
+        self._state.set_aside.discard(uid_of(pod))
         if kind is WatchEventType.DELETED:
             self._state.remove_pod(uid_of(pod))
+        elif self._sets_aside(pod):
+            self._state.set_aside.add(uid_of(pod))
         else:
             self._state.put_pod(pod, old)
         if kind is WatchEventType.DELETED or is_terminal(pod):
             self._on_gone(uid_of(pod))
+
+    def _sets_aside(self, pod: Object) -> bool:
+        """Whether a pending pod has stalled the process, in an attempt or on its way into the queue. No plugin sees
+        such a pod until it is retried."""
+        if not self._set_aside or node_name(pod):
+            return False
+        key = key_of(pod)
+        wait_s = max(self._set_aside.wait_s(work, key, lambda: pod) for work in ("pod", core.POD.kind))
+        if wait_s and key not in self._retries:
+            self._retries[key] = wake_later(self._state.clock, wait_s, partial(self._retry, key))
+        return wait_s > 0
+
+    def _retry(self, key: ObjectKey) -> None:
+        del self._retries[key]
+        if pod := self.pods.get(key):
+            call_working_on(core.POD.kind, key, self._on_pod, WatchEventType.ADDED, pod, None)
 
     def _on_node(self, kind: WatchEventType, node: Object, old: Object | None) -> None:
         if kind is WatchEventType.DELETED:

@@ -5,7 +5,7 @@ from itertools import combinations, product
 
 import pytest
 
-from kajitori.scheduler.devices.allocator import INVALID_POOLS, NO_FIT, TOO_COMPLEX, AllocationError, Budget, allocate
+from kajitori.scheduler.devices.allocator import INVALID_POOLS, NO_FIT, TOO_COMPLEX, AllocationError, Budget, Search
 from kajitori.scheduler.devices.extended import classes_by_resource, extended_claim
 from kajitori.scheduler.devices.pools import Pool, pool_of, reach_of
 from kajitori.scheduler.devices.requests import read_claim
@@ -39,7 +39,7 @@ class Devices:
     def take(self, *requests, **more):
         """The names of the devices, or the reason why there are none."""
         claim = resource_claim("c", *requests, **more)
-        found = allocate([read_claim(claim, lambda _: self._class)], self.reach, self.usage, self.budget)
+        found = Search([read_claim(claim, lambda _: self._class)], self.reach, self.usage, self.budget).run()
         if isinstance(found, str):
             return found
         self.last = allocation_result(claim, found[0], "a", lambda: "share")

@@ -5,6 +5,7 @@ order, as upstream's is. Two rules skip branches that cannot succeed: too few de
 device has already failed in the same place. The problem is NP-hard all the same, so the search counts its steps.
 """
 
+import math
 from collections import Counter
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass
@@ -36,15 +37,24 @@ class BudgetSpent(Exception):
     """The attempt has used all its steps."""
 
 
+class SearchPaused(BaseException):
+    """The attempt's slice is over. Like a cancellation, this passes through the handlers for errors of plugins."""
+
+
 class _TooComplex(Exception):
     pass
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False)
 class Budget:
     """The steps that one scheduling attempt has left for all nodes. A unit of CEL cost counts as a step."""
 
     steps: int = ATTEMPT_STEPS_MAX
+    pauses_at: float = -math.inf
+    """The search pauses when fewer steps are left."""
+
+    def stop_pausing(self) -> None:
+        self.pauses_at = -math.inf
 
 
 class Pick(NamedTuple):
@@ -57,23 +67,15 @@ Solution = list[list[Pick]]
 """The picks of each claim."""
 
 
-def allocate(claims: Sequence[Claim], reach: Reach, usage: Usage, budget: Budget) -> Solution | str:
-    """Return the picks, or the reason why the node cannot satisfy the claims. Raises AllocationError, BudgetSpent."""
-    try:
-        solution = _Search(claims, reach, usage, budget).run()
-    except _TooComplex:
-        return TOO_COMPLEX
-    if solution is not None:
-        return solution
-    return INVALID_POOLS if any(pool.is_invalid for pool in reach.pools) else NO_FIT
-
-
-class _Search:
-    """Each generator yields once for every way to satisfy its part, and undoes that way when it is resumed."""
+class Search:
+    """Each generator yields True for every way to satisfy its part, and undoes that way when it is resumed. It yields
+    False to pause."""
 
     def __init__(self, claims: Sequence[Claim], reach: Reach, usage: Usage, budget: Budget) -> None:
         self._claims, self._reach, self._usage, self._budget = claims, reach, usage, budget
         self._steps = 0
+        self._requests: list[tuple[Claim, Sequence[Option], int]] = []
+        self._stack: list[Iterator[bool]] = []
         self._picks: dict[Claim, list[Pick]] = {claim: [] for claim in claims}
         self._holders: dict[Device, list[Claim]] = {}
         self._consumed: Counter[tuple[DeviceId, str]] = Counter()
@@ -83,16 +85,35 @@ class _Search:
         self._all: dict[Option, list[Device]] = {}
         self._kinds: dict[Device, Hashable] = {}
 
-    def run(self) -> Solution | None:
-        requests = [(claim, options, room) for claim in self._claims for options, room in self._plan(claim)]
-        stack: list[Iterator[bool]] = []
-        while len(stack) < len(requests):
-            stack.append(self._satisfy(*requests[len(stack)]))
-            while not next(stack[-1], False):
-                stack.pop()
-                if not stack:
-                    return None
-        return list(self._picks.values())
+    def run(self) -> Solution | str:
+        """Return the picks, or the reason why the node cannot satisfy the claims.
+
+        Raises AllocationError, BudgetSpent, and SearchPaused, after which another call continues.
+        """
+        try:
+            if self._satisfy_all():
+                return list(self._picks.values())
+        except _TooComplex:
+            return TOO_COMPLEX
+        return INVALID_POOLS if any(pool.is_invalid for pool in self._reach.pools) else NO_FIT
+
+    def _satisfy_all(self) -> bool:
+        if not self._stack:
+            self._requests = [(claim, options, room) for claim in self._claims for options, room in self._plan(claim)]
+            if not self._requests:
+                return True
+            self._stack.append(self._satisfy(*self._requests[0]))
+        while self._stack:
+            is_satisfied = next(self._stack[-1], None)
+            if is_satisfied is None:
+                self._stack.pop()
+            elif not is_satisfied:
+                raise SearchPaused
+            elif len(self._stack) == len(self._requests):
+                return True
+            else:
+                self._stack.append(self._satisfy(*self._requests[len(self._stack)]))
+        return False
 
     def _plan(self, claim: Claim) -> Iterator[tuple[Sequence[Option], int]]:
         """Each request, with the number of devices that the claim may hold after it so that the later ones fit."""
@@ -138,6 +159,8 @@ class _Search:
         if not count:
             yield True
             return
+        if self._budget.steps < self._budget.pauses_at:
+            yield False
         candidates = self._candidates(claim, option, start)
         failed: set[Hashable] = set()
         left: int | None = None

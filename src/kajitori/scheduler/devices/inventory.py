@@ -6,6 +6,7 @@ from kajitori.api.kinds.dynamic_resources import DEVICE_CLASS, DEVICE_TAINT_RULE
 from kajitori.api.meta import Object, ObjectKey, key_of, uid_of
 from kajitori.api.objects.resource_claims import allocation_of, extended_claim_owner
 from kajitori.api.resource import Resource
+from kajitori.scheduler.devices.allocator import Budget
 from kajitori.scheduler.devices.extended import classes_by_resource
 from kajitori.scheduler.devices.reachability import Reachability
 from kajitori.scheduler.devices.usage import Usage
@@ -23,6 +24,8 @@ class DeviceInventory(Tracker):
         super().__init__(cluster)
         self.usage = Usage()
         self.reachability = Reachability(cluster.nodes)
+        self.sliced_budget: Budget | None = None
+        """The budget of the running attempt, if that can pause."""
         self.extended_classes: dict[str, str] = {}
         """The DeviceClass that backs each extended resource."""
         self.extended_claims: dict[str, ObjectKey] = {}

@@ -19,7 +19,7 @@ from kajitori.api.objects.resource_claims import (
     owned_claim,
 )
 from kajitori.scheduler.devices import binding_conditions
-from kajitori.scheduler.devices.allocator import AllocationError, Budget, BudgetSpent, Solution, allocate
+from kajitori.scheduler.devices.allocator import AllocationError, Budget, BudgetSpent, Search, SearchPaused, Solution
 from kajitori.scheduler.devices.extended import ExtendedClaim, extended_claim
 from kajitori.scheduler.devices.inventory import DeviceInventory
 from kajitori.scheduler.devices.reachability import Site, node_in
@@ -76,7 +76,7 @@ class PodClaims:
         self._extended = [name for name, _ in pod.requests_key if name in inventory.extended_classes]
         self._demands: dict[tuple[str, ...], _Demand] = {}
         self._solutions: dict[int, tuple[_Demand, Solution]] = {}
-        self._budget = Budget()
+        self._budget = inventory.sliced_budget or Budget()
         leftover = inventory.extended_claims.get(pod.uid)
         self.leftover = inventory.claim(leftover) if leftover else None
         """The claim for extended resources that an earlier attempt created. It fits only the node of that attempt."""
@@ -122,8 +122,13 @@ class PodClaims:
         return self._demands[resources]
 
     def _search(self, demand: _Demand, site: Site) -> Solution | str:
+        key = self._budget, demand.key
+        search = site.paused.pop(key, None) or Search(demand.claims, site.reach, self._inventory.usage, self._budget)
         try:
-            result = allocate(demand.claims, site.reach, self._inventory.usage, self._budget)
+            result = search.run()
+        except SearchPaused:
+            site.paused[key] = search
+            raise
         except BudgetSpent:
             if self._solutions:
                 return NOT_SEARCHED
@@ -157,6 +162,7 @@ class PodClaims:
 
     def assume(self, row: int) -> None:
         """Hold the node's devices for this pod. Raises ClaimProblem if the node does not fit."""
+        self._budget.stop_pausing()  # the pod already counts on its node
         if reason := self.try_node(row):
             raise ClaimProblem(reason)
         demand, solution = self._solutions[row]

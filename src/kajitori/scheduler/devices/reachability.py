@@ -7,7 +7,7 @@ from weakref import WeakSet, WeakValueDictionary
 from kajitori.api.meta import Object, name_of
 from kajitori.api.objects.device_taints import selects_pool, with_rules
 from kajitori.kit.cache import BoundedCache
-from kajitori.scheduler.devices.allocator import Solution
+from kajitori.scheduler.devices.allocator import Search, Solution
 from kajitori.scheduler.devices.pools import Pool, PoolId, Reach, pool_of, reach_of
 from kajitori.scheduler.model.node_table import NodeTable
 
@@ -21,6 +21,8 @@ class Site:
     def __init__(self, reach: Reach) -> None:
         self.reach = reach
         self.results: BoundedCache[Hashable, Solution | str] = BoundedCache(RESULTS_MAX)
+        self.paused: BoundedCache[Hashable, Search] = BoundedCache(RESULTS_MAX)
+        """The unfinished searches, by their attempt's budget and their claims."""
         self.tallies: dict[str, tuple[int, int]] = {}
         """Used and existing devices, by DeviceClass."""
 
@@ -64,6 +66,7 @@ class Reachability:
         for pool in self._pools if pools is None else pools:
             for site in self._sites_of.get(pool, ()):
                 site.results.clear()
+                site.paused.clear()
                 site.tallies.clear()
 
     def site(self, row: int) -> Site:

@@ -9,6 +9,7 @@ from kajitori.api.meta import Object, name_of
 from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.backoff import Backoff
 from kajitori.scheduler.core import SchedulingCore
+from kajitori.scheduler.devices.sliced_attempts import SlicedAttempts
 from kajitori.scheduler.explain.query_budget import Allowance, QueryBudget
 from kajitori.scheduler.explain.trial import Trial, unschedulable_now
 from kajitori.scheduler.framework import Permit, PreBind, PreEnqueue
@@ -84,7 +85,9 @@ def respond(question: Object, core: SchedulingCore) -> Object:
 def _about_pod(uid: str, core: SchedulingCore) -> Object:
     record, cluster = core.records.get(uid), core.cluster
     found: Object = {"record": record.document() if record else None, "now": None, "waitingFor": None}
-    if attempt := core.placements.in_flight.get(uid):
+    if uid in core.set_aside:
+        found["waitingFor"] = {"plugin": "", "message": "it has stalled the scheduler: see its SetAside event"}
+    elif attempt := core.placements.in_flight.get(uid):
         pod, profile = attempt.pod, attempt.profile
         waiting = [each.name for each in profile.of(Permit) if each.concerns(pod, attempt.node, cluster)]
         waiting += [each.name for each in profile.of(PreBind) if each.concerns(pod, attempt.node, cluster)]
@@ -95,7 +98,10 @@ def _about_pod(uid: str, core: SchedulingCore) -> Object:
         for plugin in core.profiles[pod.scheduler].of(PreEnqueue):
             if message := plugin.holds_back(pod, cluster):
                 return found | {"waitingFor": {"plugin": plugin.name, "message": message}}
-        attempt = core.try_pod(pod)
+        attempt = SlicedAttempts(cluster, ()).run(uid, lambda: core.try_pod(pod))
+        if attempt is None:
+            waiting_for = {"plugin": "DynamicResources", "message": "the search for devices has not finished"}
+            return found if record else found | {"waitingFor": waiting_for}
         core.placements.undo(attempt)
         found["now"] = core.record_of(attempt).document() if attempt.node else unschedulable_now(attempt, core)
     return found

@@ -2,7 +2,7 @@
 
 A known pod is in exactly one of these states (upstream's names):
 
-- active (`_is_ready`): `pop` returns it in its turn.
+- active (`_is_ready`): `pop` returns it in its turn, unless its namespace is held.
 - in flight: it was returned by `pop` or `take`. The caller must call `remove`, `failed` or `failed_with_error`; the
   queue never returns it on its own.
 - unschedulable (`_unschedulable`): it waits for a change in `wakes_on`, for an update of the pod, or for the timeout.
@@ -126,6 +126,10 @@ class SchedulingQueue:
         self._ready: dict[Hashable, list[Turn]] = {}
         """A heap per tenant. Entries of pods that are no longer ready are skipped."""
         self._is_ready: set[str] = set()
+        self._holds: dict[str, int] = {}
+        """The number of reasons for which each namespace is held."""
+        self._passed_over: dict[str, dict[str, None]] = {}
+        """The active pods whose turn came while their namespace was held, by namespace."""
         self._backing_off: list[_BackoffEntry] = []
         """A heap by the end of the backoff. Entries of pods that are not in `_is_backing_off` are skipped."""
         self._is_backing_off: set[str] = set()
@@ -290,6 +294,10 @@ class SchedulingQueue:
     def pop(self) -> PodView | None:
         """The next pod to schedule; None if no pod is ready."""
         uid = self._next()
+        while uid and self._holds and (namespace := self._known[uid].pod.namespace) in self._holds:
+            self._passed_over.setdefault(namespace, {})[uid] = None
+            self._release_successor(uid)  # which may be in another namespace
+            uid = self._next()
         if not uid:
             return None
         self._dequeue(uid)
@@ -297,6 +305,26 @@ class SchedulingQueue:
         # Collect the changes during this attempt, so that `failed` can retry the pod if it has missed one.
         self._deciding, self._missed = uid, _NOTHING
         return self._known[uid].pod
+
+    def put_back(self, uid: str) -> None:
+        """Make a pod active in the position that it has, without counting an attempt."""
+        waiting = self._known[uid]
+        self._is_ready.add(uid)
+        heapq.heappush(self._ready.setdefault(self._tenant(waiting.pod), []), Turn(waiting.order, uid))
+        self._wakeup.set()
+
+    def hold(self, namespace: str) -> None:
+        """Let the pods of other namespaces pass those of this one, until `release` was called as often."""
+        self._holds[namespace] = self._holds.get(namespace, 0) + 1
+
+    def release(self, namespace: str) -> None:
+        """Undo one `hold`."""
+        self._holds[namespace] -= 1
+        if not self._holds[namespace]:
+            del self._holds[namespace]
+            for uid in self._passed_over.pop(namespace, ()):
+                if uid in self._is_ready:
+                    self.put_back(uid)
 
     def take(self, uid: str) -> PodView | None:
         """Take a specific pod from the queue, whatever its state and position.
@@ -517,7 +545,5 @@ class SchedulingQueue:
             self._mark_unschedulable(uid, key=uid)
             self.incoming["gated", event] += 1
             return
-        self._is_ready.add(uid)
-        heapq.heappush(self._ready.setdefault(self._tenant(waiting.pod), []), Turn(waiting.order, uid))
+        self.put_back(uid)
         self.incoming["active", event] += 1
-        self._wakeup.set()
