@@ -35,6 +35,7 @@ BENCHMARKS = {
     "rollout": Benchmark("controlplane.rollout:main", "a rolling update behind a Service, compared with upstream"),
     "lifecycles": Benchmark("controlplane.lifecycles:main", "Jobs, rolling updates and namespace deletion"),
     "beside": Benchmark("controlplane.beside:main", "the last two, alternating with upstream's control plane"),
+    "bystander": Benchmark("controlplane.bystander:main", "delay of one namespace by a mistake in another"),
     "scale": Benchmark("controlplane.scale:main", "150,000 pods on 5,000 simulated nodes, with restarts"),
     "growth": Benchmark("controlplane.growth:main", "costs with ten times the objects, or ten times the pods"),
     "against": Benchmark("against:main", "the main workloads of this checkout and of another commit, in turns"),
