@@ -20,7 +20,7 @@ TESTED = {
 }
 STATE = """apiserver/admission/event_rates apiserver/discovery/openapi apiserver/encryption/metrics client/event_actions
 client/event_series controllers/nodes/eviction dashboard/usage scheduler/results/records learn/containers/nodes
-learn/containers/notices learn/containers/browser learn/traffic/balancer"""
+learn/containers/notices learn/containers/browser learn/traffic/balancer cluster/stalls/suspects"""
 """These keep counts or history, which cannot be computed again."""
 NOT_COMPARED = """apiserver/encryption/kms apiserver/encryption/shared_seeds apiserver/encryption/storage
 client/informer controllers/garbage/collector lab/engine/queued lab/inputs/pods scheduler/devices/pools
