@@ -25,6 +25,7 @@ async def test_ports_and_privileges_of_init_containers_count_too(node):
     found = sandbox(node, initContainers=init)
     assert found.port_mappings == (PortMapping("TCP", 2, 3, ""), PortMapping("UDP", 4, 5, "127.0.0.1"))
     assert (found.privileged, sandbox(node).privileged) == (True, False)
+    assert sandbox(node, ephemeralContainers=init).privileged
     assert sandbox(node, initContainers=init, hostNetwork=True).port_mappings == ()
 
 

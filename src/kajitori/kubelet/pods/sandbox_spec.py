@@ -3,6 +3,7 @@
 import json
 
 from kajitori.api.meta import Object, annotations_of, labels_of, name_of, namespace_of, uid_of
+from kajitori.api.objects.pods import containers_of
 from kajitori.kubelet.cgroups.limits import pod_cgroup, sandbox_resources
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.pods.container_spec import pod_labels
@@ -61,7 +62,6 @@ def sandbox_config(
     groups = [*(context.get("supplementalGroups") or ())]
     if context.get("fsGroup") is not None:
         groups.append(context["fsGroup"])
-    containers = [*(pod["spec"].get("initContainers") or ()), *pod["spec"]["containers"]]
     dns, _ = pod_dns(pod, host_dns, config.cluster_dns, config.cluster_domain)
     total_resources, overhead = sandbox_resources(pod)
     return SandboxConfig(
@@ -81,7 +81,8 @@ def sandbox_config(
         # A runtime accepts no group without a user.
         run_as_group=context.get("runAsGroup") if context.get("runAsUser") is not None else None,
         supplemental_groups=tuple(groups),
-        privileged=any((c.get("securityContext") or {}).get("privileged") for c in containers),
+        # The runtime checks this in the configuration that comes with each container, so ephemeral ones count too.
+        privileged=any((c.get("securityContext") or {}).get("privileged") for c in containers_of(pod["spec"])),
         selinux=selinux_label(context),
         strict_groups=has_strict_groups(pod),
         runtime_handler=runtime_handler,
