@@ -32,6 +32,21 @@ if sys.platform == "win32":
 else:
     import uvloop
 
+    def _report_error(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+        """Logs the loop's errors, except for a false one.
+
+        When a connection attempt is cancelled just as its TLS handshake ends, as by the timeout of a probe, uvloop
+        closes the socket without notifying its TLS layer. That layer then fails to send a message that nobody needs.
+        """
+        closed = f"unable to perform operation on {context.get('transport')!r}; the handler is closed"
+        if context.get("message") != "Fatal error on SSL protocol" or str(context.get("exception")) != closed:
+            loop.default_exception_handler(context)
+
+    def _new_loop() -> uvloop.Loop:
+        loop = uvloop.new_event_loop()
+        loop.set_exception_handler(_report_error)
+        return loop
+
     def run(main: Coroutine[Any, Any, T]) -> T:
         """Like `asyncio.run`."""
-        return uvloop.run(main)
+        return uvloop.run(main, loop_factory=_new_loop)
