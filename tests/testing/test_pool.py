@@ -169,6 +169,7 @@ data:
         [pod, _] = cluster.all("pods", "default")
         assert cluster.kubectl("logs", pod["metadata"]["name"]) == "one\ntwo\n"
         assert cluster.kubectl("logs", pod["metadata"]["name"], "--tail=1") == "two\n"
+        assert cluster.kubectl("logs", pod["metadata"]["name"], "--timestamps").endswith(".000000000Z two\n")
         with pytest.raises(AssertionError, match="simulated-1 is a simulated node, whose pods have no containers"):
             cluster.kubectl("exec", pod["metadata"]["name"], "--", "ls")
         for websockets in ("true", "false"):

@@ -36,6 +36,13 @@ def micro_timestamp(seconds: float) -> str:
     return utc_text(datetime.fromtimestamp(seconds, UTC), "microseconds")
 
 
+def log_timestamp(text: str) -> str:
+    """Pads an RFC 3339 time to nine fractional digits. Programs that read logs rely on that width."""
+    zone = "Z" if text.endswith("Z") else text[-len("+00:00") :]
+    seconds, _, fraction = text.removesuffix(zone).partition(".")
+    return f"{seconds}.{fraction:0<9}{zone}"
+
+
 def parse_timestamp(text: str) -> float:
     """Seconds since the epoch; raises ValueError for anything that is not RFC 3339."""
     moment = datetime.fromisoformat(text)

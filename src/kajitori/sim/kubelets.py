@@ -7,6 +7,7 @@ from kajitori.api.field_errors import forbidden
 from kajitori.api.kinds.core import CONFIG_MAP, NODE, SERVICE
 from kajitori.api.meta import Object, annotations_of, name_of, namespace_of, uid_of
 from kajitori.api.objects.pods import node_name
+from kajitori.api.times import log_timestamp
 from kajitori.apiserver.requests.hooks import RestHooks
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.requests.query import Query
@@ -92,8 +93,8 @@ class SimulatedKubelets:
         lines = self._behaviour(pod).logs.splitlines(keepends=True)
         if tail := query.get("tailLines"):
             lines = lines[max(0, len(lines) - int(tail)) :]
-        if query.flag("timestamps"):
-            lines = [f"{began} {line}" for line in lines]
+        if began and query.flag("timestamps"):
+            lines = [f"{log_timestamp(began)} {line}" for line in lines]
         text = "".join(lines).encode()
         return text[: int(limit)] if (limit := query.get("limitBytes")) else text
 

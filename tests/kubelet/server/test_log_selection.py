@@ -56,7 +56,7 @@ LINES = [
         ({"stream": "All"}, b"old\nnew\n"),
         ({"stream": "Stdout"}, b"old\n"),
         ({"sinceSeconds": "8"}, b"new\n"),
-        ({"sinceTime": "1970-01-01T00:00:02Z", "timestamps": "1"}, b"1970-01-01T00:00:02Z new\n"),
+        ({"sinceTime": "1970-01-01T00:00:02Z", "timestamps": "1"}, b"1970-01-01T00:00:02.000000000Z new\n"),
         ({"limitBytes": "5"}, b"old\nn"),
     ],
 )

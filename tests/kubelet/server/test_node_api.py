@@ -15,7 +15,7 @@ from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState, ContainerUsage
 from kajitori.kubelet.runtime.log_lines import parse_line
 from kajitori.kubelet.server.agent_metrics import agent_families
-from kajitori.kubelet.server.logs import LogOptions, nanoseconds_trimmed, read_log
+from kajitori.kubelet.server.logs import LogOptions, read_log
 from kajitori.kubelet.server.stats import CpuRates, NodeUsage, PodContainers, read_node_usage, resource_families
 from kajitori.kubelet.server.summary import OtherStats, summary
 
@@ -59,7 +59,7 @@ def test_log_tail(log, count, expected):
 def test_partial_log_lines_are_joined(log):
     log.write_text(lines("one") + f"{STAMP.format(1)} stdout P half-\n{STAMP.format(1)} stdout F whole\n")
     assert shown(log) == "one\nhalf-whole\n"
-    assert shown(log, tail_lines=1) == "half-whole\n"
+    assert shown(log, tail_lines=2) == "half-whole\n"
     assert shown(log, timestamps=True).count("Z ") == 2
 
 
@@ -119,8 +119,30 @@ def test_truncated_lines_are_omitted():
     assert parse_line(b"2026-11-22T10:00:00Z stdout F ").content == b"\n"
 
 
-def test_nanoseconds_are_truncated_to_microseconds():
-    assert nanoseconds_trimmed("2026-11-22T10:00:00.123456789+01:00") == "2026-11-22T10:00:00.123456+01:00"
+async def test_lines_written_while_the_client_is_slow_survive_a_rotation(log):
+    over = Mock(return_value=False)
+    chunks = read_log(log, LogOptions(follow=True), over, Mock(), SystemClock())
+    assert await anext(chunks) == b"one\ntwo\nthree\n"
+    with log.open("a", buffering=1) as old:
+        log.rename(log.with_name("0.log.old"))
+        log.touch()
+        old.write(lines("four"))
+        assert await asyncio.wait_for(anext(chunks), 60) == b"four\n"
+        old.write(lines("five"))
+    log.write_text(lines("six"))
+    over.return_value = True
+    assert [chunk async for chunk in chunks] == [b"five\n", b"six\n"]
+
+
+@pytest.mark.parametrize("block_bytes", [1, 7, 44, 45, 46])
+def test_a_tail_is_found_across_blocks(log, monkeypatch, block_bytes):
+    monkeypatch.setattr("kajitori.kubelet.server.logs.CHUNK_BYTES", block_bytes)
+    assert shown(log, tail_lines=2) == "two\nthree\n"
+
+
+def test_a_termination_message_keeps_the_text_after_a_carriage_return(log):
+    log.write_text(lines("10%\rfailed"))
+    assert read_message("", "FallbackToLogsOnError", log, 1) == "10%\rfailed\n"
 
 
 def test_a_termination_message_comes_from_the_file_or_the_log(tmp_path, log):

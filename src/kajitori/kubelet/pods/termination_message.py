@@ -37,7 +37,7 @@ def log_tail(log: Path) -> str:
             # Read only the end of the file, but more than the limit: each line also has a timestamp and a stream name.
             size = file.seek(0, os.SEEK_END)
             file.seek(max(0, size - 4 * LOG_BYTES_MAX))
-            lines = file.read().splitlines(keepends=True)[-LOG_LINES_MAX:]
+            lines = file.readlines()[-LOG_LINES_MAX:]
     except OSError:
         return ""
     texts = [entry.content for line in lines if (entry := parse_line(line)) is not None]

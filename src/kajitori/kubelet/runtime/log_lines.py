@@ -2,6 +2,8 @@
 
 from dataclasses import dataclass
 
+from kajitori.api.times import parse_timestamp
+
 
 @dataclass(frozen=True, slots=True)
 class LogEntry:
@@ -13,8 +15,11 @@ class LogEntry:
 
 def parse_line(line: bytes) -> LogEntry | None:
     """None for a line that is not in the format, such as one cut in half."""
-    parts = line.rstrip(b"\n").split(b" ", 3)
-    if len(parts) < 3 or parts[1] not in (b"stdout", b"stderr"):
+    try:
+        time, stream, tags, content = line.removesuffix(b"\n").split(b" ", 3)
+        parse_timestamp(time.decode())
+    except ValueError:
         return None
-    content = parts[3] if len(parts) == 4 else b""
-    return LogEntry(parts[0], parts[1], content if parts[2].split(b":")[0] == b"P" else content + b"\n")
+    if stream not in (b"stdout", b"stderr"):
+        return None
+    return LogEntry(time, stream, content if tags.split(b":")[0] == b"P" else content + b"\n")

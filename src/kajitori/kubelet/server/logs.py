@@ -2,16 +2,18 @@
 
 import asyncio
 import os
-from collections import deque
+import sys
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterator
-from contextlib import AbstractContextManager, aclosing, nullcontext, suppress
-from dataclasses import dataclass
+from contextlib import AbstractContextManager, ExitStack, aclosing, closing, nullcontext, suppress
+from dataclasses import dataclass, replace
+from itertools import islice
 from pathlib import Path
 
-from kajitori.api.times import parse_timestamp
+from kajitori.api.times import log_timestamp, parse_timestamp
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.http_messages import Request
 from kajitori.kit.inotify import DirectoryWatch
+from kajitori.kit.numbers import parse_unsigned
 from kajitori.kubelet.runtime.log_lines import LogEntry, parse_line
 
 LINES_AT_ONCE = 1000
@@ -46,20 +48,11 @@ class LogOptions:
         return cls(
             follow=request.flag("follow"),
             timestamps=request.flag("timestamps"),
-            tail_lines=int(tail) if tail else None,
+            tail_lines=parse_unsigned(tail, sys.maxsize) if tail else None,
             since_s=since_s,
             limit_bytes=int(limit) if limit else None,
             stream=b"" if stream in ("", "all") else stream.encode(),
         )
-
-
-def nanoseconds_trimmed(timestamp: str) -> str:
-    """Python reads microseconds; the runtime writes nanoseconds."""
-    head, dot, tail = timestamp.partition(".")
-    if not dot:
-        return timestamp
-    digits = len(tail) - len(tail.lstrip("0123456789"))
-    return f"{head}.{tail[: min(digits, 6)]}{tail[digits:]}"
 
 
 class Renderer:
@@ -78,14 +71,13 @@ class Renderer:
         options = self._options
         if options.stream and entry.stream != options.stream:
             return b""
-        if options.since_s is not None:
-            when_s = parse_timestamp(nanoseconds_trimmed(entry.timestamp.decode()))
-            if when_s < options.since_s:
-                return b""
+        begins_line = not self._mid_line
+        self._mid_line = entry.content[-1:] not in (b"", b"\n")
+        if options.since_s is not None and parse_timestamp(entry.timestamp.decode()) < options.since_s:
+            return b""
         text = entry.content
-        if options.timestamps and not self._mid_line:
-            text = entry.timestamp + b" " + text
-        self._mid_line = not entry.content.endswith(b"\n")
+        if options.timestamps and begins_line:
+            text = log_timestamp(entry.timestamp.decode()).encode() + b" " + text
         if self._left is not None:
             text = text[: self._left]
             self._left -= len(text)
@@ -103,52 +95,52 @@ async def render_log(log: AsyncGenerator[list[LogEntry], None], options: LogOpti
                 return
 
 
-def tail_offset(path: Path, lines: int) -> int:
-    """The offset where the last `lines` whole log lines begin (parts of one line count as one)."""
-    with path.open("rb") as file:
-        end = file.seek(0, 2)
-        if lines <= 0:
-            return end
-        starts: deque[int] = deque(maxlen=lines)
-        offset = 0
-        file.seek(0)
-        begins = True
-        for line in file:
-            if begins:
-                starts.append(offset)
-            offset += len(line)
-            entry = parse_line(line)
-            begins = entry is None or entry.content.endswith(b"\n")
-        return starts[0] if starts else 0
-
-
 class _File:
-    """Reads whole lines; keeps an unfinished one for later. Follows a rotation to the new file of the same name."""
+    """Reads the entries of a log file, and follows a rotation to the new file of the same name."""
 
-    def __init__(self, path: Path, offset: int) -> None:
+    def __init__(self, path: Path) -> None:
         self._path = path
         self._file = path.open("rb")
-        self._file.seek(offset)
         self._rest = b""
 
-    def lines(self) -> Iterator[bytes]:
-        while True:
-            data = self._file.read(CHUNK_BYTES)
-            if not data:
+    def seek_tail(self, lines: int) -> None:
+        """Moves to the last lines of the file. As in upstream, each part of a long line counts."""
+        end = self._file.seek(0, os.SEEK_END)
+        while end:
+            start = self._file.seek(max(0, end - CHUNK_BYTES))
+            block = self._file.read(end - start)
+            if (found := block.count(b"\n")) > lines:
+                self._file.seek(start + len(block.rsplit(b"\n", lines + 1)[0]) + 1)
                 return
-            *whole, self._rest = (self._rest + data).split(b"\n")
-            yield from whole
+            lines -= found
+            end = start
+        self._file.seek(0)
 
-    def reopen_if_rotated(self) -> bool:
+    def entries(self) -> Iterator[LogEntry]:
+        """The entries of whole lines. An unfinished one is kept for later."""
+        while data := self._file.read(CHUNK_BYTES):
+            *whole, self._rest = (self._rest + data).split(b"\n")
+            yield from filter(None, map(parse_line, whole))
+
+    def all_entries(self) -> Iterator[LogEntry]:
+        """Includes an unfinished last line."""
+        yield from self.entries()
+        if last := parse_line(self._rest):
+            yield replace(last, content=last.content.removesuffix(b"\n"))
+
+    def is_rotated(self) -> bool:
+        """Whether the runtime writes to a new file. It creates that file before it leaves the old one."""
         try:
-            inode = self._path.stat().st_ino
+            named = self._path.stat()
         except FileNotFoundError:
             return False
-        if inode == os.fstat(self._file.fileno()).st_ino:
-            return False
-        self._file.close()
-        self._file, self._rest = self._path.open("rb"), b""
-        return True
+        return named.st_size > 0 and named.st_ino != os.fstat(self._file.fileno()).st_ino
+
+    def reopen(self) -> None:
+        with suppress(FileNotFoundError):  # it has been rotated again, and the next file will appear
+            new = self._path.open("rb")
+            self._file.close()
+            self._file, self._rest = new, b""
 
     def close(self) -> None:
         self._file.close()
@@ -183,42 +175,36 @@ async def read_log(
 ) -> AsyncGenerator[bytes, None]:
     """`is_over` returns whether the container will write no more; `on_change(wake)` subscribes `wake` to changes of
     that."""
-    offset = tail_offset(path, options.tail_lines) if options.tail_lines is not None else 0
     renderer = Renderer(options)
-    if not options.follow:
-        file = _File(path, offset)
-        try:
-            async for chunk in _drain(file, renderer):
+    with ExitStack() as stack:
+        file = stack.enter_context(closing(_File(path)))
+        if options.tail_lines is not None:
+            file.seek_tail(options.tail_lines)
+        if not options.follow:
+            async for chunk in _drain(islice(file.all_entries(), options.tail_lines), renderer):
                 yield chunk
-        finally:
-            file.close()
-        return
-    with _watch_or_poll(path.parent, clock) as watch:
-        forget = on_change(watch.wake)
-        file = _File(path, offset)
-        try:
-            while not renderer.full:
-                over = is_over()
-                async for chunk in _drain(file, renderer):
-                    yield chunk
-                if file.reopen_if_rotated():
-                    continue
-                if over:
-                    return
+            return
+        watch = stack.enter_context(_watch_or_poll(path.parent, clock))
+        stack.callback(on_change(watch.wake))
+        while True:
+            # Both are checked before reading, because the file can grow while a chunk waits for the client.
+            over, rotated = is_over(), file.is_rotated()
+            async for chunk in _drain(file.entries(), renderer):
+                yield chunk
+            if renderer.full or (over and not rotated):
+                return
+            if rotated:
+                file.reopen()
+            else:
                 await watch.wait()
-        finally:
-            forget()
-            file.close()
 
 
-async def _drain(file: _File, renderer: Renderer) -> AsyncIterator[bytes]:
+async def _drain(entries: Iterator[LogEntry], renderer: Renderer) -> AsyncIterator[bytes]:
     pending = bytearray()
-    for number, line in enumerate(file.lines(), 1):
+    for number, entry in enumerate(entries, 1):
         if number % LINES_AT_ONCE == 0:
             await asyncio.sleep(0)  # lines that are filtered out, or sent to a fast client, cause no other wait
-        entry = parse_line(line)
-        if entry is not None:
-            pending += renderer.render(entry)
+        pending += renderer.render(entry)
         if renderer.full:
             break
         if len(pending) >= CHUNK_BYTES:
