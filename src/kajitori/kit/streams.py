@@ -8,6 +8,9 @@ from typing import Any
 from kajitori.kit.services import run_until
 
 PIECE_BYTES = 64 << 10
+FLUSH_MAX_S = 4 * 3600.0
+"""How long a closed TLS connection waits for a slow client to read the rest of a log or of a command's output. This is
+upstream's limit for an idle stream; by default, the event loop drops the rest after 30 s."""
 Ends = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 

@@ -4,12 +4,14 @@ import asyncio
 import gzip
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from unittest.mock import Mock
 
 import pytest
 
 from kajitori.apiserver.http import encoding
 from kajitori.apiserver.http.limits import Limits
 from kajitori.apiserver.http.listener import HttpServer
+from kajitori.apiserver.http.protocol import HttpConnection
 from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response
 from kajitori.apiserver.requests.types import Request
 from kajitori.kit.clock import SystemClock, VirtualClock
@@ -225,6 +227,16 @@ async def test_an_idle_connection_is_closed_and_a_busy_one_is_not():
         await clock.advance(LIMITS.idle_timeout_s * 2 + 1)
         assert await reader.read() == b""
         writer.close()
+
+
+async def test_a_client_that_ignores_the_closing_of_its_connection_is_dropped():
+    clock, transport = VirtualClock(), Mock(get_extra_info={}.get)
+    transport.is_closing = lambda: transport.close.called
+    HttpConnection(HttpServer(Site(), clock, LIMITS)).connection_made(transport)
+    await clock.advance(LIMITS.header_timeout_s + LIMITS.close_timeout_s - 1)
+    assert transport.close.called and not transport.abort.called
+    await clock.advance(2)
+    assert transport.abort.called
 
 
 async def test_more_connections_than_allowed_are_closed():

@@ -23,6 +23,8 @@ class Limits:
     """From the first byte of a request to the end of its body."""
     idle_timeout_s: float = 180.0
     """Longest pause between two requests on one connection."""
+    close_timeout_s: float = 30.0
+    """From closing a connection to dropping it, if the client does not react. An upgraded connection has longer."""
     pipelined_max: int = 16
     """Most requests read ahead on one connection; reading pauses beyond that."""
     write_buffer_bytes: int = 32 * 1024

@@ -16,6 +16,7 @@ from kajitori.apiserver.http.sink import SharedChunk
 from kajitori.apiserver.http.sockets import BACKLOG, own_socket
 from kajitori.apiserver.memory_budget import MemoryBudget
 from kajitori.kit.clock import Clock
+from kajitori.kit.streams import FLUSH_MAX_S
 from kajitori.kit.system.sockets import is_unix
 
 
@@ -53,6 +54,7 @@ class HttpServer:
             ssl=tls,
             backlog=BACKLOG,
             ssl_handshake_timeout=self.limits.handshake_timeout_s if tls is not None else None,
+            ssl_shutdown_timeout=FLUSH_MAX_S if tls is not None else None,
         )
         self._listener = listener
         address = listener.sockets[0].getsockname()
@@ -76,7 +78,13 @@ class HttpServer:
                 return
             served = self._accept()
             try:
-                await adopt(lambda: served, connection, ssl=tls, ssl_handshake_timeout=self.limits.handshake_timeout_s)
+                await adopt(
+                    lambda: served,
+                    connection,
+                    ssl=tls,
+                    ssl_handshake_timeout=self.limits.handshake_timeout_s,
+                    ssl_shutdown_timeout=FLUSH_MAX_S,
+                )
             except OSError:
                 self._shaking.discard(served)  # the error's traceback keeps it alive
 

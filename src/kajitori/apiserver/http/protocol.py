@@ -215,9 +215,14 @@ class HttpConnection(RequestReader, asyncio.Protocol):
 
     def _write_rejection(self) -> None:
         self._write_whole(self._rejection, close=True, bodiless=False)
-        self._out.close()
+        self._close()
 
     # Limits
+
+    def _close(self) -> None:
+        self._out.close()
+        if not self.lost:
+            self._arm(self._server.limits.close_timeout_s)
 
     def _arm(self, delay_s: float, *, keep_sooner: bool = False) -> None:
         """Closes the connection unless this is called again within `delay_s`. The timer itself is moved only when it
@@ -246,10 +251,12 @@ class HttpConnection(RequestReader, asyncio.Protocol):
                 return
         if left_s > 0:
             self._timer = self._server.clock.call_later(left_s, self._expired)
+        elif self._out.is_closing():
+            self._out.abort()
         elif self._incoming is not None:
             self._reject(408, "timed out reading the request", reason="Timeout")
         else:
-            self._transport.close()
+            self._close()
 
     def _throttle(self) -> None:
         """Stops reading while enough requests wait."""
@@ -386,7 +393,7 @@ class HttpConnection(RequestReader, asyncio.Protocol):
         if self._out.account.incoming or self._out.account.outgoing:
             self._count_memory()
         if close or self._server.draining:
-            self._out.close()
+            self._close()
         elif self._ready:
             self._loop.call_soon(self._begin_ready)  # not by recursion, whose depth a pipelining client would decide
         elif self._rejected:
@@ -452,7 +459,7 @@ class HttpConnection(RequestReader, asyncio.Protocol):
         if self.taken or self.lost:
             return
         if self._idle and not (self._incoming and self._incoming.method):  # a body that is arriving is waited for
-            self._out.close()
+            self._close()
         elif self._sink is not None:
             self._sink.drain()
 
