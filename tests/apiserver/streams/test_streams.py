@@ -12,9 +12,9 @@ from kajitori.api.kinds import core
 from kajitori.apiserver.requests.interfaces import Attributes, User
 from kajitori.apiserver.requests.types import Request, RequestContext
 from kajitori.apiserver.streams.kubelets import Kubelets
-from kajitori.apiserver.streams.pods import check_log_options, container_of
+from kajitori.apiserver.streams.pods import container_of
 from kajitori.apiserver.streams.resource_metrics import ResourceMetrics
-from kajitori.apiserver.streams.spdy import SpdySession
+from kajitori.apiserver.streams.spdy import SpdyServerSession, SpdySession
 from kajitori.kit.clock import SystemClock
 from kajitori.testing.requests import ADMIN
 from tests.support.apiserver.fake_node import POD, WEBSOCKET, ProxiedKubelet, body_of, responding, upgrade_to
@@ -208,13 +208,48 @@ def test_container_selection() -> None:
     assert container_of(pod, "i") == "i"
     with pytest.raises(BadRequest) as rejected:
         container_of(pod, "")
-    assert rejected.value.message == (
-        "a container name must be specified for pod p, choose one of: [a b] or one of the init containers: [i]"
-    )
+    assert rejected.value.message == ("a container name must be specified for pod p, choose one of: [i a b]")
     with pytest.raises(BadRequest, match="container x is not valid for pod p"):
         container_of(pod, "x")
-    with pytest.raises(BadRequest, match="greater than 0"):
-        check_log_options({"limitBytes": "0"})
+
+
+@pytest.mark.parametrize(
+    ("query", "code", "message"),
+    [
+        ("limitBytes=0", 422, 'PodLogOptions "web" is invalid: limitBytes: Invalid value: 0'),
+        ("stream=Both", 422, 'stream: Unsupported value: "Both"'),
+        ("sinceTime=yesterday", 400, 'cannot parse "yesterday"'),
+    ],
+)
+async def test_invalid_log_options_are_rejected(tmp_path: Path, query: str, code: int, message: str) -> None:
+    with pytest.raises(StatusError, match=message) as rejected:
+        await ProxiedKubelet(tmp_path).ask("log", query)
+    assert rejected.value.code == code
+
+
+@pytest.mark.parametrize(
+    ("verb", "asks_for_tty", "has_tty", "last"),
+    [
+        ("exec", 1, False, "resize"),
+        ("exec", 0, True, "stderr"),
+        ("attach", 1, False, "stderr"),
+        ("attach", 0, True, "resize"),
+    ],
+)
+async def test_only_the_streams_that_the_runtime_expects_are_opened(
+    tmp_path: Path, verb: str, asks_for_tty: int, has_tty: bool, last: str
+) -> None:
+    node, session = ProxiedKubelet(tmp_path), SpdyServerSession()
+    node.objects.put(core.POD, {**POD, "spec": {"nodeName": "n1", "containers": [{"name": "app", "tty": has_tty}]}})
+
+    async def serve(head: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        writer.write(b"HTTP/1.1 101 Switching Protocols\r\nupgrade: SPDY/3.1\r\n\r\n")
+        list(session.receive(await reader.read(4096)))
+
+    query = f"command=sh&stdin=1&stdout=1&stderr=1&tty={asks_for_tty}"
+    async with node.session(serve, verb, query, upgrade_to("v5.channel.k8s.io")) as (reader, _):
+        await reader.read()
+    assert list(session.streams) == ["error", "stdin", "stdout", last]
 
 
 async def test_metrics_come_from_the_kubelets(tmp_path: Path) -> None:

@@ -50,6 +50,13 @@ async def test_the_nodes_pods_are_a_pod_list(node, path):
     assert [each["name"] for each in pod["spec"]["containers"]] == ["main"]
 
 
+async def test_slis_show_the_results_of_health_checks(node):
+    server = NodeServer(node.kubelet, node.clock)
+    await server._healthz(Request("GET", "/healthz", {}, ()), [])
+    response = await server._metrics(Request("GET", "/metrics/slis", {}, ()), ["slis"])
+    assert b'kubernetes_healthcheck{name="ping",type="healthz"} 1' in response.body
+
+
 async def test_an_incomplete_or_unknown_path_is_not_found(node):
     await node.create(pod_object())
     for path in ("/exec/default/web", "/portForward/default", "/containerLogs/default/web"):
@@ -117,7 +124,8 @@ async def test_a_finished_pod_has_no_streams_and_no_previous_run(node):
 
 
 @pytest.mark.parametrize(
-    "path", ["/exec/default/web/{}/main", "/attach/default/web/{}/main", "/portForward/default/web/{}"]
+    "path",
+    ["/exec/default/web/{}/main?output=1", "/attach/default/web/{}/main?output=1", "/portForward/default/web/{}"],
 )
 async def test_a_stream_for_an_earlier_pod_of_the_name_does_not_reach_the_runtime(node, path):
     uid = (await node.create(pod_object()))["metadata"]["uid"]
@@ -189,7 +197,7 @@ def test_a_websocket_may_forward_only_valid_ports(port):
         return forwarded_ports(Mock(header={"upgrade": "WebSocket"}.get, query={"port": ports}))
 
     assert forward("1,80", "65535") == [1, 80, 65535]
-    with pytest.raises(Failure, match=f'"80,{port}"'):
+    with pytest.raises(Failure, match=f'"(80,)?{port}"'):
         forward("80", port)
 
 

@@ -53,7 +53,9 @@ async def test_the_api_is_served_with_tls_whatever_happens_to_the_health_port(mo
     api.serve_forever.assert_awaited_once()
     context.assert_called_once_with(config.serving_certificate, config.serving_key, config.client_ca)
     secure, *plain = start.call_args_list
-    assert secure == call(ANY, config.listen_address, config.port, ssl="context", ssl_handshake_timeout=10)
+    assert secure == call(
+        ANY, config.listen_address, config.port, ssl="context", ssl_handshake_timeout=10, ssl_shutdown_timeout=4 * 3600
+    )
     assert callable(secure.args[0]) and plain == [call(ANY, config.healthz_address, port)] * bool(port)
     for path, status in ((b"/healthz/", b"200"), (b"/pods", b"404")) if port else ():
         reader, writer = asyncio.StreamReader(), Mock(drain=AsyncMock())

@@ -1,6 +1,5 @@
 """pods/log, exec, attach, portforward: find the container, and the kubelet's path for it."""
 
-import re
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from dataclasses import replace
 from operator import itemgetter
@@ -12,6 +11,7 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, labels_of, name_of
 from kajitori.api.objects.components import is_component_pod, no_container_message
 from kajitori.api.objects.machines import SIMULATED
+from kajitori.api.objects.pods import containers_of
 from kajitori.apiserver.requests.interfaces import Authorizer, Objects, Verdict, decided
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.rejections import forbidden
@@ -22,6 +22,7 @@ from kajitori.apiserver.streams import websocket_messages
 from kajitori.apiserver.streams.bridge_io import translate
 from kajitori.apiserver.streams.dial_errors import dial_words
 from kajitori.apiserver.streams.kubelets import Kubelets
+from kajitori.apiserver.streams.log_options import log_options
 from kajitori.apiserver.streams.protocol_bridge import TUNNELLED, V5, RemoteCommand, Tunnel
 from kajitori.apiserver.streams.relay import relay
 from kajitori.apiserver.streams.scripted_exec import Result, send_result
@@ -31,16 +32,6 @@ from kajitori.kit.numbers import parse_unsigned
 from kajitori.kit.websocket import is_websocket, offered_protocols
 from kajitori.upstream.features import enabled
 
-_LOG_OPTIONS = (
-    "follow",
-    "previous",
-    "sinceSeconds",
-    "sinceTime",
-    "timestamps",
-    "tailLines",
-    "limitBytes",
-    "stream",
-)
 # The API's word for a stream -> the kubelet's.
 _STREAMS = {"stdin": "input", "stdout": "output", "stderr": "error", "tty": "tty"}
 _REJECTION_BYTES_MAX = 10 * 1024
@@ -79,13 +70,12 @@ class PodStreams:
         return response if handshake is None else await websocket_messages.send_body(context, handshake, response)
 
     async def _log_text(self, context: RequestContext) -> Response:
+        options = log_options(context.query, context.name)
         pod = await self._pod(context)
         container = container_of(pod, context.query.get("container"))
         if not pod["spec"].get("nodeName"):
             # The pod is not scheduled yet. It has no log, which is not an error.
             return Response(204, b"", "")
-        options = {name: context.query.get(name) for name in _LOG_OPTIONS if context.query.get(name)}
-        check_log_options(options)
         if simulated := self._stand_in(pod):
             if isinstance(log := simulated.log(pod, container, context.query), bytes):
                 return Response(200, log, "text/plain")
@@ -98,13 +88,13 @@ class PodStreams:
         except ServiceUnavailable as error:
             why = dial_words(address, error.__cause__ or error)
             raise StatusError(f'Get "https://{address}{target}{query}": {why}') from error
-        return await _or_rejection(response)
+        return replace(await _or_rejection(response), content_type="text/plain")
 
     async def _exec(self, context: RequestContext) -> Response:
         await self._check_may_create(context)
         pod = await self._pod(context)
         container = container_of(pod, context.query.get("container"))
-        if not context.query.all("command"):
+        if wants_upgrade(context) and not context.query.all("command"):
             raise BadRequest("you must specify at least one command for the container")
         query = [("command", word) for word in context.query.all("command")]
         return await self._tunnel(context, pod, f"/exec/{_where(pod)}/{container}", query + _streams(context.query))
@@ -132,7 +122,9 @@ class PodStreams:
             raise BadRequest("Upgrade request required")
         if context.attributes.subresource == "exec" and (simulated := self._stand_in(pod)):
             container = container_of(pod, context.query.get("container"))
-            asked = [name for name in _STREAMS if context.query.flag(name)]
+            asked = _session_streams(context, pod)
+            if asked <= {"tty"}:
+                raise BadRequest("you must specify at least 1 of stdin, stdout, stderr")
             return await send_result(context, asked, simulated.run(pod, container, context.query.all("command")))
         address = self._address(pod)
         target = f"{target}?{_in_order(query)}" if query else target
@@ -141,8 +133,8 @@ class PodStreams:
             # v1.30.
             for protocol in offered_protocols(context.headers):
                 if protocol == V5 and context.attributes.subresource != "portforward":
-                    asked = [name for name in _STREAMS if context.query.flag(name)]
-                    return await translate(context, address, target, protocol, RemoteCommand(asked))
+                    command = RemoteCommand(_session_streams(context, pod))
+                    return await translate(context, address, target, protocol, command)
                 if protocol.startswith(TUNNELLED) and context.attributes.subresource == "portforward":
                     return await translate(context, address, target, protocol, Tunnel())
         return await pass_through(context, address, target)
@@ -205,46 +197,27 @@ def _where(pod: Object) -> str:
 
 
 def _streams(query: Query) -> list[tuple[str, str]]:
-    asked = [(theirs, "1") for ours, theirs in _STREAMS.items() if query.flag(ours)]
-    if not any(name != "tty" for name, _ in asked):
-        raise BadRequest("you must specify at least 1 of stdin, stdout, stderr")
-    return asked
+    return [(theirs, "1") for ours, theirs in _STREAMS.items() if query.flag(ours)]
+
+
+def _session_streams(context: RequestContext, pod: Object) -> set[str]:
+    """The streams that the client asks for. With attach, the container decides whether there is a terminal."""
+    asked = {name for name in _STREAMS if context.query.flag(name)}
+    if context.attributes.subresource != "attach":
+        return asked
+    name = container_of(pod, context.query.get("container"))
+    has_terminal = any(each.get("tty") for each in containers_of(pod["spec"]) if each["name"] == name)
+    return asked | {"tty"} if has_terminal else asked - {"tty"}
 
 
 def container_of(pod: Object, asked: str) -> str:
     """The requested container, or the pod's only one if none is named. Raises BadRequest."""
     spec, name = pod["spec"], name_of(pod)
-    main, init, ephemeral = (_names(spec.get(f)) for f in ("containers", "initContainers", "ephemeralContainers"))
+    names = [container["name"] for container in containers_of(spec)]
     if not asked:
-        if len(main) == 1:
-            return main[0]
-        text = f"a container name must be specified for pod {name}, choose one of: [{' '.join(main)}]"
-        if init:
-            text += f" or one of the init containers: [{' '.join(init)}]"
-        if ephemeral:
-            text += f" or one of the ephemeral containers: [{' '.join(ephemeral)}]"
-        raise BadRequest(text)
-    if asked not in (*main, *init, *ephemeral):
+        if len(spec["containers"]) == 1:
+            return str(spec["containers"][0]["name"])
+        raise BadRequest(f"a container name must be specified for pod {name}, choose one of: [{' '.join(names)}]")
+    if asked not in names:
         raise BadRequest(f"container {asked} is not valid for pod {name}")
     return asked
-
-
-def _names(containers: Iterable[Object] | None) -> list[str]:
-    return [container["name"] for container in containers or ()]
-
-
-_NUMBER = re.compile(r"-?[0-9]{1,19}")
-
-
-def check_log_options(options: Mapping[str, str]) -> None:
-    """Raises BadRequest for invalid values, and Forbidden for options that exclude each other."""
-    for name in ("sinceSeconds", "tailLines", "limitBytes"):
-        if name in options and not _NUMBER.fullmatch(options[name]):
-            raise BadRequest(f'{name}: "{options[name]}" is not a number')
-    if int(options.get("tailLines", "0")) < 0:
-        raise BadRequest(f"tailLines: Invalid value: {options['tailLines']}: must be greater than or equal to 0")
-    for name in ("sinceSeconds", "limitBytes"):
-        if name in options and int(options[name]) < 1:
-            raise BadRequest(f"{name}: Invalid value: {options[name]}: must be greater than 0")
-    if "sinceSeconds" in options and "sinceTime" in options:
-        raise Forbidden("at most one of `sinceTime` or `sinceSeconds` may be specified")

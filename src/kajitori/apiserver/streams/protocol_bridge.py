@@ -44,8 +44,11 @@ class RemoteCommand:
         self._socket, self._spdy = WebSocket(), SpdySession()
         self.to_client, self.to_backend, self.over = bytearray(), bytearray(), False
         self._streams: dict[int, int] = {}
+        # A terminal has one output. The runtime takes as many streams as it expects, in any order, so a surplus one
+        # would displace one that is needed.
+        opened = {*asked, "error", "resize"} - {"stderr" if "tty" in asked else "resize"}
         for channel, name in _STREAM_TYPES.items():
-            if channel == _ERROR or ("tty" if channel == _RESIZE else name) in asked:
+            if name in opened:
                 stream, frame = self._spdy.open({"streamtype": name})
                 self._streams[channel] = stream
                 self.to_backend += frame
@@ -57,7 +60,8 @@ class RemoteCommand:
         self._end_known = False
         """Whether the error stream has reported the command's result; runtimes reset their streams after that."""
         # The first message is empty. It notifies the client that its command has begun.
-        self.to_client += self._socket.message(bytes((min(self._running),)))
+        first = next((channel for channel in (_STDOUT, _STDERR) if _STREAM_TYPES[channel] in asked), _ERROR)
+        self.to_client += self._socket.message(bytes((first,)))
 
     def from_client(self, data: bytes) -> None:
         try:

@@ -10,6 +10,7 @@ from http import HTTPStatus
 
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.kit.clock import Clock, within
+from kajitori.kit.exposition import exposed
 from kajitori.kit.health import Health
 from kajitori.kit.http_messages import (
     ChunkedBody,
@@ -21,7 +22,7 @@ from kajitori.kit.http_messages import (
 )
 from kajitori.kit.http_parser import BadMessage
 from kajitori.kit.numbers import unsigned
-from kajitori.kit.streams import until_disconnected
+from kajitori.kit.streams import FLUSH_MAX_S, until_disconnected
 from kajitori.kubelet.pods.component_pods import MirroredComponent
 from kajitori.kubelet.pods.container_spec import log_path
 from kajitori.kubelet.pods.state import PodState, container_named
@@ -93,6 +94,7 @@ class NodeServer:
             config.port,
             ssl=server_context(config.serving_certificate, config.serving_key, config.client_ca),
             ssl_handshake_timeout=TLS_HANDSHAKE_TIMEOUT_S,
+            ssl_shutdown_timeout=FLUSH_MAX_S,
         )
         async with server, self._plain_health():
             await server.serve_forever()
@@ -167,7 +169,7 @@ class NodeServer:
             await self._loaded_images.respond(request, writer)
         elif first in self._streams:
             if not request.wants_upgrade:
-                raise Failure(HTTPStatus.BAD_REQUEST, "you must specify at least 1 of stdin, stdout, stderr")
+                raise Failure(HTTPStatus.BAD_REQUEST, "Upgrade request required")
             url = await self._streams[first](request, rest)
             await pass_through(request, reader, writer, url)
         elif first in self._plain:
@@ -185,27 +187,15 @@ class NodeServer:
 
     async def _exec_url(self, request: Request, rest: list[str]) -> str:
         record = await self._running(rest)
-        return await self._node.runtime.exec_url(
-            record.id,
-            request.query.get("command") or [],
-            tty=request.flag("tty"),
-            stdin=request.flag("input") or request.flag("stdin"),
-            stdout=request.flag("output") or request.flag("stdout"),
-            stderr=(request.flag("error") or request.flag("stderr")) and not request.flag("tty"),
-        )
+        streams = _stream_options(request, tty=request.flag("tty"))
+        return await self._node.runtime.exec_url(record.id, request.query.get("command") or [], **streams)
 
     async def _attach_url(self, request: Request, rest: list[str]) -> str:
         record = await self._running(rest)
         worker = await self._lookup.worker(rest[0], rest[1], rest[2] if len(rest) == 4 else "")
         container = container_named(worker.state.spec, record.name) or {}
-        tty = bool(container.get("tty"))
-        return await self._node.runtime.attach_url(
-            record.id,
-            tty=tty,
-            stdin=request.flag("input") or request.flag("stdin"),
-            stdout=request.flag("output") or request.flag("stdout"),
-            stderr=(request.flag("error") or request.flag("stderr")) and not tty,
-        )
+        streams = _stream_options(request, tty=bool(container.get("tty")))
+        return await self._node.runtime.attach_url(record.id, **streams)
 
     async def _port_forward_url(self, request: Request, rest: list[str]) -> str:
         if len(rest) not in (2, 3):
@@ -305,6 +295,8 @@ class NodeServer:
         return _json(await self._measurements.summary(only_cpu_and_memory=request.flag("only_cpu_and_memory")))
 
     async def _metrics(self, request: Request, rest: list[str]) -> Response:
+        if rest == ["slis"]:
+            return Response(*exposed(self._health.families(), request.header("accept")))
         if rest:
             await self._lookup.settled()
         found = await self._measurements.metrics("/".join(rest), request.header("accept"))
@@ -333,6 +325,18 @@ def _running_pod(state: PodState) -> Object:
     return {"metadata": metadata, "spec": {"containers": containers}, "status": {}}
 
 
+def _stream_options(request: Request, *, tty: bool) -> dict[str, bool]:
+    """The streams of exec or attach, for the runtime. A terminal has only one output. Raises Failure."""
+    streams = {
+        "stdin": request.flag("input") or request.flag("stdin"),
+        "stdout": request.flag("output") or request.flag("stdout"),
+        "stderr": (request.flag("error") or request.flag("stderr")) and not tty,
+    }
+    if not any(streams.values()):
+        raise Failure(HTTPStatus.BAD_REQUEST, "you must specify at least 1 of stdin, stdout, stderr")
+    return streams | {"tty": tty}
+
+
 def forwarded_ports(request: Request) -> list[int]:
     """The ports that a WebSocket request names in its query; SPDY names them in its streams. Raises Failure."""
     if request.header("upgrade").lower() != "websocket":
@@ -341,6 +345,8 @@ def forwarded_ports(request: Request) -> list[int]:
     ports = [unsigned(text, 65_535) or 0 for text in texts]
     if not ports:
         raise Failure(HTTPStatus.BAD_REQUEST, 'query parameter "port" is required')
+    if "0" in texts:
+        raise Failure(HTTPStatus.BAD_REQUEST, 'port "0" must be > 0')
     if not all(ports):
         raise Failure(HTTPStatus.BAD_REQUEST, f'unable to parse "{",".join(texts)}" as ports: each must be 1 to 65535')
     return ports
