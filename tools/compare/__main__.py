@@ -1,4 +1,4 @@
-"""python -m tools.compare api|dns|drain|ingress|kubectl|node|peers|playground|programs|protobuf|scheduler [OPTIONS]"""
+"""python -m tools.compare SUBJECT [OPTIONS]"""
 
 import importlib
 import sys
@@ -15,6 +15,7 @@ SUBJECTS = (
     "programs",
     "protobuf",
     "scheduler",
+    "streams",
 )
 
 

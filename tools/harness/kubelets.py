@@ -5,7 +5,9 @@ import os
 import shutil
 import signal
 import subprocess
-from collections.abc import Callable, Iterator
+import sys
+import tempfile
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -14,8 +16,8 @@ from kajitori.client.kubeconfig import ClusterAccess, read_kubeconfig
 from kajitori.kubelet.runtime.containerd_config import CRI_NAMESPACE, ContainerdConfig, config_toml, read_host_traits
 from kajitori.kubelet.runtime.pause_image import host_architecture, one_file_archive, pause_archive
 from tools.harness import control_planes
-from tools.harness.cluster import eventually
-from tools.harness.machines import BOOT_MOUNTS
+from tools.harness.cluster import ROOT, eventually
+from tools.harness.machines import BOOT_MOUNTS, laboratory
 
 IMAGE, NEW_IMAGE = "docker.io/library/box:1", "docker.io/library/box:2"
 """Two images that hold only `/busybox`."""
@@ -44,7 +46,11 @@ _OF_UPSTREAM = {
     "cgroupDriver": "cgroupfs",
     "kubeAPIQPS": 1000,
     "kubeAPIBurst": 1000,
+    # Its API server has no client certificate, and only the isolated machine can reach the port.
+    "authentication": {"anonymous": {"enabled": True}},
+    "authorization": {"mode": "AlwaysAllow"},
 }
+_SERVER_FLAGS = {"allow-privileged": "true", "kubelet-preferred-address-types": "InternalIP"}
 _BRIDGE = {"type": "bridge", "isGateway": True, "ipam": {"type": "host-local", "subnet": "10.244.0.0/24"}}
 
 
@@ -121,7 +127,7 @@ def upstream_kubelet(programs: Path, folder: Path) -> Iterator[RunningKubelet]:
     _load_images(config.socket)
     endpoint = {"containerRuntimeEndpoint": f"unix://{config.socket}"}
     (folder / "kubelet.json").write_text(json.dumps(_CONFIGURATION | _OF_UPSTREAM | endpoint))
-    with control_planes.upstream(folder, schedules=False, controls=False) as plane:
+    with control_planes.upstream(folder, schedules=False, controls=False, server_flags=_SERVER_FLAGS) as plane:
         options = (f"--config={folder / 'kubelet.json'}", f"--kubeconfig={plane.kubeconfig}", "--v=2")
         agent = _Daemon(folder / "kubelet.log", str(programs / "kubelet"), *options)
         yield RunningKubelet(
@@ -159,3 +165,24 @@ def own_kubelet(folder: Path) -> Iterator[RunningKubelet]:
         stop_containerd=lambda: os.kill(json.loads(socket.with_suffix(".pid").read_text())["pid"], signal.SIGKILL),
         start_containerd=lambda: None,  # the node agent does
     )
+
+
+def run_on_machine(module: str, cases: Iterable[object], programs: Path | None) -> Iterator[tuple[str, str]]:
+    """Runs `python -m MODULE FOLDER [PROGRAMS]` on a new isolated machine, and yields each case with its outcome.
+
+    The module reads one case per line, and then prints lines `case => outcome`.
+    """
+    with laboratory(Path(tempfile.mkdtemp(prefix="node-", dir="/var/tmp")), a=1) as machines:
+        machine = machines["a1"]
+        (folder := machine.disk / "trial").mkdir()
+        driver = (sys.executable, "-m", module, str(folder), *([str(programs)] if programs else []))
+        command = machine.command("env", f"PYTHONPATH={ROOT}/src:{ROOT}", *driver)
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+            assert process.stdin and process.stdout
+            with process.stdin:
+                process.stdin.writelines(f"{case}\n" for case in cases)
+            for line in process.stdout:
+                case, _, outcome = line.rstrip().partition(" => ")
+                yield case, outcome
+        if process.returncode:
+            sys.exit("compare: the trial has failed (its own message stands above)")

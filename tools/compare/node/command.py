@@ -7,17 +7,14 @@ import argparse
 import asyncio
 import os
 import re
-import subprocess
 import sys
-import tempfile
 from collections.abc import Iterator, Sequence
 from itertools import zip_longest
 from pathlib import Path
 
 from tools.compare.node.cases import Case, generate, parse_case
 from tools.compare.node.replay import replay
-from tools.harness.cluster import ROOT
-from tools.harness.machines import laboratory
+from tools.harness.kubelets import run_on_machine
 
 AGREEMENT_MIN = 0.98
 SELECTION = Path(__file__).with_name("recorded.txt")
@@ -40,24 +37,10 @@ def agrees(ours: str, upstreams: str) -> bool:
 
 def _run_on_machine(cases: Sequence[Case], programs: Path | None) -> Iterator[tuple[Case, str]]:
     """Yields each case with its outcome. Without `programs`, the kubelet is ours."""
-    with laboratory(Path(tempfile.mkdtemp(prefix="node-", dir="/var/tmp")), a=1) as machines:
-        machine = machines["a1"]
-        (folder := machine.disk / "trial").mkdir()
-        driver = (sys.executable, "-m", "tools.compare.node.real_node", str(folder))
-        command = machine.command(
-            "env", f"PYTHONPATH={ROOT}/src:{ROOT}", *driver, *([str(programs)] if programs else [])
-        )
-        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
-            assert process.stdin and process.stdout
-            with process.stdin:
-                process.stdin.writelines(f"{case}\n" for case in cases)
-            for done, line in enumerate(process.stdout, 1):
-                case, _, outcome = line.rstrip().partition(" => ")
-                yield parse_case(case), outcome
-                if done % 40 == 0:
-                    print(f"{'upstream' if programs else 'kajitori'}: {done} of {len(cases)} pods", file=sys.stderr)
-        if process.returncode:
-            sys.exit("compare: the trial has failed (its own message stands above)")
+    for done, (case, outcome) in enumerate(run_on_machine("tools.compare.node.real_node", cases, programs), 1):
+        yield parse_case(case), outcome
+        if done % 40 == 0:
+            print(f"{'upstream' if programs else 'kajitori'}: {done} of {len(cases)} pods", file=sys.stderr)
 
 
 def _parser() -> argparse.ArgumentParser:
