@@ -88,7 +88,7 @@ def test_supervisor_imports_only_the_standard_library() -> None:
     found = subprocess.run([sys.executable, "-c", LOADED], capture_output=True, text=True, check=True)
     before = {name.partition(".")[0] for name in plain.stdout.split()}
     others = set(found.stdout.split()) - before - sys.stdlib_module_names
-    assert others == {"kajitori"}
+    assert others - {"_missing_stdlib_info"} == {"kajitori"}  # Python 3.15 generates it, and does not list it
 
 
 def test_supervisor_reports_readiness_and_exits_with_its_components(tmp_path: Path) -> None:
