@@ -218,7 +218,9 @@ class Comparison:
             # Upstream reports the reason at the pod's next sync, which any change brings forward.
             self._nodes.kubectl("annotate", "pod", f"cache-{node}", "sync=now")
             pod = self._nodes.wait_for_pod("cache", node, problem, "to report its resize")
-            return {"message": re.sub(r"usage \(\d+\)", "usage", problem(pod)), **_resize_facts(pod)}
+            # Upstream adds a second reason while its statistics still lack the restarted container.
+            message = re.sub(r'\[(.*), missing container "main" memory usage\]', r"\1", problem(pod))
+            return {"message": re.sub(r"usage \(\d+\)", "usage", message), **_resize_facts(pod)}
 
         _compare(observe, {"memory limit": "256Mi", "restarts": 1})
 
