@@ -152,7 +152,7 @@ class SchedulingQueue:
     def __len__(self) -> int:
         return len(self._known)
 
-    def __contains__(self, uid: str) -> bool:
+    def __contains__(self, uid: object) -> bool:
         return uid in self._known
 
     def pod(self, uid: str) -> PodView | None:
