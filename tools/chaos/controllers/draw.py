@@ -12,15 +12,16 @@ from kajitori.api.meta import Object, name_of, spec_of, value_at
 from kajitori.api.patch import merge
 from kajitori.client.interface import Client
 from kajitori.testing.cluster import ControlPlane
-from tools.chaos.controllers.objects import INTEGERS, SKELETONS, Objects
+from tools.chaos.controllers.admission import WEBHOOK_TIMEOUT_S
+from tools.chaos.controllers.objects import DEVICE_KINDS, INTEGERS, SKELETONS, Objects
 from tools.chaos.controllers.scenario import NODES, Scenario, Step
 
 _WORKLOADS = {
-    "Deployment": 3,
+    "Deployment": 4,
     "StatefulSet": 4,
     "Job": 4,
-    "CronJob": 2,
-    "DaemonSet": 2,
+    "CronJob": 3,
+    "DaemonSet": 3,
     "Pod": 2,
     "ReplicaSet": 1,
     "ReplicationController": 1,
@@ -55,13 +56,15 @@ async def draw_scenario(seed: int, steps: int) -> Scenario:
 class _Draw:
     def __init__(self, validator: Client, rng: random.Random) -> None:
         self._rng = rng
-        kinds = rng.choices(list(_WORKLOADS), list(_WORKLOADS.values()), k=rng.choice((1, 1, 2)))
+        kinds = rng.choices(list(_WORKLOADS), list(_WORKLOADS.values()), k=rng.choice((1, 2, 2)))
         kinds += [kind for kind in _OTHERS if rng.random() < 0.25]
-        kinds += _STORAGE if rng.random() < 0.45 else ()
+        kinds += _STORAGE if rng.random() < 0.35 else ()
+        kinds += DEVICE_KINDS if rng.random() < 0.2 else ()
         self._kinds = [kind for kind in SKELETONS if kind in kinds]
         present = [*self._kinds, *(made for kind in self._kinds for made in _CREATED_BY.get(kind, ()))]
         self._targets = ["Pod", *rng.choices(present, k=3)]
         """The kinds to which things happen."""
+        self._targets += ["Widget"] if rng.random() < 0.2 else []
         self._changes = rng.choice((2, 8, 16, 24))
         self._objects = Objects(validator, rng, self._kinds)
         self._manifests: list[Object] = []
@@ -76,10 +79,18 @@ class _Draw:
         steps: list[Step] = [{"do": "create", "obj": copy.deepcopy(obj)} for obj in self._manifests]
         if rng.random() < 0.3:
             rng.shuffle(steps)
+        # The objects before this pause are in force when the others arrive.
+        steps.insert(rng.randrange(len(steps)), {"do": "wait", "seconds": 0.5})
+        for name in "ab" if "Widget" in self._targets else "":
+            widget = {"kind": "Widget", "target": name}
+            dependent, owner = rng.sample([widget, self._any_target()], k=2)
+            steps.append({"do": "create", "obj": {"kind": "Widget", "metadata": {"name": name}}})
+            steps.append({"do": "add_owner", **dependent, "owner": owner})
         for lasting_fault in ("make_api_unreliable", "hang_deleted_pods"):
             if rng.random() < 0.3:
                 steps.insert(0, {"do": lasting_fault})
         types = rng.sample(self._step_types(), k=rng.randint(3, 7))
+        types += [self._roll] if rng.random() < 0.4 else []  # most policies are about rollouts
         waits_s = rng.sample(_WAITS_S, k=4)
         for _ in range(count):
             if wait_s := rng.choice(waits_s):
@@ -100,8 +111,8 @@ class _Draw:
 
     def _step_types(self) -> list[Callable[[], Awaitable[list[Step]]]]:
         of_users = [self._edit, self._scale, self._roll, self._delete, self._recreate]
-        of_metadata = [self._finalize, self._relate]
-        faults = [self._hurt_pod, self._hurt_node, self._reject, self._lag, self._restart, self._jump]
+        of_metadata = [self._finalize, self._relate, self._edit_pod]
+        faults = [self._hurt_pod, self._hurt_node, self._reject, self._delay, self._lag, self._restart, self._jump]
         return [*of_users, *of_users, *of_metadata, *faults, self._hurt_pod, self._hurt_node]
 
     def _any_target(self) -> Step:
@@ -128,10 +139,12 @@ class _Draw:
         return self._patch(workload, {"spec": sizes}) if sizes else await self._edit()
 
     async def _roll(self) -> list[Step]:
-        """Roll out another image, or suspend or resume a workload that has no rollouts."""
+        """Roll out another image, or pause, suspend or resume a workload."""
         workload = self._any_workload()
         if workload["kind"] in ("Job", "CronJob"):
             return self._patch(workload, {"spec": {"suspend": not workload["spec"].get("suspend")}})
+        if workload["kind"] == "Deployment" and self._rng.random() < 0.15:
+            return self._patch(workload, {"spec": {"paused": not workload["spec"].get("paused")}})
         containers = copy.deepcopy(value_at(workload, ("spec", "template", "spec", "containers")))
         if not containers:
             return await self._edit()
@@ -166,6 +179,14 @@ class _Draw:
         metadata = self._rng.choice(({"ownerReferences": None}, {"labels": {"app": "a"}}, {"labels": {"app": "b"}}))
         return [{"do": "patch", **self._any_target(), "patch": {"metadata": metadata}}]
 
+    async def _edit_pod(self) -> list[Step]:
+        """Change one of the few mutable fields of a pod's spec, in one pod or in several."""
+        target = self._rng.randrange(6)
+        if self._rng.random() < 0.3:
+            return [{"do": "tolerate", "target": target, "toleration": dict(self._rng.choice(_TAINTS))}]
+        patch = {"spec": {"activeDeadlineSeconds": 65536}}
+        return [{"do": "patch", "kind": "Pod", "target": each, "patch": patch} for each in range(target + 1)]
+
     async def _hurt_pod(self) -> list[Step]:
         harm = self._rng.choice(("evict", "evict", "fail_pod", "make_unready"))
         return [{"do": harm, "target": self._rng.randrange(6)}]
@@ -177,6 +198,8 @@ class _Draw:
             {"do": "lose_node", "name": name},
             {"do": "recover_node", "name": name},
             {"do": "delete_node", "name": name},
+            {"do": "cordon", "name": name},
+            {"do": "taint", "name": name, "taint": dict(self._rng.choice(_TAINTS))},
             {"do": "taint", "name": name, "taint": dict(self._rng.choice(_TAINTS))},
         ]
         return [self._rng.choice(choices)]
@@ -184,6 +207,10 @@ class _Draw:
     async def _reject(self) -> list[Step]:
         kind, operation = self._rng.choice(self._targets), self._rng.choice(("CREATE", "UPDATE", "DELETE"))
         return [{"do": "reject", "kind": kind, "operation": operation, "seconds": self._rng.choice((5, 60, 600))}]
+
+    async def _delay(self) -> list[Step]:
+        delay_s = self._rng.choice((2, 8, WEBHOOK_TIMEOUT_S, WEBHOOK_TIMEOUT_S))
+        return [{"do": "delay_admission", "delay_s": delay_s, "seconds": self._rng.choice((20, 60, 200))}]
 
     async def _lag(self) -> list[Step]:
         kind = self._rng.choice([*self._targets, "Node"])

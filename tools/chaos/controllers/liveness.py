@@ -20,20 +20,19 @@ from kajitori.api.meta import (
 from kajitori.api.objects.node_fit import taints_of
 from kajitori.api.objects.pod_claims import claims_of
 from kajitori.api.objects.pods import is_active, is_ready, is_terminal, node_name
-from kajitori.controllers.label_matches import selector_of
-from tools.chaos.controllers.scenario import NODES, RESOURCES
-from tools.chaos.controllers.workloads import is_serving, ordinals_of
-from tools.chaos.controllers.world import World
+from tools.chaos.controllers import endpoints, placement, quotas
+from tools.chaos.controllers.meaning import allows_node, selects
+from tools.chaos.controllers.scenario import RESOURCES
+from tools.chaos.controllers.workloads import is_finished, is_serving, node_of_daemon, ordinal_of, ordinals_of
+from tools.chaos.controllers.world import RETRY_S, World
 
 Check = Callable[[World, Object], Iterator[str]]
-_RETRY_S = 130.0
-"""A controller whose write is rejected tries again within this time."""
 _SHORT_S = 100
 
 
-def _is_rejected(world: World, account: str) -> bool:
-    """Whether a controller keeps trying, but a quota or validation rejects its writes."""
-    return world.rejected_s.get(account, -_RETRY_S) > world.now_s - _RETRY_S
+def _cannot_create(world: World, owner: Object) -> bool:
+    """Whether this owner's controller keeps trying, but a quota, validation or a taken name rejects what it creates."""
+    return world.rejected_s.get(uid_of(owner), -RETRY_S) > world.now_s - RETRY_S
 
 
 def _are_available(owner: Object, pods: list[Object]) -> bool:
@@ -57,38 +56,42 @@ def _image(pod: Object) -> object:
 
 def replica_set_converges(world: World, owner: Object) -> Iterator[str]:
     pods = list(filter(is_active, world.controlled_by(owner)))
-    if not _is_rejected(world, "replicaset-controller" if owner["kind"] == "ReplicaSet" else "replication-controller"):
+    if len(pods) > owner["spec"]["replicas"] or not _cannot_create(world, owner):
         yield from _differ("pods", len(pods), owner["spec"]["replicas"])
     yield from _differ("status.replicas", owner["status"].get("replicas", 0), len(pods))
     yield from _differ("readyReplicas", owner["status"].get("readyReplicas", 0), sum(map(is_ready, pods)))
 
 
 def deployment_converges(world: World, deployment: Object) -> Iterator[str]:
-    if _is_rejected(world, "deployment-controller") or _is_rejected(world, "replicaset-controller"):
+    if _cannot_create(world, deployment):
         return
     spec, sets = deployment["spec"], world.controlled_by(deployment, "ReplicaSet")
     pods = [pod for each in sets for pod in world.controlled_by(each) if is_active(pod)]
     yield from _differ("status.replicas", deployment["status"].get("replicas", 0), len(pods))
-    if not spec.get("paused") and all(_are_available(each, pods) for each in (deployment, *sets)):
-        yield from _differ("pods", len(pods), spec["replicas"])
+    # Only a rolling update waits for pods, and only while it has old ones.
+    is_rolling = spec["strategy"]["type"] == "RollingUpdate" and len(sets) > 1
+    is_waiting = any(_cannot_create(world, each) or not _are_available(each, pods) for each in (deployment, *sets))
+    if not spec.get("paused") and not (is_rolling and is_waiting):
+        yield from _differ("replicas of its sets", sum(each["spec"]["replicas"] for each in sets), spec["replicas"])
         images = {_image(each["spec"]["template"]) for each in sets if each["spec"]["replicas"]}
         yield from _differ("outdated images", images - {_image(spec["template"])}, set())
 
 
 def statefulset_converges(world: World, statefulset: Object) -> Iterator[str]:
     pods, wanted = world.controlled_by(statefulset), ordinals_of(statefulset)
-    if _is_rejected(world, "statefulset-controller"):
+    if _cannot_create(world, statefulset):
         return
     yield from _differ("status.replicas", statefulset["status"].get("replicas", 0), len(pods))
     # A claim that is about to be deleted blocks the pod that needs its name.
-    claims = world.in_play("PersistentVolumeClaim")
+    claims = [each for each in world.in_play("PersistentVolumeClaim") if f"-{name_of(statefulset)}-" in name_of(each)]
     is_blocked = any(is_deleting(each) or uid_of(each) in world.tampered for each in claims)
-    if is_blocked or not _are_available(statefulset, pods):
+    is_waiting = not _are_available(statefulset, pods)
+    if is_blocked or (is_waiting and statefulset["spec"]["podManagementPolicy"] == "OrderedReady"):
         return
-    by_ordinal = {int(name_of(pod).rpartition("-")[2]): pod for pod in pods if is_active(pod)}
+    by_ordinal = {ordinal_of(pod): pod for pod in pods if is_active(pod)}
     yield from _differ("ordinals", sorted(by_ordinal), list(wanted[:100]))
     strategy = statefulset["spec"]["updateStrategy"]
-    if strategy["type"] == "RollingUpdate":
+    if strategy["type"] == "RollingUpdate" and not is_waiting:
         updated = wanted[(strategy.get("rollingUpdate") or {}).get("partition", 0) :]
         images = {_image(pod) for ordinal, pod in by_ordinal.items() if ordinal in updated}
         yield from _differ("outdated images", images - {_image(statefulset["spec"]["template"])}, set())
@@ -96,23 +99,23 @@ def statefulset_converges(world: World, statefulset: Object) -> Iterator[str]:
 
 def daemonset_converges(world: World, daemonset: Object) -> Iterator[str]:
     pods, template = world.controlled_by(daemonset), daemonset["spec"]["template"]
-    if _is_rejected(world, "daemon-set-controller") or not _are_available(daemonset, pods):
+    if _cannot_create(world, daemonset) or template["spec"].get("nodeName"):
         return
-    if not any(template["spec"].get(field) for field in ("nodeName", "nodeSelector", "affinity")):
-        yield from _differ("nodes", sorted(node_name(pod) for pod in pods if is_active(pod)), list(NODES))
-        if daemonset["spec"]["updateStrategy"]["type"] == "RollingUpdate":
-            yield from _differ("images", set(map(_image, pods)), {_image(template)})
-
-
-def _is_finished(job: Object) -> bool:
-    return condition_is(job, "Complete") or condition_is(job, "Failed")
+    wanted = sorted(name_of(node) for node in world.in_play("Node") if allows_node(template["spec"], node))
+    nodes = sorted(node_of_daemon(pod) for pod in pods if is_active(pod))
+    if not _are_available(daemonset, pods):  # an update may be waiting, with two pods on a node
+        yield from _differ("nodes", sorted(set(nodes)), wanted)
+        return
+    yield from _differ("nodes", nodes, wanted)
+    if daemonset["spec"]["updateStrategy"]["type"] == "RollingUpdate":
+        yield from _differ("outdated images", set(map(_image, pods)) - {_image(template)}, set())
 
 
 def job_ends(world: World, job: Object) -> Iterator[str]:
     spec, active = job["spec"], sum(map(is_active, world.controlled_by(job)))
-    if spec.get("managedBy") or _is_rejected(world, "job-controller"):
+    if spec.get("managedBy"):
         return
-    if _is_finished(job):
+    if is_finished(job):
         if spec.get("ttlSecondsAfterFinished", _SHORT_S + 1) <= _SHORT_S:
             yield "it has outlived its ttlSecondsAfterFinished"
         return
@@ -121,7 +124,7 @@ def job_ends(world: World, job: Object) -> Iterator[str]:
         yield from _differ("active pods while it is suspended", active, 0)
     elif spec.get("activeDeadlineSeconds", _SHORT_S + 1) <= _SHORT_S:
         yield "it has outlived its activeDeadlineSeconds"
-    elif not active and spec["parallelism"]:
+    elif not active and spec["parallelism"] and not _cannot_create(world, job):
         yield "it has neither finished nor any active pod"
 
 
@@ -149,20 +152,8 @@ def service_lists_its_pods(world: World, service: Object) -> Iterator[str]:
 def budget_counts_its_pods(world: World, budget: Object) -> Iterator[str]:
     has_failed = (condition_of(budget, "DisruptionAllowed") or {}).get("reason") == "SyncFailed"
     if budget["spec"].get("selector") is not None and not has_failed:
-        healthy = sum(is_serving(pod) and selector_of(budget).matches(labels_of(pod)) for pod in world.in_play("Pod"))
+        healthy = sum(is_serving(pod) and selects(budget["spec"]["selector"], pod) for pod in world.in_play("Pod"))
         yield from _differ("currentHealthy", budget["status"]["currentHealthy"], healthy)
-
-
-def quota_counts_its_objects(world: World, quota: Object) -> Iterator[str]:
-    if quota["spec"].get("scopes") or quota["spec"].get("scopeSelector"):
-        return
-    counts = {
-        "pods": sum(not is_terminal(pod) for pod in world.in_play("Pod")),
-        "persistentvolumeclaims": len(world.in_play("PersistentVolumeClaim")),
-        "count/jobs.batch": len(world.in_play("Job")),
-    }
-    for name in sorted(counts.keys() & (quota["spec"].get("hard") or {}).keys()):
-        yield from _differ(f"used {name}", status_of(quota).get("used", {}).get(name), str(counts[name]))
 
 
 def autoscaler_keeps_its_range(world: World, autoscaler: Object) -> Iterator[str]:
@@ -193,7 +184,7 @@ def volume_follows_its_claim(world: World, volume: Object) -> Iterator[str]:
 
 def attachment_has_a_pod(world: World, attachment: Object) -> Iterator[str]:
     volume = world.get("PersistentVolume", attachment["spec"]["source"]["persistentVolumeName"])
-    if world.has_restarted and not (volume and "csi" in volume["spec"]):
+    if world.restarted_s >= 0 and not (volume and "csi" in volume["spec"]):
         return  # nothing says any more which disk this is
     pods = [pod for pod in world.everywhere("Pod") if node_name(pod) == attachment["spec"]["nodeName"]]
     if not any(any(claims_of(pod)) and not is_terminal(pod) for pod in pods):
@@ -206,15 +197,20 @@ def node_recovers(_world: World, node: Object) -> Iterator[str]:
 
 def deletion_ends(world: World, obj: Object) -> Iterator[str]:
     """Only what is held on purpose may stay, and what waits for that."""
-    if _is_rejected(world, "generic-garbage-collector"):
-        return
+    if obj.get("globalDefault") and sum(bool(each.get("globalDefault")) for each in world.in_play("PriorityClass")) > 1:
+        return  # two default classes can be created at once, and admission then rejects updates
     job = world.by_uid(controller_uid_of(obj))
-    if job and "backoffLimitPerIndex" in job.get("spec", ()) and not is_deleting(job) and not _is_finished(job):
+    if job and "backoffLimitPerIndex" in job.get("spec", ()) and not is_deleting(job) and not is_finished(job):
         return  # a failed pod keeps its index's count of failures until it is replaced
     held = _claims_in_use(world)
     waiting = {name_of(claim) for claim in world.in_play("PersistentVolumeClaim") if is_deleting(claim)} & held
     finalizers = obj["metadata"].get("finalizers") or []
     if obj["kind"] == "PersistentVolumeClaim" and name_of(obj) in waiting:
+        return
+    reserved = [
+        each for each in world.in_play("ResourceClaim") if is_deleting(each) and status_of(each).get("reservedFor")
+    ]
+    if obj in reserved and all(world.by_uid(each["uid"]) for each in obj["status"]["reservedFor"]):
         return
     if obj["kind"] == "PersistentVolume" and (obj["status"].get("phase") == "Bound" or held):
         return
@@ -242,12 +238,17 @@ CHECKS: dict[str, Check] = {
     "CronJob": cronjob_limits_its_history,
     "Service": service_lists_its_pods,
     "PodDisruptionBudget": budget_counts_its_pods,
-    "ResourceQuota": quota_counts_its_objects,
     "HorizontalPodAutoscaler": autoscaler_keeps_its_range,
     "PersistentVolume": volume_follows_its_claim,
     "VolumeAttachment": attachment_has_a_pod,
     "Node": node_recovers,
 }
+TIMELY_CHECKS: dict[str, tuple[Check, ...]] = {
+    "Pod": (placement.pod_that_fits_is_scheduled, placement.toleration_ends),
+    "ResourceQuota": (quotas.quota_counts_its_objects,),
+    "Service": (endpoints.endpoints_follow_their_pods,),
+}
+"""These allow for the faults themselves, and are also checked while those last."""
 
 
 def checks_for(obj: Object) -> list[Check]:

@@ -26,6 +26,7 @@ from tools.chaos.controllers.world import World
 HEARTBEAT_S = 120.0
 """At a kubelet's 10 s, renewing leases would be most of a run's work."""
 _CAPACITY = {"cpu": "2", "memory": "8Gi", "pods": "110"}
+_ZONES = dict(zip(NODES, "aab", strict=True))
 _RUNS_S, _SLOW_RUNS_S = 25.0, 150.0
 
 
@@ -57,7 +58,7 @@ class Machines(Peer):
         """Restart a kubelet, which registers its Node if that is missing."""
         self.lost.discard(name)
         if self.world.get("Node", name) is None:
-            node = new_node(NODES.index(name) + 1, tainted=False, shape=NodeShape(name))
+            node = new_node(NODES.index(name) + 1, tainted=False, shape=NodeShape(name, labels={"zone": _ZONES[name]}))
             mounted = [
                 volume for each in self.sandboxes.values() if node_name(each.pod) == name for volume in each.volumes
             ]

@@ -33,8 +33,21 @@ _REFERENCES = {
     "storageClassName": "StorageClass",
     "persistentVolumeClaim": "PersistentVolumeClaim",
     "ephemeral": "PersistentVolumeClaim",
+    "resourceClaims": "ResourceClaim",
 }
 """The fields that a skeleton has only if the seed uses this kind. Otherwise most pods would never start."""
+_CONSTRAINTS = (
+    "nodeSelector",
+    "nodeAffinity",
+    "podAffinity",
+    "podAntiAffinity",
+    "topologySpreadConstraints",
+    "initContainers",
+    "hostPort",
+)
+"""A seed's skeletons have at most two of these fields, for the same reason."""
+DEVICE_KINDS = ("ResourceClaim", "ResourceClaimTemplate")
+"""These keep their skeletons, whose allocations can be checked without CEL."""
 _EDIT_ATTEMPTS = 6
 
 
@@ -51,6 +64,7 @@ class Objects:
         self._client = client
         self._rng = rng
         self._omitted = {field for field, kind in _REFERENCES.items() if kind not in kinds}
+        self._omitted |= set(_CONSTRAINTS) - set(rng.sample(_CONSTRAINTS, k=rng.choice((0, 1, 1, 2))))
         self._mutator = _Mutator(rng, _SCALARS, _KEYS)
         self._habits: dict[int, Any] = {}
         """The first choice from each list of options."""
@@ -75,6 +89,8 @@ class Objects:
         return {}
 
     def _mutate(self, obj: Object) -> Object:
+        if obj["kind"] in DEVICE_KINDS:
+            return obj
         resource = RESOURCES[obj["kind"]]
         if isinstance(obj.get("spec"), dict) and self._rng.random() < 0.6:
             # The spec's own fields are those that its controller reads, but a pod template has far more.
@@ -100,6 +116,8 @@ class Objects:
                 return {"NAME": name, "KIND": kind.lower()}.get(value, value)
             if "oneOf" in value:
                 return choose(self._choose(value["oneOf"]))
+            if "anyOf" in value:
+                return choose(self._rng.choice(value["anyOf"]))
             fields = {field: choose(each) for field, each in value.items() if field not in self._omitted}
             return {field: each for field, each in fields.items() if each is not None}
 

@@ -2,6 +2,7 @@
 # accepts only together or in a special syntax. All other fields are drawn from the schemas.
 #
 # Every object is named a or b. NAME and KIND stand for the object's own, `oneOf` is a choice, and null omits a field.
+# A seed mostly repeats its choice from a `oneOf`, whereas each choice from an `anyOf` is independent.
 shared:
 - &name {oneOf: [a, a, a, a, b]}
 - &replicas {oneOf: [1, 2, 2, 3, 3, 4]}
@@ -15,12 +16,33 @@ shared:
   accessModes: *modes
   storageClassName: {oneOf: [*name, *name, *name, null]}
   resources: {requests: {storage: {oneOf: [1Gi, 1Gi, 2Gi]}}}
+- &topology {oneOf: [kubernetes.io/hostname, zone]}
+- &peers {matchLabels: {oneOf: [*labels, {app: a}, {app: *name}]}}
+- &terms {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: *topology, labelSelector: *peers}]}
+- &nodes {nodeSelectorTerms: [{matchExpressions: [{key: *topology, operator: {oneOf: [In, NotIn]}, values: [*name]}]}]}
+- &devices
+  devices:
+    requests:
+    - name: a
+      exactly:
+        oneOf:
+        - {deviceClassName: gpu, count: {oneOf: [1, 1, 2, 3]}}
+        - {deviceClassName: gpu, selectors: [{cel: {expression: 'device.attributes["gpu.example.com"].model == "large"'}}]}
 - &pod
+  nodeSelector: {zone: *name}
+  affinity:
+    nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: *nodes}
+    podAffinity: *terms
+    podAntiAffinity: {anyOf: [null, *terms, *terms]}
+  topologySpreadConstraints: [{maxSkew: 1, topologyKey: *topology, whenUnsatisfiable: DoNotSchedule, labelSelector: *peers}]
+  tolerations: {oneOf: [null, [{key: a, operator: Exists, effect: NoExecute, tolerationSeconds: {oneOf: [null, 30, 100, 100]}}]]}
+  resourceClaims: [{oneOf: [{name: a, resourceClaimName: a}, {name: a, resourceClaimTemplateName: a}]}]
+  initContainers: [{name: b, image: "app:1", restartPolicy: {oneOf: [null, Always]}, resources: {requests: {cpu: 1200m}}}]
   priorityClassName: {oneOf: [null, a, b]}
   containers:
   - name: a
     image: {oneOf: ["app:1", "app:1", "app:busy", "app:slow", "app:broken"]}
-    ports: [{name: http, containerPort: 80}]
+    ports: [{name: http, containerPort: 80, hostPort: 80}]
     resources: {requests: {cpu: {oneOf: [100m, 100m, 100m, "1", 1500m]}}}
     volumeMounts: [{name: a, mountPath: /a}]
   volumes:
@@ -31,6 +53,7 @@ shared:
     - {name: a, emptyDir: {}}
 - &template {metadata: {labels: *labels, finalizers: *finalizers}, spec: *pod}
 - &batch
+  backoffLimit: {oneOf: [null, 0, 1, 2]}
   parallelism: {oneOf: [1, 1, 2, 3]}
   template: {metadata: {labels: *labels}, spec: {<<: *pod, restartPolicy: {oneOf: [Never, Never, OnFailure]}}}
   podFailurePolicy:
@@ -49,6 +72,7 @@ shared:
     backoffLimitPerIndex: {oneOf: [null, 0, 1]}
     successPolicy: {oneOf: [null, null, {rules: [{succeededCount: 1}]}, {rules: [{succeededIndexes: "0"}]}]}
 - &volume
+  nodeAffinity: {required: *nodes}
   capacity: {storage: 2Gi}
   accessModes: *modes
   storageClassName: *name
@@ -60,14 +84,18 @@ kinds:
   StorageClass:
     provisioner: {oneOf: [disks.example.com, disks.example.com, kajitori.io/local-path, kubernetes.io/no-provisioner]}
     volumeBindingMode: {oneOf: [null, WaitForFirstConsumer]}
+  ResourceClaim: {spec: *devices}
+  ResourceClaimTemplate: {spec: {spec: *devices}}
   ResourceQuota:
     spec:
-      hard:
-        pods: {oneOf: [null, "2", "4"]}
-        requests.cpu: {oneOf: [null, null, "2"]}
-        persistentvolumeclaims: {oneOf: [null, "2"]}
-        count/jobs.batch: {oneOf: [null, "1", "2", "4"]}
-        count/replicasets.apps: {oneOf: [null, null, "2"]}
+      oneOf:
+      - {hard: {pods: {oneOf: ["0", "1", "2"]}}, scopes: [{oneOf: [Terminating, Terminating, NotTerminating]}]}
+      - hard:
+          pods: {oneOf: [null, "2", "4"]}
+          requests.cpu: {oneOf: [null, null, "2"]}
+          persistentvolumeclaims: {oneOf: [null, "2"]}
+          count/jobs.batch: {oneOf: [null, "1", "2", "4"]}
+          count/replicasets.apps: {oneOf: [null, null, "2"]}
   PersistentVolume:
     spec:
       oneOf:
@@ -89,6 +117,7 @@ kinds:
       selector: *selector
       template: *template
       serviceName: *name
+      updateStrategy: {oneOf: [null, null, {type: OnDelete}, {rollingUpdate: {partition: {oneOf: [1, 2]}}}]}
       podManagementPolicy: {oneOf: [OrderedReady, Parallel]}
       volumeClaimTemplates: {oneOf: [null, &claims [{metadata: {name: a, finalizers: *finalizers}, spec: *claim}], *claims]}
       persistentVolumeClaimRetentionPolicy: {whenScaled: *retention, whenDeleted: *retention}
@@ -96,11 +125,12 @@ kinds:
     spec:
       selector: *selector
       template: *template
-      updateStrategy: {oneOf: [null, {rollingUpdate: {maxSurge: *share, maxUnavailable: 0}}]}
+      updateStrategy: {oneOf: [null, {rollingUpdate: {maxSurge: *share, maxUnavailable: 0}}, {rollingUpdate: {maxUnavailable: *share}}]}
   Job: {spec: *job}
   CronJob:
     spec:
       schedule: {oneOf: ["*/2 * * * *", "*/5 * * * *", "@every 90s", "@daily", "0 0 31 2 *"]}
+      concurrencyPolicy: {oneOf: [Allow, Forbid, Replace]}
       timeZone: {oneOf: [null, Asia/Tokyo]}
       jobTemplate: {spec: *job}
   Service: {spec: {selector: {app: *name}, clusterIP: {oneOf: [null, null, None]}, ports: [{port: 80}]}}

@@ -1,16 +1,22 @@
 """The processes under test, each with all controllers and the scheduler, and their connection to the API server."""
 
 import asyncio
+import math
 import random
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import asynccontextmanager
+from dataclasses import replace
 
 from kajitori.apiserver.extension import ADMIN
 from kajitori.apiserver.local_client import ServerWire
 from kajitori.apiserver.server import ApiServer
 from kajitori.client.events import EventRecorder
+from kajitori.client.kubeconfig import ClusterAccess
+from kajitori.client.transport import Transport
 from kajitori.client.verbs import WireClient
 from kajitori.client.wire import WireResponse
+from kajitori.cluster.credentials.access import transport_settings
+from kajitori.cluster.credentials.identities import CONTROL_PLANE
 from kajitori.controllers.run import ControllerManager
 from kajitori.controllers.settings import Settings
 from kajitori.kit.clock import Clock
@@ -19,31 +25,44 @@ from kajitori.scheduler.scheduler import NAME, Scheduler
 from kajitori.sim.virtual_cluster import cancel_all
 from kajitori.testing.faults import NONE, FaultyWire
 from kajitori.upstream.features import active
+from tools.chaos.controllers.admission import CLIENT_LEFT
 from tools.chaos.controllers.machines import HEARTBEAT_S
 
-OnResponse = Callable[[str, str, WireResponse], None]
-"""Takes a request's method, its target and its response."""
+OnResponse = Callable[[str, str, bytes, WireResponse], None]
+"""Takes a request's method, its target, its body and its response."""
+_POOL_DIVISOR = 32
+"""The pool of connections is scaled down like the cluster, so that a few pods can fill it."""
 
 
-class ObservedWire(ServerWire):
-    """Reports every response, and holds back the events of some kinds."""
+class ObservedWire(Transport):
+    """The controllers' real pool, without sockets. Reports every response, and holds back the events of some kinds."""
 
     def __init__(self, server: ApiServer, clock: Clock, on_response: OnResponse) -> None:
-        super().__init__(server, ADMIN, "controllers")
+        real = transport_settings(CONTROL_PLANE)
+        settings = replace(real, connections=real.connections // _POOL_DIVISOR)
+        settings = replace(settings, spare_connections=math.ceil(real.spare_connections / _POOL_DIVISOR))
+        super().__init__(ClusterAccess(server="http://127.0.0.1"), clock, "controllers", settings)
+        self._wire = ServerWire(server, ADMIN, "controllers")
         self._clock = clock
         self._on_response = on_response
         self.delayed_until_s: dict[str, float] = {}
         """By the plural name of the kind."""
 
-    async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> WireResponse:
-        # A server finishes a request even if its client dies.
-        response = await asyncio.shield(super().request(method, target, body, headers))
-        self._on_response(method, target, response)
+    async def _exchange(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> WireResponse:
+        CLIENT_LEFT.set(left := asyncio.Event())
+        try:
+            # A server finishes an admitted request even if its client dies.
+            response = await asyncio.shield(self._wire.request(method, target, body, headers))
+        finally:
+            left.set()
+        self._on_response(method, target, body, response)
         return response
 
     @asynccontextmanager
-    async def stream(self, target: str, accept: str = "") -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
-        async with super().stream(target, accept) as (status, pieces):
+    async def stream(
+        self, target: str, headers: Mapping[str, str] | None = None
+    ) -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
+        async with self._wire.stream(target) as (status, pieces):
             yield status, self._delay(target.partition("?")[0].rpartition("/")[2], pieces)
 
     async def _delay(self, plural: str, pieces: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
@@ -105,6 +124,13 @@ class Processes:
     @property
     def tasks(self) -> list[asyncio.Task[None]]:
         return [process.task for process in self._running]
+
+    @property
+    def is_disturbed(self) -> bool:
+        """Whether a fault delays the requests or the watches of all namespaces."""
+        return self.faulty.faults != NONE or self._clock.monotonic() < max(
+            self.observed.delayed_until_s.values(), default=0.0
+        )
 
     async def restart(self) -> None:
         """Kill the processes wherever they are, and start a new leader."""

@@ -7,11 +7,14 @@ import yaml
 
 from kajitori.api.meta import Object
 from kajitori.api.registry import built_in
+from kajitori.api.resource import Resource
 
 PLAY = "play"
 """The namespace of a scenario's objects."""
 NODES = ("a", "b", "c")
 RESOURCES = {resource.kind: resource for resource in built_in() if resource.stored_as is None}
+WIDGET = RESOURCES["Widget"] = Resource(group="example.com", version="v1", kind="Widget", plural="widgets")
+"""A custom resource, which only owns and is owned."""
 
 Step = Object
 """`do` names a method of `steps.Steps`, and the other fields are its arguments."""

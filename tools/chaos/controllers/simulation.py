@@ -13,7 +13,7 @@ from kajitori.api.difference import difference
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds.apps import DEPLOYMENT
 from kajitori.api.kinds.core import CONFIG_MAP, NAMESPACE
-from kajitori.api.meta import Object, key_of, name_of, status_of
+from kajitori.api.meta import Object, is_deleting, key_of, name_of, namespace_of, status_of
 from kajitori.api.objects.pods import is_active, node_name
 from kajitori.apiserver.in_process import secured_server
 from kajitori.apiserver.local_client import LocalClient
@@ -24,10 +24,12 @@ from kajitori.sim.kubelets import SimulatedKubelets
 from kajitori.sim.virtual_cluster import cancel_all, raise_failure
 from tools.chaos.controllers import liveness
 from tools.chaos.controllers.admission import Admission
+from tools.chaos.controllers.devices import published_devices
 from tools.chaos.controllers.machines import Machines
 from tools.chaos.controllers.monitor import Abort, Monitor
+from tools.chaos.controllers.placement import free_nodes
 from tools.chaos.controllers.processes import Processes
-from tools.chaos.controllers.scenario import NODES, PLAY, Scenario, Step
+from tools.chaos.controllers.scenario import NODES, PLAY, RESOURCES, WIDGET, Scenario, Step
 from tools.chaos.controllers.steps import Steps
 from tools.chaos.controllers.vendors import CsiDriver, FinalizerOwner
 from tools.chaos.controllers.world import KINDS, World, Write
@@ -37,6 +39,8 @@ RECOVERY_S = 130.0
 QUIET_S = 620.0
 """Longer than the timers that run out by themselves: a forced detach, a progress deadline, a Job's back-off."""
 SETTLING_MAX_S = 6000.0
+SERVED_S = 1.5
+"""Beside any fault in another namespace, the bystander is scaled within this time."""
 _DAY_S = 86400.0
 _BYSTANDER = "bystander"
 _BUSY_PODS = 'pods: [{image: "app:busy", cpu: 500m}]'
@@ -52,6 +56,8 @@ async def started_simulation() -> AsyncIterator["Simulation"]:
     options = {"simulation": SimulatedKubelets, "has_dns": False, "has_ingress": False}
     with TemporaryDirectory() as keys:
         async with secured_server(Path(keys), clock, None, rng, config, None, **options) as secured:
+            await LocalClient(secured.server).create(RESOURCES["CustomResourceDefinition"], _widgets())
+            await clock.advance(1.0)
             simulation = Simulation(secured.server, clock, rng)
             try:
                 await simulation.start()
@@ -73,11 +79,12 @@ class Simulation:
         self._finalizers = FinalizerOwner(world, server.objects, clock)
         self._monitor = Monitor(world, self._machines)
         self._processes = Processes(server, clock, rng, self._monitor.check_response)
-        admission = Admission(world)
+        self._admission = admission = Admission(world, clock)
         # Like a webhook, it runs before the quota is charged.
         server.backend.admission = [admission, *server.backend.admission]
         server.backend.tracks_fields = False
-        self._steps = Steps(self._client, clock, world, self._machines, self._processes, admission, self._advance)
+        self._steps = Steps(self._client, clock, world, self._machines, self._processes, admission, self._wait)
+        self._has_probed = False
         self._peers: list[asyncio.Task[None]] = []
 
     @property
@@ -102,6 +109,30 @@ class Simulation:
     async def _advance(self, seconds: float) -> None:
         await self._clock.advance(seconds)
         raise_failure(self._tasks)
+        for kind, checks in liveness.TIMELY_CHECKS.items():
+            for obj in self._world.everywhere(kind):
+                for check in () if is_deleting(obj) else checks:
+                    self._monitor.expect_none(check, f"{kind} {key_of(obj)}", check(self._world, obj))
+
+    async def _wait(self, seconds: float) -> None:
+        """Let the time of a step pass. The bystander is checked in the first long wait, and under a slow webhook."""
+        is_due = self._world.now_s < self._admission.delayed_until_s or (seconds >= 45 and not self._has_probed)
+        if is_due and seconds >= 3 * SERVED_S and not self._processes.is_disturbed:
+            self._has_probed = True
+            await self._advance(SERVED_S)
+            for replicas in (0, 1):
+                await self._check_bystander_scales(replicas)
+            seconds -= 3 * SERVED_S
+        await self._advance(seconds)
+
+    async def _check_bystander_scales(self, replicas: int) -> None:
+        world = self._world
+        await self._client.patch(DEPLOYMENT, _BYSTANDER, {"spec": {"replicas": replicas}}, _BYSTANDER)
+        await self._advance(SERVED_S)
+        pods = [pod for pod in world.everywhere("Pod") if namespace_of(pod) == _BYSTANDER and is_active(pod)]
+        served = sum(not any(free_nodes(world, pod)) for pod in pods)
+        if served != replicas:
+            self._monitor.fail("a bystander works during the faults", f"{served} pods are placed instead of {replicas}")
 
     async def start(self) -> None:
         for name in (PLAY, _BYSTANDER):
@@ -110,6 +141,8 @@ class Simulation:
         await self._client.create(CONFIG_MAP, rules, behaviour.NAMESPACE)
         for name in NODES:
             await self._machines.recover(name)
+        for obj in published_devices():
+            await self._steps.create(obj)
         await self._processes.restart()
         programs = (self._machines.run, self._machines.renew_leases, self._driver.run)
         self._peers += [asyncio.ensure_future(program()) for program in programs]
@@ -176,6 +209,18 @@ def _is_change(write: Write) -> bool:
     if write.kind != "Pod" or write.old is None or node_name(write.obj) or not is_active(write.obj):
         return True
     return write.is_removal or write.obj["status"] == write.old["status"]
+
+
+def _widgets() -> Object:
+    version = {
+        "name": WIDGET.version,
+        "served": True,
+        "storage": True,
+        "schema": {"openAPIV3Schema": {"type": "object"}},
+    }
+    names = {"kind": WIDGET.kind, "plural": WIDGET.plural}
+    spec = {"group": WIDGET.group, "names": names, "scope": "Namespaced", "versions": [version]}
+    return {"metadata": {"name": WIDGET.qualified_name}, "spec": spec}
 
 
 def _bystander() -> Object:

@@ -100,6 +100,13 @@ class Steps:
         name = self._find_node(name)
         await self.patch("Node", name, {"spec": {"taints": [*taints_of(self._find("Node", name)), taint]}})
 
+    async def cordon(self, name: Target) -> None:
+        await self.patch("Node", self._find_node(name), {"spec": {"unschedulable": True}})
+
+    async def tolerate(self, target: Target, toleration: Object) -> None:
+        tolerations = [*self._find("Pod", target)["spec"]["tolerations"], toleration]
+        await self.patch("Pod", target, {"spec": {"tolerations": tolerations}})
+
     # Pods and machines
 
     async def fail_pod(self, target: Target) -> None:
@@ -118,20 +125,32 @@ class Steps:
         self.machines.lost.add(self._find_node(name))
 
     async def recover_node(self, name: Target) -> None:
-        """Bring the machine back, and remove the taints that users have set."""
+        """Bring the machine back, and remove the taints and the cordon that users have set."""
         name = self._find_node(name)
         await self.machines.recover(name)
-        if taints := taints_of(self.world.get("Node", name) or {"spec": {}}):
+        node = self.world.get("Node", name) or {"spec": {}}
+        if (taints := taints_of(node)) or node["spec"].get("unschedulable"):
             kept = [each for each in taints if each["key"].endswith(("/not-ready", "/unreachable"))]
-            await self.patch("Node", name, {"spec": {"taints": kept or None}})
+            await self.patch("Node", name, {"spec": {"taints": kept or None, "unschedulable": None}})
 
     # The control plane
 
     async def reject(self, kind: str, operation: str, seconds: float) -> None:
         self.admission.rejected_until_s[kind, operation] = self.world.now_s + seconds
+        self._disturb_admission(seconds)
         if operation == "UPDATE":
             # Controllers read each other's status, which now cannot be written.
             self.world.staleness_s = max(self.world.staleness_s, seconds + _LAGGING_STALENESS_S)
+
+    async def delay_admission(self, delay_s: float, seconds: float) -> None:
+        """Give the scenario's namespace a webhook that is slow or, from its timeout on, silent."""
+        self.admission.delay_s, self.admission.delayed_until_s = delay_s, self.world.now_s + seconds
+        self._disturb_admission(seconds)
+        self.world.staleness_s = max(self.world.staleness_s, seconds + _LAGGING_STALENESS_S)
+
+    def _disturb_admission(self, seconds: float) -> None:
+        world = self.world
+        world.admission_disturbed_until_s = max(world.admission_disturbed_until_s, world.now_s + seconds)
 
     async def make_api_unreliable(self) -> None:
         self.world.staleness_s = max(self.world.staleness_s, _LAGGING_STALENESS_S)
@@ -143,12 +162,12 @@ class Steps:
 
     async def restart(self, after_turns: int = 0) -> None:
         await _take_turns(after_turns)
-        self.world.has_restarted = True
+        self.world.restarted_s = self.world.now_s
         await self.processes.restart()
 
     async def change_leader(self, after_turns: int = 0) -> None:
         await _take_turns(after_turns)
-        self.world.has_restarted = True
+        self.world.restarted_s = self.world.now_s
         self.world.staleness_s = max(self.world.staleness_s, 2 * _ELECTION_S)
         self.processes.resign()
         await self.advance(_ELECTION_S)
@@ -165,6 +184,8 @@ class Steps:
     async def end_faults(self) -> None:
         self.processes.faulty.faults = NONE
         self.admission.rejected_until_s.clear()
+        self.admission.delayed_until_s = 0.0
+        self.world.admission_disturbed_until_s = min(self.world.admission_disturbed_until_s, self.world.now_s)
         self.machines.unready.clear()
         self.machines.can_stop_pods = True
         self.machines.is_image_broken = False

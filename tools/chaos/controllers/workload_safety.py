@@ -13,8 +13,7 @@ from kajitori.api.meta import (
     uid_of,
 )
 from kajitori.api.objects.pods import is_active, phase
-from kajitori.controllers.deployment.scaling import max_surge, max_unavailable
-from kajitori.controllers.label_matches import selector_of
+from tools.chaos.controllers.meaning import at, part_of, selects
 from tools.chaos.controllers.workloads import is_serving
 from tools.chaos.controllers.world import World, Write
 
@@ -41,7 +40,7 @@ def rollout_respects_max_surge(world: World, write: Write) -> Iterator[str]:
     deployment = _steady_deployment(world, write.obj)
     if deployment is not None:
         total = sum(each["spec"]["replicas"] for each in world.controlled_by(deployment, "ReplicaSet"))
-        allowed = deployment["spec"]["replicas"] + max_surge(deployment)
+        allowed = deployment["spec"]["replicas"] + _max_surge(deployment)
         if total > allowed:
             yield f"its Deployment asks for {total} pods, and {allowed} are allowed"
 
@@ -59,9 +58,20 @@ def rollout_respects_max_unavailable(world: World, write: Write) -> Iterator[str
     if any(_stops_serving(each) and not _is_scaled_down(world, each.obj) for each in world.writes):
         return
     pods = [pod for each in world.controlled_by(deployment, "ReplicaSet") for pod in world.controlled_by(each)]
-    serving, needed = sum(map(is_serving, pods)), deployment["spec"]["replicas"] - max_unavailable(deployment)
+    serving, needed = sum(map(is_serving, pods)), deployment["spec"]["replicas"] - _max_unavailable(deployment)
     if serving < needed:
         yield f"its Deployment has {serving} ready pods left, and needs {needed}"
+
+
+def _max_surge(deployment: Object) -> int:
+    spec = deployment["spec"]
+    return part_of(spec["replicas"], at(spec, "strategy", "rollingUpdate").get("maxSurge", 0), round_up=True)
+
+
+def _max_unavailable(deployment: Object) -> int:
+    spec = deployment["spec"]
+    allowed = part_of(spec["replicas"], spec["strategy"]["rollingUpdate"]["maxUnavailable"], round_up=False)
+    return allowed if allowed or _max_surge(deployment) else 1
 
 
 def _is_generated(replica_set: Object) -> bool:
@@ -99,10 +109,8 @@ def eviction_respects_budget(world: World, write: Write) -> Iterator[str]:
     if any(_stops_serving(each) and not _is_evicted(world, each.obj) for each in recent):
         return
     for budget in world.in_play("PodDisruptionBudget"):
-        if budget["spec"].get("selector") is not None and selector_of(budget).matches(labels_of(write.obj)):
-            healthy = sum(
-                is_serving(pod) and selector_of(budget).matches(labels_of(pod)) for pod in world.in_play("Pod")
-            )
+        if selects(budget["spec"].get("selector"), write.obj):
+            healthy = sum(is_serving(pod) and selects(budget["spec"]["selector"], pod) for pod in world.in_play("Pod"))
             needed = min(status_of(each).get("desiredHealthy", 0) for each in world.recent_versions(uid_of(budget)))
             if healthy < needed:
                 yield f"budget {name_of(budget)} has {healthy} healthy pods left, and needs {needed}"
