@@ -3,11 +3,13 @@
 import subprocess
 import sys
 from pathlib import Path
+from pkgutil import resolve_name
 
 import pytest
 
 from kajitori.controllers.replicaset import Plan
 from tools.chaos.controllers.fields import fields_set_by, unset_fields
+from tools.chaos.controllers.planted_bugs import planted, read_bugs
 from tools.chaos.controllers.reduction import reduce
 from tools.chaos.controllers.scenario import Scenario, read_scenario
 from tools.chaos.controllers.simulation import started_simulation
@@ -55,6 +57,7 @@ ROLLOUT = [
     WAIT,
     {"do": "patch", "kind": "Deployment", "target": "a", "patch": {"spec": {"template": template("app:2")}}},
 ]
+RECREATE = [create("Deployment", **WORKLOAD, strategy={"type": "Recreate"}), *ROLLOUT[1:]]
 JOB = [create("Job", completions=2, template=template(restartPolicy="Never"))]
 STORAGE = {"accessModes": ["ReadWriteOnce"], "storageClassName": ""}
 
@@ -94,6 +97,12 @@ def one_too_many(owner, pods, *_):
         ("replicaset.plan", lambda *_: Plan(0, []), [], "a bystander works"),
         ("deployment.scaling.max_surge", lambda _: 2, ROLLOUT, "rollout respects max surge"),
         ("deployment.scaling.max_unavailable", lambda _: 2, ROLLOUT, "rollout respects max unavailable"),
+        (
+            "deployment.controller.DeploymentController._old_pods_run",
+            lambda *_: False,
+            RECREATE,
+            "recreate waits for old pods",
+        ),
         ("job.plan._is_complete", lambda *_: True, JOB, "job counts each pod once"),
         ("job.plan._is_complete", lambda *_: False, JOB, "job ends"),
         ("job.plan._is_complete", None, JOB, "no internal error (TypeError in plan)"),
@@ -109,6 +118,18 @@ async def test_planted_mistake_violates_its_invariant(monkeypatch, target, mista
         monkeypatch.setattr(f"kajitori.controllers.{target}", mistake)
         await simulation.run(Scenario(0, steps), violations.append)
     assert invariant in [each.invariant for each in violations]
+
+
+def test_every_planted_bug_applies_and_is_repaired():
+    bugs = read_bugs()
+
+    def codes():
+        return {resolve_name(f"kajitori.{bug.function}").__code__ for bug in bugs}
+
+    sound = codes()
+    with planted(bugs):
+        assert codes().isdisjoint(sound)
+    assert codes() == sound and len(bugs) == 40
 
 
 def test_step_that_never_ends_is_reported_with_its_stack():

@@ -21,6 +21,7 @@ import sys
 import time
 from pathlib import Path
 
+from tools.chaos.controllers.planted_bugs import search_planted
 from tools.chaos.controllers.search import replay, search
 from tools.chaos.csi_run import run_csi
 from tools.chaos.node_run import live_on_node
@@ -43,11 +44,14 @@ def main() -> int:
     )
     parser.add_argument("--reduce", type=Path, metavar="DIRECTORY", help="write a short scenario for each failing seed")
     parser.add_argument("--replay", type=Path, nargs="+", metavar="FILE", help="run these scenarios instead of seeds")
+    parser.add_argument(
+        "--planted", choices=("first", "second", "all"), help="search for this half of the planted bugs"
+    )
     parser.add_argument("--verbose", action="store_true", help="print the steps, the writes and the log")
     parser.add_argument("--store", default="sqlite", help="the datastore of the part `processes`, as for `up`")
     options = parser.parse_args()
-    if (options.reduce or options.replay) and options.part != "loops":
-        parser.error("--reduce and --replay need --part loops")
+    if (options.reduce or options.replay or options.planted) and options.part != "loops":
+        parser.error("--reduce, --replay and --planted need --part loops")
     steps = options.steps if options.steps is not None else 16 if options.part == "loops" else 40
     if options.part == "store":
         from tools.chaos.store import lose_machines
@@ -69,6 +73,8 @@ def main() -> int:
     if options.replay:
         return 1 if replay(options.replay) else 0
     seeds = range(options.seed, options.seed + options.seeds)
+    if options.planted:
+        return 1 if search_planted(options.planted, seeds, steps) else 0
     if options.part in PARTS:
         failures = sum(_run_node(options.part, seed, steps, verbose=options.verbose) for seed in seeds)
     else:
