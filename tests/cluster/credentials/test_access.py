@@ -8,7 +8,6 @@ import pytest
 from kajitori.api.errors import NotFound
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Disconnected
-from kajitori.client.transport import TransportSettings
 from kajitori.cluster.component_options import ComponentOptions
 from kajitori.cluster.credentials import access
 from kajitori.cluster.credentials.access import access_of, client_of
@@ -83,7 +82,7 @@ def test_a_component_writes_under_upstreams_name(tmp_path, monkeypatch, identity
     client_of(ComponentOptions(data_dir=tmp_path), identity, VirtualClock(), acts=identity == CONTROL_PLANE)
     found, _, user_agent, settings = made.call_args.args
     assert (found.token, user_agent.split("/")[0]) == (identity, agent)
-    assert settings == (TransportSettings(connections=64) if is_busy else None)
+    assert (settings.connections, settings.spare_connections) == ((64, 16) if is_busy else (8, 2))
     assert made.call_args.kwargs == {"acts": identity == CONTROL_PLANE, "batches": is_busy}
 
 
