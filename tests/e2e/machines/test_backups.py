@@ -2,19 +2,21 @@
 
 import os
 import re
+import shlex
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 
 import pytest
 
+from tests.e2e.machines.test_networks import join_command
 from tests.support.cluster.one_node import busybox_archive
 from tests.support.cluster.own_namespace import obj
 from tests.support.cluster.owner import DOWN, UP, WAIT_S, Owner
 from tests.support.cluster.releases import Release
 from tools.benchmarks.against import export_source
 from tools.harness.cluster import ROOT, eventually
-from tools.harness.machines import laboratory
+from tools.harness.machines import Laboratory, laboratory
 
 pytestmark = [pytest.mark.e2e, pytest.mark.machines]
 exhaustive = pytest.mark.skipif(not os.environ.get("KAJITORI_ALL_MACHINES"), reason="run by ./run exhaustive")
@@ -125,6 +127,25 @@ def test_a_hidden_copy_a_read_only_disk_and_a_lost_system_disk(owner: Owner) -> 
     owner.succeeds(UP, f"image load {busybox_archive()}")
     assert owner.last_row() == "unsaved"
     owner.succeeds("status")
+
+
+def test_a_worker_waits_for_its_newest_copy_but_not_after_a_power_failure(lab: Laboratory) -> None:
+    server, worker, disk = Owner(lab["a1"]), Owner(lab["a2"]), "/var/lib/ssd"
+    server.succeeds(UP)
+    server.kubectl("cordon", "node-1")
+    worker.sh(f"mkdir {disk}")
+    join = shlex.join(join_command(server.machine)[1:])
+    worker.succeeds(f"{join} --volume-dir {disk}", f"image load {busybox_archive()}")
+    server.install("app")
+    server.write("copied")
+    worker.sh(f"cp -a {disk} {disk}.copy")
+    server.write("last")
+    worker.machine.reboot()
+    worker.sh(f"mount --bind {disk}.copy {disk}")
+    assert "copied while they were in use" in worker.succeeds(UP)
+    eventually(lambda: "not the expected copy" in server.sh("kajitori status --all || true"), "the report", WAIT_S)
+    worker.sh(f"umount {disk}")
+    assert server.last_row() == "last"
 
 
 @exhaustive
