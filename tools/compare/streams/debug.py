@@ -27,7 +27,9 @@ _APPLICATION = container("ln -s busybox /sleep; exec /sleep 9999")
 
 
 async def _on_host(side: Side) -> str:
-    return await side.start("host", _APPLICATION, hostNetwork=True, hostPID=True, hostIPC=True)
+    """The reference for the node's namespaces, and for the seccomp filters that every process inherits."""
+    main = _APPLICATION | {"securityContext": {"seccompProfile": {"type": "Unconfined"}}}
+    return await side.start("host", main, hostNetwork=True, hostPID=True, hostIPC=True)
 
 
 def _parse(report: bytes | bytearray) -> dict[str, str]:
