@@ -236,6 +236,8 @@ class Comparison:
         _compare(observe, {"restarts": 1})
 
     def _after_reload(self) -> None:
+        # Upstream updates the cgroups of the QoS classes once a minute, and not at a resize.
+        self._guest.until(f"grep -x 8 {self._nodes.pods_cgroup(UPSTREAM)}/*burstable*/cpu.weight")
         self._guest.run("systemctl daemon-reload")
         _compare(self._cgroup_files, {"cache memory.max": str(192 * MIB), "cache cpu.max": "70000 100000"})
 
