@@ -26,7 +26,8 @@ sysctl net.ipv4.ip_forward net.ipv4.conf.all.{route_localnet,rp_filter,accept_re
 ip -br link | cut -d' ' -f1 | sort; ip route; ip netns; nft list tables | sort
 grep -c cri-containerd /sys/kernel/security/apparmor/profiles || true
 {
-    nft list ruleset; cat /proc/mounts; systemctl list-units --all --plain; ps -eo args
+    nft list ruleset; cat /proc/mounts; ps -eo args
+    systemctl list-units --all --plain | grep -vF '.mount '  # systemd's copy of /proc/mounts lags behind
     find /etc /run /var/lib /var/log /sys/fs/cgroup -path /var/lib/dpkg -prune -o -print 2>/dev/null || true
 } | grep -E -e 'kajitori|kubepods|k8s|/cni|/run/nri|/run/containerd/s/|/var/log/(pods|containers)' \\
     -e 'envoy|shim|inhibit |busctl' |
