@@ -51,7 +51,11 @@ def test_the_cache_of_vfs_is_deleted_only_if_overlay_works(install, tmp_path, st
 
 @pytest.mark.parametrize(
     ("uid", "limit", "processes", "capabilities"),
-    [(0, -1, 500, ["NET_RAW"]), (7, 400, 400, ["NET_RAW", "MKNOD", "AUDIT_WRITE"]), (0, 600, 500, ["NET_RAW"])],
+    [
+        (0, resource.RLIM_INFINITY, 500, ["NET_RAW"]),
+        (7, 400, 400, ["NET_RAW", "MKNOD", "AUDIT_WRITE"]),
+        (0, 600, 500, ["NET_RAW"]),
+    ],
 )
 def test_a_build_asks_for_no_more_than_the_process_has(
     install, tmp_path, monkeypatch, uid, limit, processes, capabilities

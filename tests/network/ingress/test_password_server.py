@@ -2,6 +2,7 @@
 
 import asyncio
 import base64
+import threading
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -47,8 +48,12 @@ async def test_an_unusable_secret_admits_nobody(secret):
     assert await checker(secret)(basic(b"ann:a:b")) == (503, {})
 
 
-async def test_at_most_64_passwords_wait_to_be_hashed():
-    check = checker(USERS)
+async def test_at_most_64_passwords_wait_to_be_hashed(monkeypatch):
+    check, have_arrived = checker(USERS), threading.Event()
+    monkeypatch.setattr("kajitori.network.ingress.password_server.is_password", lambda *_: not have_arrived.wait(60))
     for first in (0, 100):
-        found = await asyncio.gather(*(check(basic(b"ann:%d" % (first + n))) for n in range(65)))
+        have_arrived.clear()
+        requests = asyncio.gather(*(check(basic(b"ann:%d" % (first + n))) for n in range(65)))
+        asyncio.get_running_loop().call_soon(have_arrived.set)
+        found = await requests
         assert [status for status, _ in found] == [401] * 64 + [503]

@@ -2,7 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterable
-from os.path import commonprefix
+from itertools import takewhile
 
 from kajitori.lab.output.drawing import Drawing
 
@@ -24,7 +24,7 @@ def distinct_labels(drawing: Drawing, names: Iterable[str], room: float) -> list
     labels = {name: shortened(drawing, name, room) for name in names}
     for label, count in Counter(labels.values()).items():
         alike = [name for name in labels if labels[name] == label] if count > 1 else []
-        shared = len(commonprefix(alike))  # noqa: RUF071 - these are no paths
+        shared = len(list(takewhile(lambda column: len(set(column)) == 1, zip(*alike, strict=False))))
         labels |= {name: shortened(drawing, f"…{name[shared:]}", room) for name in alike}
     if len(set(labels.values())) < len(labels):
         return [shortened(drawing, f"{name} ({number})", room) for number, name in enumerate(labels, 1)]
