@@ -115,7 +115,7 @@ class Space:
 def namespace(cluster: Cluster, name: str) -> Iterator[Space]:
     cluster.kubectl("create", "namespace", name)
     space = Space(cluster, name)
-    eventually(lambda: space.kubectl("get", "serviceaccount", "default"), "the default service account", 10)
+    eventually(lambda: space.kubectl("get", "serviceaccount", "default", check=False), "the default account", 10)
     try:
         yield space
     finally:
