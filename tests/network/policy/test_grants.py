@@ -62,6 +62,6 @@ async def test_only_policies_not_yet_in_the_kernel_are_suspected() -> None:
 
 
 def test_an_unknown_port_name_is_reported_for_its_own_direction() -> None:
-    assert _message([(Direction.EGRESS, 0, "TCP", "db")]).startswith(
+    assert _message([(Direction.EGRESS, 0, ("db",))]).startswith(
         "an egress rule allows no traffic: no destination pod has a port named db."
     )
