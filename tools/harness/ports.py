@@ -5,8 +5,8 @@ import os
 import socket
 import sys
 
-PORTS = range(20_000, 30_000)
-"""Below the NodePort range and the kernel's ephemeral ports, so that no client takes the port of a stopped server."""
+PORTS = range(20_000, 25_000)
+"""Below those of `kajitori.kit.ports`, node ports and ephemeral ports, so nobody takes a stopped server's port."""
 RESERVATIONS_MAX = 200
 
 _candidates = itertools.islice(itertools.cycle(PORTS), os.getpid() * 97 % len(PORTS), None)

@@ -6,10 +6,9 @@ They accept only certificates of a CA that is made for them, and end with this p
 import asyncio
 import shutil
 import signal
-import socket
 import subprocess
-from collections.abc import AsyncIterator, Mapping
-from contextlib import ExitStack, asynccontextmanager, suppress
+from collections.abc import AsyncIterator, Iterable, Mapping
+from contextlib import asynccontextmanager, suppress
 from functools import partial
 from pathlib import Path
 
@@ -21,6 +20,7 @@ from kajitori.cluster.datadir.failure import last_words
 from kajitori.cluster.etcd.member import LOOPBACK
 from kajitori.kit.clock import Clock
 from kajitori.kit.errors import CommandError
+from kajitori.kit.ports import reserve_ports
 from kajitori.kit.system.processes import end_with_parent
 from kajitori.storage.etcd import EtcdStorage
 from kajitori.storage.etcd_channel import EtcdAddress
@@ -38,10 +38,10 @@ _SETTINGS = {
 
 
 class LocalMembers:
-    def __init__(self, program: str, folder: Path, count: int, clock: Clock) -> None:
+    def __init__(self, program: str, folder: Path, ports: Iterable[tuple[int, int]], clock: Clock) -> None:
+        """`ports` are each member's ports for clients and for peers."""
         self._program, self._folder, self._clock = program, folder, clock
-        ports = iter(_free_ports(2 * count))
-        self._ports = {f"etcd-{number + 1}": (next(ports), next(ports)) for number in range(count)}
+        self._ports = {f"etcd-{number}": pair for number, pair in enumerate(ports, 1)}
         self._processes: dict[str, asyncio.subprocess.Process] = {}
         self._changing = asyncio.Lock()
         folder.mkdir(mode=0o700)
@@ -134,18 +134,14 @@ async def local_members(folder: Path, count: int, clock: Clock) -> AsyncIterator
     """Raises CommandError."""
     if not (program := shutil.which("etcd")):
         raise CommandError("etcd is not installed, and --etcd needs it: apt-get install etcd-server")
-    members = LocalMembers(program, folder, count, clock)
-    try:
-        await members.start_all()
-        yield members
-    finally:
-        await members.close()
+    with reserve_ports(LOOPBACK, 2 * count) as ports:
+        members = LocalMembers(program, folder, zip(ports[:count], ports[count:], strict=True), clock)
+        try:
+            await members.start_all()
+            yield members
+        finally:
+            await members.close()
 
 
 def _url(port: int) -> str:
     return f"https://{LOOPBACK}:{port}"
-
-
-def _free_ports(count: int) -> list[int]:
-    with ExitStack() as stack:
-        return [stack.enter_context(socket.create_server((LOOPBACK, 0))).getsockname()[1] for _ in range(count)]

@@ -16,6 +16,7 @@ from kajitori.app.test_cluster.command import read_cluster_options
 from kajitori.app.test_cluster.environment import KUBECONFIG, command_environment
 from kajitori.app.test_cluster.explore.activity import IGNORED, list_objects
 from kajitori.app.test_cluster.explore.points import FaultPoint
+from kajitori.app.test_cluster.explore.process import port_variables
 from kajitori.app.test_cluster.explore.report import format_progress, format_report
 from kajitori.app.test_cluster.explore.runs import Run, RunOptions, Template, read_output
 from kajitori.app.test_cluster.explore.search import CannotExplore, Outcome, Report, Search, SearchOptions
@@ -68,8 +69,8 @@ async def _search(run: RunOptions, options: SearchOptions, nodes: Nodes, flags: 
 
     async def play(point: FaultPoint | None) -> Outcome:
         await asyncio.sleep(next(delays_s, 0.0))
-        with TemporaryDirectory(dir=folder, ignore_cleanup_errors=True) as own:
-            return await Run(template, run, Path(own), point).play(lambda objects: not search.compare([objects]))
+        with TemporaryDirectory(dir=folder, ignore_cleanup_errors=True) as own, port_variables() as ports:
+            return await Run(template, run, Path(own), point, ports).play(lambda objects: not search.compare([objects]))
 
     options = replace(options, ignore=(*IGNORED, *options.ignore))
     search = Search(play, options, lambda report: _show_progress(format_progress(report)))

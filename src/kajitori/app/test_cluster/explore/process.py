@@ -1,11 +1,11 @@
 """The state of the operator's process in one run: its ports, its readiness and its exits."""
 
-import socket
-from collections.abc import Awaitable, Callable
-from contextlib import ExitStack
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager
 
 from kajitori.app.test_cluster.cluster import ADDRESS
 from kajitori.app.test_cluster.explore.activity import Activity
+from kajitori.kit.ports import reserve_ports
 
 WEBHOOK_PORT = "KAJITORI_WEBHOOK_PORT"
 _PORTS = (WEBHOOK_PORT, "KAJITORI_HEALTH_PORT", "KAJITORI_METRICS_PORT")
@@ -16,10 +16,11 @@ RESTART_WAIT_S = 8.0
 """The longest that a request of the test waits for a restart. Some clients give up after 10 s."""
 
 
-def choose_ports() -> dict[str, str]:
-    """Environment variables with distinct ports that are free now."""
-    with ExitStack() as stack:
-        return {name: str(stack.enter_context(socket.create_server((ADDRESS, 0))).getsockname()[1]) for name in _PORTS}
+@contextmanager
+def port_variables() -> Iterator[dict[str, str]]:
+    """Yield environment variables with ports that are reserved for one run."""
+    with reserve_ports(ADDRESS, len(_PORTS)) as ports:
+        yield dict(zip(_PORTS, map(str, ports), strict=True))
 
 
 class OperatorProcess:

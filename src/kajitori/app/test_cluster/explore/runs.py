@@ -21,7 +21,7 @@ from kajitori.app.test_cluster.explore.activity import POLL_S, Activity, list_ob
 from kajitori.app.test_cluster.explore.injector import Injector
 from kajitori.app.test_cluster.explore.permissions import Account, Identity
 from kajitori.app.test_cluster.explore.points import RETRIED_FAULTS, FaultPoint, FaultType
-from kajitori.app.test_cluster.explore.process import WEBHOOK_PORT, OperatorProcess, choose_ports
+from kajitori.app.test_cluster.explore.process import WEBHOOK_PORT, OperatorProcess
 from kajitori.app.test_cluster.explore.search import Outcome
 from kajitori.app.test_cluster.explore.states import hide_secret_values
 from kajitori.app.test_cluster.explore.webhooks import Webhooks, write_certificate
@@ -80,7 +80,9 @@ class Template:
 
 
 class Run:
-    def __init__(self, template: Template, options: RunOptions, folder: Path, point: FaultPoint | None) -> None:
+    def __init__(
+        self, template: Template, options: RunOptions, folder: Path, point: FaultPoint | None, ports: dict[str, str]
+    ) -> None:
         self._template = template
         self._options = options
         self._folder = folder
@@ -93,7 +95,7 @@ class Run:
         self._identity = Identity(options.account, certificate)
         self._operator = OperatorProcess(self._activity)
         self._own = folder / "run"
-        self._variables = choose_ports() | {"KAJITORI_RUN_DIR": str(self._own)}
+        self._variables = ports | {"KAJITORI_RUN_DIR": str(self._own)}
         self._webhooks = None
         if options.webhook_port is not None:
             port = options.webhook_port or int(self._variables[WEBHOOK_PORT])
