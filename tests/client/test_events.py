@@ -309,3 +309,26 @@ def test_spam_filter_drops_excess_events(pause_s, expected):
     said = [correlator.take(occurrence(reason=f"R{n}", at_s=n * pause_s)) for n in range(100)]
     assert sum(s is not None for s in said) == expected
     assert correlator.take(occurrence(name="b")) is not None
+
+
+async def test_a_namespace_whose_events_hang_neither_delays_nor_displaces_those_of_others(server, monkeypatch):
+    monkeypatch.setattr("kajitori.client.events.QUEUE_MAX", 20)
+    async with recording(server) as (recorder, clock):
+        create = server.create
+
+        async def hang_in_web(resource, event):
+            if event["metadata"]["namespace"] == "web":
+                await clock.sleep(30)
+            return await create(resource, event)
+
+        server.create = hang_in_web
+        for number in range(100):
+            recorder.event(pod_named(number), "Normal", "Pulled", "x")
+            if number == 10:
+                recorder.event(NODE, "Normal", "Starting", "x")
+        await clock.advance(2)
+        recorder.event(NODE, "Normal", "NodeReady", "x")
+        await clock.advance(2)
+        assert [each["reason"] for each in server.objects.values()] == ["Starting", "NodeReady"]
+        await clock.advance(90)
+        assert len(server.objects) == 21

@@ -2,8 +2,8 @@
 
 import asyncio
 import logging
-from collections import OrderedDict
 from collections.abc import Callable
+from contextlib import suppress
 
 from kajitori.api.errors import (
     AlreadyExists,
@@ -17,19 +17,24 @@ from kajitori.api.errors import (
 from kajitori.api.kinds.core import EVENT
 from kajitori.api.meta import Object, object_reference
 from kajitori.client.event_actions import ENDED_AFTER_S, Actions
+from kajitori.client.event_queue import EventQueue
 from kajitori.client.event_series import SERIES_MAX, Correlator, Occurrence, Series, event_object, event_patch
 from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, Timer
+from kajitori.kit.deadlines import Deadlines
 from kajitori.kit.series import Counter
 
 logger = logging.getLogger(__name__)
 
 QUEUE_MAX = 40_000
-"""The series that can wait to be written: four for each pod of a burst of 10,000. Beyond that the oldest is dropped,
-counted and logged. Events only inform, so their component never waits for them."""
+"""The series that can wait to be written: four for each pod of a burst of 10,000. Beyond that, the namespace
+with the most loses its oldest, which is counted and logged. Events only inform, so their component never waits."""
 # A burst of a thousand pods makes a thousand events: too many to send one after the other.
 SENT_AT_ONCE = 8
+OVERDUE_S = 1.0
+"""After this time, a write delays only the events of its own namespace."""
+UNFINISHED_MAX = 8 * SENT_AT_ONCE
 PAUSE_MAX_S = 1.0
 WARN_EVERY_S = 60.0
 # Upstream tries twelve times, ten seconds apart.
@@ -67,8 +72,10 @@ class EventRecorder:
         self._component = component
         self._host = host
         self._busy = busy
-        self._queue: OrderedDict[Series, Occurrence] = OrderedDict()
-        """Each series waits once, however often it repeats: one write covers all its occurrences until then."""
+        self._queue = EventQueue()
+        self._writing: dict[asyncio.Task[None], str] = {}
+        """The unfinished writes, each with its namespace."""
+        self._deadlines = Deadlines(clock, OVERDUE_S)
         self._dropped = self._logged = 0
         """The events dropped since the start, and that number at the last warning."""
         self._silent_until_s = 0.0
@@ -108,10 +115,10 @@ class EventRecorder:
             self._counts_timer = self._clock.call_later(ENDED_AFTER_S, self._write_counts)
 
     def _put(self, event: Occurrence, series: Series) -> None:
-        """Queue a series, drop the oldest if the queue is full, and start the sender."""
-        self._queue.setdefault(series, event)
+        """Queue a series, drop one if the queue is full, and start the sender."""
+        self._queue.put(series, event)
         if len(self._queue) > QUEUE_MAX:
-            self._queue.popitem(last=False)
+            self._queue.drop_one()
             self._dropped += 1
             DROPPED.add(self._component, "queue_full")
             if self._clock.monotonic() >= self._silent_until_s:
@@ -136,24 +143,41 @@ class EventRecorder:
             self._counts_timer.cancel()
         if self._sender is not None:
             self._sender.cancel()
-            await asyncio.wait([self._sender])
+            await asyncio.wait([self._sender, *self._writing])
 
     async def _send_all(self) -> None:
-        """Write the queued events until none is left. A busy component pauses between batches."""
-        while self._queue:
-            batch = [self._queue.popitem(last=False) for _ in range(min(SENT_AT_ONCE, len(self._queue)))]
-            if len(batch) == 1:
-                await self._send(*batch[0])
-                continue
-            is_busy, began_s = self._busy(), self._clock.monotonic()
-            await asyncio.gather(*(self._send(series, event) for series, event in batch))
-            # A busy component sends about one event per round trip. A batch takes about two round trips, so it pauses
-            # for the batch's duration once for every two events.
-            pause_s = (self._clock.monotonic() - began_s) * (len(batch) // 2)
-            if is_busy and pause_s > 0 and self._queue:
-                await self._clock.sleep(min(pause_s, PAUSE_MAX_S))
+        """Write the queued events until none is left."""
+        try:
+            while self._queue or self._writing:
+                count = min(SENT_AT_ONCE, UNFINISHED_MAX - len(self._writing))
+                if batch := self._queue.take(count, skipped=set(self._writing.values())):
+                    await self._send_batch(batch)
+                else:
+                    await self._wait_briefly(list(self._writing))
+        finally:
+            for write in self._writing:
+                write.cancel()
         if self._dropped > self._logged:
             self._log_drops()
+
+    async def _send_batch(self, batch: list[tuple[Series, Occurrence]]) -> None:
+        """Write events at the same time. A busy component pauses afterwards."""
+        is_busy, began_s = self._busy(), self._clock.monotonic()
+        writes = {asyncio.create_task(self._send(series, event)): series.namespace for series, event in batch}
+        self._writing |= writes
+        for write in writes:
+            write.add_done_callback(self._writing.pop)
+        await self._wait_briefly(list(writes))
+        # A busy component sends about one event per round trip. A batch takes about two round trips, so it pauses for
+        # the batch's duration once for every two events.
+        pause_s = (self._clock.monotonic() - began_s) * (len(batch) // 2)
+        if is_busy and pause_s > 0 and self._queue:
+            await self._clock.sleep(min(pause_s, PAUSE_MAX_S))
+
+    async def _wait_briefly(self, writes: list[asyncio.Task[None]]) -> None:
+        """Wait until the writes have ended, for at most `OVERDUE_S`. They continue afterwards."""
+        with suppress(TimeoutError):
+            await self._deadlines.within(asyncio.wait(writes))
 
     def _write_counts(self) -> None:
         """Queue the series of events with an action whose counts are due."""
