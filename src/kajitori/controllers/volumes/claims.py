@@ -1,7 +1,9 @@
 """Binding claims to volumes."""
 
+import asyncio
 from collections.abc import Iterable
 
+from kajitori.api.errors import StatusError
 from kajitori.api.kinds.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD
 from kajitori.api.kinds.storage import STORAGE_CLASS
 from kajitori.api.meta import (
@@ -59,10 +61,10 @@ def _volume_named(claim: Object) -> list[str]:
 
 
 class ClaimBinder(Controller):
-    """Binds claims to volumes. It has one worker, because two claims would otherwise compete for the same volume."""
+    """Binds claims to volumes."""
 
     name = "persistentvolume-controller"
-    workers = 1
+    workers = 4
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -75,6 +77,9 @@ class ClaimBinder(Controller):
         self.claims.add_index(BY_CLASS, class_of_unbound)
         self.claims.add_index(BY_VOLUME, _volume_named)
         self.free = FreeVolumes()
+        self._choosing = asyncio.Lock()
+        """Held from the choice of a volume until the cache shows it as taken, so that claims do not compete for it.
+        Claims are written without it, because a webhook of their namespace may hang."""
 
     def sources(self) -> Iterable[Source]:
         return (
@@ -112,10 +117,7 @@ class ClaimBinder(Controller):
 
     async def reconcile(self, key: ObjectKey) -> float | None:
         if key.namespace == CLASSES:
-            # This key stands for all unbound claims of a class, in which a volume has become available.
-            for looking in self.claims.by_index(BY_CLASS, key.name):
-                if self._free_volume(looking) is not None:
-                    await self.reconcile_once(key_of(looking))
+            await self._offer_volumes(key.name)
             return None
         claim = self.claims.get(key)
         if claim is None:
@@ -123,12 +125,28 @@ class ClaimBinder(Controller):
         if ANNOTATION_BIND_COMPLETED in annotations_of(claim):
             await self._keep_bound(claim)
             return None
-        if claim["spec"].get("volumeName"):
-            await self._bind_named(claim)
+        async with self._choosing:
+            if (claim := self.claims.get(key)) is None:  # it may have changed during the wait
+                return None
+            volume = await (self._take_named_volume if _volume_named(claim) else self._take_free_volume)(claim)
+        if volume is not None:
+            await self._bind_claim(claim, volume)
+        elif _volume_named(claim):
+            await self._pend(claim)
         elif not is_deleting(claim):
-            await self._find_volume(claim)
+            await self._request_volume(claim)
         # Requeue to repeat the event of a claim that is still pending, before the API server expires it.
         return REMINDED_S
+
+    async def _offer_volumes(self, class_name: str) -> None:
+        """Reserve available volumes for the unbound claims of a class. A volume's change then queues its claim."""
+        async with self._choosing:
+            for key in [key_of(claim) for claim in self.claims.by_index(BY_CLASS, class_name)]:
+                if claim := self.claims.get(key):
+                    try:
+                        await self._take_free_volume(claim)
+                    except StatusError:
+                        self.queue.add(key)  # it is retried and reported alone
 
     async def _keep_bound(self, claim: Object) -> None:
         """Repair the binding of a claim that was bound, or mark it as Lost."""
@@ -140,8 +158,8 @@ class ClaimBinder(Controller):
             return
         ref = volume["spec"].get("claimRef")
         if not ref or ref.get("uid") == uid_of(claim):
-            # The volume refers to this claim, or has lost its `claimRef`, which `_bind` restores.
-            await self._bind(claim, volume)
+            # The volume refers to this claim, or has lost its `claimRef`, which is restored.
+            await self._bind_claim(claim, await self._bind_volume(claim, volume))
         else:
             message = "Two claims are bound to the same volume, this one is bound incorrectly"
             await self._lose(claim, "ClaimMisbound", message)
@@ -151,37 +169,35 @@ class ClaimBinder(Controller):
             self.events.event(claim, "Warning", reason, message)
             await self.writes.update_status(PERSISTENT_VOLUME_CLAIM, claim, {"phase": "Lost"})
 
-    async def _bind_named(self, claim: Object) -> None:
-        """Bind a claim to the volume that the user chose."""
+    async def _take_named_volume(self, claim: Object) -> Object | None:
+        """Point the volume that the claim names at it, and return the volume. None if that is not possible."""
         volume = self.volumes.get(ObjectKey("", claim["spec"]["volumeName"]))
         if volume is None:
-            await self._pend(claim)
-        elif volume["spec"].get("claimRef") is not None and not refers_to(volume, claim):
+            return None
+        if volume["spec"].get("claimRef") is not None and not refers_to(volume, claim):
             message = f'volume "{name_of(volume)}" already bound to a different claim.'
             self.events.event(claim, "Warning", "FailedBinding", message)
-            await self._pend(claim)
-        elif volume["spec"].get("claimRef") is None and (why := mismatch(volume, claim)):
+            return None
+        if volume["spec"].get("claimRef") is None and (why := mismatch(volume, claim)):
             message = f'Cannot bind to requested volume "{name_of(volume)}": {why}'
             self.events.event(claim, "Warning", "VolumeMismatch", message)
-            await self._pend(claim)
-        else:
-            await self._bind(claim, volume)
+            return None
+        return await self._bind_volume(claim, volume)
 
-    def _free_volume(self, claim: Object) -> Object | None:
-        """Return a volume to which the claim can be bound, or None.
+    async def _take_free_volume(self, claim: Object) -> Object | None:
+        """Point a suitable volume at the claim, and return the volume. None if it needs or finds none.
 
         With WaitForFirstConsumer, only a volume that is already reserved for the claim qualifies.
         """
+        if _volume_named(claim) or is_deleting(claim) or ANNOTATION_BIND_COMPLETED in annotations_of(claim):
+            return None
         waits = waits_for_consumer(self.classes.get(ObjectKey("", class_of(claim))))
-        return self.free.find(claim, reserved_only=waits)
+        volume = self.free.find(claim, reserved_only=waits)
+        return None if volume is None else await self._bind_volume(claim, volume)
 
-    async def _find_volume(self, claim: Object) -> None:
-        """Bind the claim to a free volume, or else ask for a new one, or report what it waits for."""
+    async def _request_volume(self, claim: Object) -> None:
+        """Ask for a new volume for a claim that no existing one suits, or report what it waits for."""
         storage_class = self.classes.get(ObjectKey("", class_of(claim)))
-        volume = self._free_volume(claim)
-        if volume is not None:
-            await self._bind(claim, volume)
-            return
         if names_no_class(claim) and (default := default_class(self.classes.list(), OF_STORAGE)):
             # The claim is older than the default class (KEP-3333). This change wakes the controller again.
             await self.writes.patch(PERSISTENT_VOLUME_CLAIM, claim, {"spec": {"storageClassName": default}})
@@ -230,9 +246,8 @@ class ClaimBinder(Controller):
             status = {**status_of(claim), "phase": "Pending"}
             await self.writes.update_status(PERSISTENT_VOLUME_CLAIM, claim, status)
 
-    async def _bind(self, claim: Object, volume: Object) -> None:
-        """Bind the volume first and the claim second; if either step is lost, the next round continues from there."""
-        volume = await self._bind_volume(claim, volume)
+    async def _bind_claim(self, claim: Object, volume: Object) -> None:
+        """Point the claim at a volume that points at it. If this step is lost, the next round continues from there."""
         annotations = {ANNOTATION_BIND_COMPLETED: "yes"}
         if not claim["spec"].get("volumeName"):
             annotations[ANNOTATION_BOUND_BY_CONTROLLER] = "yes"
