@@ -29,6 +29,8 @@ LABEL_SERVICE_NAME = "kubernetes.io/service-name"
 LABEL_HEADLESS = "service.kubernetes.io/headless"
 LABEL_ENDPOINTS_MANAGED_BY = "endpoints.kubernetes.io/managed-by"
 LABEL_SLICE_MANAGED_BY = "endpointslice.kubernetes.io/managed-by"
+DNS_MANAGER = "dns.kajitori.io"
+"""The value of both labels for the endpoints of the built-in DNS servers."""
 LABEL_SKIP_MIRROR = "endpointslice.kubernetes.io/skip-mirror"
 LABEL_IP_ADDRESS_MANAGED_BY = "ipaddress.kubernetes.io/managed-by"
 

@@ -59,7 +59,9 @@ DECLARATIONS = {
         account="disruption-controller",
     ),
     "endpoints-controller": Declaration(
-        loops=["endpoints.legacy:EndpointsController"], alias="endpoint", account="endpoint-controller"
+        loops=["endpoints.legacy:EndpointsController", "endpoints.dns:DnsEndpointsController"],
+        alias="endpoint",
+        account="endpoint-controller",
     ),
     "endpointslice-controller": Declaration(
         loops=["endpoints.endpointslice:EndpointSliceController"],

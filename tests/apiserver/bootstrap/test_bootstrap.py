@@ -63,6 +63,12 @@ def test_dns_has_an_ip_in_each_family_and_the_api_one_in_the_primary() -> None:
     assert ranges and ranges["spec"]["cidrs"] == list(cidrs)
 
 
+def test_dns_has_the_annotations_by_which_prometheus_finds_it() -> None:
+    asyncio.run(bootstrap(objects := FakeObjects(), FACTS))
+    dns = objects.cached(core.SERVICE, "kube-dns", "kube-system")
+    assert dns and dns["metadata"]["annotations"] == {"prometheus.io/port": "9153", "prometheus.io/scrape": "true"}
+
+
 def test_existing_default_class_prevents_a_second_default() -> None:
     objects = FakeObjects()
     objects.put(storage.STORAGE_CLASS, local_path.storage_class("local-path", is_default=True))

@@ -337,6 +337,26 @@ scenarios:
       - Endpoints web: {subsets: [{addresses: [{ip: 192.0.2.2, hostname: a, nodeName: n1}], notReadyAddresses: [{ip: 192.0.2.3}], ports: [{port: 80, protocol: TCP, appProtocol: h2c}]}]}
       - Endpoints web: delete
 
+  dns-endpoints:
+    controllers: [DnsEndpointsController]
+    steps:
+      - Service kube-system/kube-dns: {metadata: {labels: {k8s-app: kube-dns}}}
+        bystander EndpointSlice kube-system/by-hand: {metadata: {labels: {kubernetes.io/service-name: kube-dns}}, ports: [{port: 53}], endpoints: [{addresses: [192.0.2.9]}]}
+      - EndpointSlice kube-system/kube-dns-n1: &dns-server
+          metadata: {labels: {kubernetes.io/service-name: kube-dns, endpointslice.kubernetes.io/managed-by: dns.kajitori.io}}
+          ports: [{name: dns, protocol: UDP, port: 10053}]
+          endpoints: [{addresses: [192.0.2.1], nodeName: n1}]
+        EndpointSlice kube-system/kube-dns6-n1: {<<: *dns-server, addressType: IPv6, endpoints: [{addresses: ["2001:db8::1"]}]}
+      - EndpointSlice kube-system/kube-dns-n2: {<<: *dns-server, endpoints: [{addresses: [192.0.2.2], nodeName: n2}]}
+      - EndpointSlice kube-system/kube-dns-n2: {ports: [{name: dns, protocol: UDP, port: 53}]}
+      - EndpointSlice kube-system/kube-dns-n1: delete
+      # Endpoints that somebody else manages are left alone, and so is a Service with a selector.
+      - Endpoints kube-system/kube-dns: {metadata: {labels: {endpoints.kubernetes.io/managed-by: other}}}
+      - EndpointSlice kube-system/kube-dns-n1: *dns-server
+        Service kube-system/kube-dns: {metadata: {labels: {a: b}}}
+      - Service kube-system/kube-dns: {spec: {selector: *labels}}
+      - Endpoints kube-system/kube-dns: delete
+
   load-balancer:
     controllers: [LoadBalancerController]
     steps:

@@ -150,10 +150,11 @@ def _dns_service(facts: ClusterFacts) -> Object:
         for name, protocol in (("dns", "UDP"), ("dns-tcp", "TCP"))
     ]
     ports.append({"name": "metrics", "protocol": "TCP", "port": 9153, "targetPort": 9153})
+    annotations = {"prometheus.io/port": "9153", "prometheus.io/scrape": "true"}
     return {
         "apiVersion": "v1",
         "kind": "Service",
-        "metadata": {"name": "kube-dns", "namespace": "kube-system", "labels": labels},
+        "metadata": {"name": "kube-dns", "namespace": "kube-system", "labels": labels, "annotations": annotations},
         "spec": {
             "type": "ClusterIP",
             "clusterIP": facts.dns_ips[0],

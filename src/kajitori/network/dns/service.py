@@ -6,7 +6,7 @@ import logging
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.api.meta import Object, ObjectKey, key_of, name_of, uid_of
-from kajitori.api.well_known import LABEL_SERVICE_NAME, LABEL_SLICE_MANAGED_BY
+from kajitori.api.well_known import DNS_MANAGER, LABEL_SERVICE_NAME, LABEL_SLICE_MANAGED_BY
 from kajitori.client.informer import Informer
 from kajitori.client.interface import Client, Disconnected, PatchType, WatchEventType
 from kajitori.kit.backoff import Backoff
@@ -18,7 +18,6 @@ logger = logging.getLogger(__name__)
 
 NAMESPACE = "kube-system"
 NAME = "kube-dns"
-MANAGED_BY = "dns.kajitori.io"
 METRICS_PORT = 9153
 RETRY = Backoff(initial_s=1.0, max_s=30.0)
 
@@ -40,7 +39,7 @@ def dns_slice(node: Object, node_ip: str, port: int = 53) -> Object:
             "labels": {
                 "k8s-app": "kube-dns",
                 LABEL_SERVICE_NAME: NAME,
-                LABEL_SLICE_MANAGED_BY: MANAGED_BY,
+                LABEL_SLICE_MANAGED_BY: DNS_MANAGER,
             },
             "ownerReferences": [{"apiVersion": "v1", "kind": "Node", "name": node_name, "uid": uid_of(node)}],
         },
