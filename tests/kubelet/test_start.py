@@ -65,10 +65,11 @@ def test_the_api_verifies_client_certificates_and_reports_the_expiry_of_its_own(
     context = server_context(tmp_path / "crt", tmp_path / "key", tmp_path / "crt")
     assert (context.verify_mode, context.cert_store_stats()["x509"]) == (ssl.CERT_OPTIONAL, 1)
     config, new_year_s = SimpleNamespace(version="v1", node_name="a", serving_certificate=tmp_path / "crt"), 1767225600
-    assert (
-        read_samples(agent_families(config, [], {}, new_year_s))["kubelet_certificate_manager_server_ttl_seconds"]
-        == 9 * 86400
-    )
+    for file, left_s in (("crt", 9 * 86400), ("key", float("inf")), ("missing", float("inf"))):
+        config.client_certificate = tmp_path / file
+        samples = read_samples(agent_families(config, [], {}, new_year_s))
+        assert samples["kubelet_certificate_manager_server_ttl_seconds"] == 9 * 86400
+        assert samples["kubelet_certificate_manager_client_ttl_seconds"] == left_s
 
 
 async def test_an_absent_login_manager_is_asked_again_with_backoff(monkeypatch):

@@ -32,6 +32,7 @@ def test_dns():
     metrics.ready("A", False, "NXDOMAIN")
     metrics.ready("A", False, "NOERROR")
     metrics.worked_out(kind_name(999), True, rcode_name(b"\0\0\x81\x82"), "forward", 3)
+    metrics.count_sizes(bytes(30), bytes(600), True)
     metrics.forwarded.add(4, "forward", "a:53", "NOERROR")
     assert {
         re.sub(r"server=dns://\.:53,(.*)zones?=\.,view=", r"\1", name): value
@@ -43,6 +44,8 @@ def test_dns():
         "dns_responses_total{,rcode=NOERROR,plugin=cache}": 1,
         "dns_responses_total{,rcode=SERVFAIL,plugin=forward}": 1,
         "dns_request_duration_seconds_sum{}": 3,
+        "dns_request_size_bytes_sum{,proto=tcp}": 30,
+        "dns_response_size_bytes_sum{,proto=tcp}": 600,
         "cache_hits_total{type=denial,}": 1,
         "cache_hits_total{type=success,}": 1,
         "cache_misses_total{}": 1,

@@ -60,6 +60,8 @@ class KubeletConfig:
     serving_certificate: Path | None = None
     """PEM; without it the node serves no API of its own (no logs, no exec)."""
     serving_key: Path | None = None
+    client_certificate: Path | None = None
+    """PEM; the node's identity at the API server, whose expiry is a metric."""
     client_ca: Path | None = None
     """The CA whose client certificates the node's API accepts."""
     listen_address: str = "0.0.0.0"  # noqa: S104 -- every address of its namespace, with client certificates only

@@ -62,6 +62,7 @@ def kubelet_config(layout: Layout, record: ClusterRecord, node: str) -> KubeletC
         containerd=containerd,
         serving_certificate=stem.with_name(f"{stem.name}.crt"),
         serving_key=stem.with_name(f"{stem.name}.key"),
+        client_certificate=layout.pki / "identities" / f"{node}.crt",
         client_ca=layout.pki / "ca.crt",
         listen_address=record.node_address(node),
         cluster_dns=(cluster_network(record).dns_ip,),

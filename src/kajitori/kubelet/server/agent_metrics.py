@@ -1,5 +1,6 @@
 """/metrics of the node: what its agent runs, does and uses, under upstream's names."""
 
+import math
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
@@ -56,13 +57,17 @@ def agent_families(
             ({"namespace": namespace, "persistentvolumeclaim": claim}, found[key]) for namespace, claim, found in claims
         ]
         yield gauge(f"kubelet_volume_stats_{name}", help, *samples)
-    if config.serving_certificate is not None:
-        left = "Seconds until the kubelet's serving certificate expires"
-        left_s = certificate_end_s(config.serving_certificate) - now_s
-        yield gauge("kubelet_certificate_manager_server_ttl_seconds", left, ({}, left_s))
+    for side, file in (("server", config.serving_certificate), ("client", config.client_certificate)):
+        if file is not None:
+            left = f"Seconds until the kubelet's {side} certificate expires"
+            yield gauge(f"kubelet_certificate_manager_{side}_ttl_seconds", left, ({}, _lifetime_s(file, now_s)))
     yield DROPPED.family
     yield from process_metrics.families()
 
 
-def certificate_end_s(file: Path) -> float:
-    return x509.load_pem_x509_certificate(file.read_bytes()).not_valid_after_utc.timestamp()
+def _lifetime_s(certificate: Path, now_s: float) -> float:
+    """The time until a certificate expires. It is infinite for an unreadable one, which must not fail the scrape."""
+    try:
+        return x509.load_pem_x509_certificate(certificate.read_bytes()).not_valid_after_utc.timestamp() - now_s
+    except (OSError, ValueError):
+        return math.inf

@@ -11,6 +11,7 @@ _COMMON_TYPES = frozenset(
     {"A", "AAAA", "CNAME", "MX", "NS", "PTR", "SOA", "SRV", "TXT", "HTTPS", "SVCB", "NAPTR", "ANY"}
 )
 _BOUNDS_S = tuple(0.00025 * 2**step for step in range(16))
+_BOUNDS_BYTES = (0, 100, 200, 300, 400, 511, 1023, 2047, 4095, 8291, 16_000, 32_000, 48_000, 64_000)
 
 
 class DnsMetrics:
@@ -19,6 +20,11 @@ class DnsMetrics:
         self.responses = Counter("coredns_dns_responses_total", "Responses sent.", "server zone view rcode plugin")
         self.durations = Histogram(
             "coredns_dns_request_duration_seconds", "Query latency.", "server zone view", _BOUNDS_S
+        )
+        by_protocol = "server zone view proto"
+        self.request_sizes = Histogram("coredns_dns_request_size_bytes", "Size of queries.", by_protocol, _BOUNDS_BYTES)
+        self.response_sizes = Histogram(
+            "coredns_dns_response_size_bytes", "Size of responses.", by_protocol, _BOUNDS_BYTES
         )
         self.hits = Counter("coredns_cache_hits_total", "Cache hits.", "server type zones view")
         self.misses = Counter("coredns_cache_misses_total", "Cache misses.", "server zones view")
@@ -39,6 +45,11 @@ class DnsMetrics:
         self.misses.add(*_SERVER, "")
         self.durations.add(duration_s, *_SERVER, "")
 
+    def count_sizes(self, query: bytes, response: bytes, tcp: bool) -> None:
+        labels = (*_SERVER, "", "tcp" if tcp else "udp")
+        self.request_sizes.add(len(query), *labels)
+        self.response_sizes.add(len(response), *labels)
+
     def _count(self, kind: str, tcp: bool, rcode: str, plugin: str) -> None:
         self.requests.add(*_SERVER, "", "tcp" if tcp else "udp", _FAMILY, kind)
         self.responses.add(*_SERVER, "", rcode, plugin)
@@ -47,6 +58,7 @@ class DnsMetrics:
         """`entries` returns the number of cached responses."""
         metrics.register(*(series.family for series in (self.requests, self.responses, self.durations)))
         metrics.register(*(series.family for series in (self.hits, self.misses, self.forwarded)))
+        metrics.register(self.request_sizes.family, self.response_sizes.family)
         labels = {"server": _SERVER[0], "type": "success", "zones": _SERVER[1], "view": ""}
         metrics.gauge("coredns_cache_entries", "Cached responses.", lambda: [(labels, entries())])
 

@@ -80,7 +80,9 @@ class Responder:
         if ready is None or ready.expires_s <= now_s:
             return None
         self._metrics.ready(ready.kind, tcp, ready.rcode)
-        return ready.next(query[:2], now_s)
+        answer = ready.next(query[:2], now_s)
+        self._metrics.count_sizes(query, answer, tcp)
+        return answer
 
     async def respond(self, query: bytes, *, tcp: bool, client: str = "") -> bytes | None:
         """The response; None for a message that gets none: one that is itself a response, or a query that an `acl`
@@ -109,6 +111,7 @@ class Responder:
             return None
         duration_s = self._clock.monotonic() - began_s
         self._metrics.worked_out(kind_name(message.question[0].rdtype), tcp, rcode_name(answer), plugin, duration_s)
+        self._metrics.count_sizes(query, answer, tcp)
         return answer
 
     async def _resolve(
