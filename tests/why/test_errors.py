@@ -8,6 +8,7 @@ from kajitori.why.facts.mounts import paths_in
 
 LINES = {
     "read_only": 'nginx: [emerg] mkdir() "/var/cache/nginx/client_temp" failed (30: Read-only file system)',
+    "interpreter": "exec /app/server: no such file or directory",
     "port_in_use": "Error: listen EADDRINUSE: address already in use :::3000",
     "foreign_address": "listen tcp 192.168.1.5:80: bind: cannot assign requested address",
     "privileged_port": "nginx: [emerg] bind() to 0.0.0.0:80 failed (13: Permission denied)",

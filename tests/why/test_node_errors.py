@@ -122,3 +122,24 @@ def test_a_file_that_a_ready_container_misses_is_only_a_possible_cause(exit_code
     log = "ERROR open /mnt/certs/a.crt: no such file or directory"
     web = pod("web", spec="volumes: [{name: certs, hostPath: {path: /certs}}]", log=log, exit_code=exit_code)
     assert ask([web], "pod/web").result.state == ask([web]).result.state == state
+
+
+@pytest.mark.parametrize(
+    ("line", "code", "case"),
+    [
+        ("exec /tools/agent: no such file or directory", 1, "interpreter"),
+        ('standard_init_linux.go:211: exec user process caused "no such file or directory"', 1, "interpreter"),
+        (
+            "exec container process (missing dynamic library?) `/tools/agent`: No such file or directory",
+            1,
+            "interpreter",
+        ),
+        ("bash: /tools/agent: /usr/bin/python: bad interpreter: No such file or directory", 126, "interpreter"),
+        ("bash: line 1: /tools/agent: cannot execute: required file not found", 127, "interpreter"),
+        ('exec: "/tools/agent": stat /tools/agent: no such file or directory', 128, "hidden"),
+        ("fork/exec /tools/agent: no such file or directory", 1, "hidden"),
+    ],
+)
+def test_a_missing_interpreter_is_not_taken_for_a_missing_program(line, code, case):
+    container = "command: [/tools/agent], volumeMounts: [{name: tools, mountPath: /tools}]"
+    assert find_cases(pod("web", container, "volumes: [{name: tools, hostPath: {path: /opt}}]", line, code)) == [case]

@@ -106,7 +106,9 @@ async def find(pod: Object, view: View) -> Findings:
 def _case(container: Container, code: int, failure: Failure) -> str:
     is_defined = failure.variable and any(each["name"] == failure.variable for each in container.spec.get("env") or ())
     # The loader exits with 127 for any reason, and .NET and Node.js with 139 if they abort as process 1.
-    explains_code = failure.known in ("cpu", "runtime", "heap") or failure.line.startswith("Unhandled exception")
+    explains_code = failure.known in ("cpu", "runtime", "heap", "interpreter") or failure.line.startswith(
+        "Unhandled exception"
+    )
     if failure.known and not is_defined and (explains_code or code not in (126, 127, 132, 139)):
         return failure.known
     return _CODES.get(code) or ("logged" if failure.line else "silent")

@@ -77,9 +77,10 @@ async def find(pod: Object, view: View) -> Findings:
         failure = await failure_of(each, view)
         line, evidence = (failure.line, [failure.evidence]) if failure else ("", [])
         found = [one for mount in mounts_of(each) if (one := await _of_mount(each, mount, line, view))]
-        for path in paths_in(line) if not found and _MISSING.search(line) else ():
+        is_missing = failure and failure.known != "interpreter" and _MISSING.search(line)
+        for path in paths_in(line) if not found and is_missing else ():
             found = found or [one for one in [await _of_path(each, path, view)] if one]
-        found = found or (await _of_relative_paths(each, line, view) if _MISSING.search(line) else [])
+        found = found or (await _of_relative_paths(each, line, view) if is_missing else [])
         if failure and failure.known == "module" and not found:
             hiding = (mount for mount in mounts_of(each) if mount.path.endswith(_LIBRARIES))
             found = [Finding("libraries", {"volume": mount.name, "mount": mount.path}) for mount in hiding]

@@ -350,6 +350,13 @@ KNOWN_ERRORS = {
         "a kernel setting of the node is too low",
         "raise that sysctl on the node, or in a privileged init container",
     ),
+    # runc and crun have found the program by then: for a missing one, they report the failed search.
+    "interpreter": KnownError(
+        r"(?i)(^exec /[^:]+|exec user process caused|\(missing dynamic library\?\)[^:]*):? \"?no such file or directory"
+        r"|bad interpreter: no such file|cannot execute: required file not found",
+        "its program exists, but the image lacks the program's dynamic loader, or the interpreter in its #! line",
+        "link it statically, or use an image with its C library or interpreter; a script needs LF line endings",
+    ),
     "file": KnownError(
         r"(?i)^(?!.*(server on socket|to connect to master))"
         r".*(no such file or directory|ENOENT|(File|Template)NotFound)",
