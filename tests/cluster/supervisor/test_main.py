@@ -1,5 +1,6 @@
 """The supervisor's work around its components: locks, signals, and the cleanup at its end."""
 
+import asyncio
 import json
 import os
 import re
@@ -11,7 +12,7 @@ import pytest
 
 from kajitori.cluster.datadir import locks
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.locks import host_holder, is_running, lock_data_dir
+from kajitori.cluster.datadir.locks import hold_pod_stop, host_holder, is_running, lock_data_dir
 from kajitori.cluster.datadir.record import ClusterRecord, require_record, write_record
 from kajitori.cluster.host.processes import Component, ComponentState
 from kajitori.cluster.supervisor import final_stop, program
@@ -33,9 +34,11 @@ def world(tmp_path, monkeypatch):
     )
     for name in ("enter_own_scope", "import_shared", "machine_is_stopping", "open_as_many_files_as_allowed"):
         setattr(world, name, stub(monkeypatch, program, name))
-    for name in ("log", "signals", "subprocess"):
+    for name in ("log", "signals"):
         setattr(world, name, Mock())
         monkeypatch.setattr(program, name, getattr(world, name))
+    world.subprocess = Mock()
+    monkeypatch.setattr(Layout, "runtime", tmp_path / "run")
     monkeypatch.setattr(final_stop, "subprocess", world.subprocess)
 
     def run(options="", notes=""):
@@ -134,10 +137,42 @@ def test_an_interrupt_during_the_grace_periods_ends_them(world):
     assert signal.getsignal(signal.SIGINT) == before
 
 
+@pytest.mark.parametrize(("option", "afterwards"), [("--service", []), ("--foreground", ["kajitori"])])
+def test_a_shutdown_and_ctrl_c_stop_the_pods_before_the_api(world, option, afterwards):
+    async def stop():
+        for _ in range(2):
+            world.signals.on_signal.call_args.args[1](signal.SIGTERM)
+        (ordered,) = world.supervisor.stop_api_last.mock_calls
+        await ordered.args[0]()
+        assert len(commands_of(world)) == 1 and not world.supervisor.stop.called
+
+    world.machine_is_stopping.return_value = option == "--service"
+    world.subprocess.Popen.return_value.wait.return_value = 0
+    world.supervisor.run.side_effect = stop
+    assert world.run(option) == 0
+    assert [each.split()[0] for each in commands_of(world)] == ["kajitori.cluster.nodes.power_off", *afterwards]
+
+
+def test_the_api_waits_for_a_down_only_while_that_holds_its_lock(world):
+    async def stop():
+        with hold_pod_stop(world.layout):
+            world.signals.on_signal.call_args.args[1](signal.SIGTERM)
+            waiting = asyncio.ensure_future(world.supervisor.stop_api_last.call_args.args[0]())
+            await asyncio.sleep(0)
+            assert not waiting.done()
+        await waiting
+
+    world.supervisor.run.side_effect = stop
+    assert (world.run(), commands_of(world), list(world.layout.runtime.iterdir())) == (0, [], [])
+
+
 def test_signals_stop_reload_and_renew(world):
+    def send():
+        for number in (signal.SIGTERM, signal.SIGUSR1, signal.SIGUSR2):
+            world.signals.on_signal.call_args.args[1](number)
+
+    world.supervisor.run.side_effect = send
     world.run()
-    for number in (signal.SIGTERM, signal.SIGUSR1, signal.SIGUSR2):
-        world.signals.on_signal.call_args.args[1](number)
     assert world.supervisor.mock_calls[-3:] == [
         call.stop(),
         call.follow(require_record(world.layout)),

@@ -12,7 +12,7 @@ import pytest
 
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord
-from kajitori.cluster.host.processes import Component, components_of
+from kajitori.cluster.host.processes import Component, components_of, running_pids
 from kajitori.cluster.supervisor import renewal_schedule, supervise
 from kajitori.cluster.supervisor.progress import PipeReporter
 from kajitori.cluster.supervisor.supervise import StartLimits, Supervisor
@@ -256,3 +256,17 @@ def test_only_the_first_start_of_a_component_is_its_fork(tmp_path, monkeypatch) 
     harness.supervisor.fork_components()
     fork.assert_called_once_with({"a": [sys.executable, "-c", "pass"]}, harness.layout)
     assert [harness.supervisor._start(Component("a", ("pass",))) for _ in range(2)] == ["forked", "executed"]
+
+
+@pytest.mark.parametrize("of_api", [["apiserver", "etcd", "switch"], []])
+async def test_pods_stop_after_the_agents_and_before_the_api(tmp_path, monkeypatch, of_api):
+    harness, seen = _Harness(tmp_path, monkeypatch, dict.fromkeys([*of_api, "controllers", "node-1"], READY)), []
+
+    async def stop_pods():
+        seen.append([name for name in harness.programs if running_pids(harness.layout, [name])])
+
+    running = asyncio.ensure_future(harness.supervisor.run())
+    await harness.reports("done")
+    harness.supervisor.stop_api_last(stop_pods)
+    await running
+    assert seen == [of_api] and not running_pids(harness.layout, harness.programs)

@@ -13,7 +13,9 @@ from kajitori.cluster.datadir import data_dir
 from kajitori.cluster.datadir.failure import one_line
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import (
+    LOOKING_S,
     hold_host,
+    hold_pod_stop,
     host_holder,
     is_running,
     last_on_host,
@@ -24,14 +26,23 @@ from kajitori.cluster.datadir.locks import (
 from kajitori.cluster.datadir.record import BrokenRecord, ClusterRecord, read_record
 from kajitori.cluster.datadir.volume_disk import purge_disk
 from kajitori.cluster.datadir.volume_use import end_use
-from kajitori.cluster.host.processes import GRACE_S, STOP_LIMIT_S, end_orphans, end_process, stop_limit_s
+from kajitori.cluster.host.processes import (
+    GRACE_S,
+    STOP_LIMIT_S,
+    end_orphans,
+    end_process,
+    process_end,
+    running_pids,
+    stop_limit_s,
+)
 from kajitori.cluster.host.service_unit import Service
 from kajitori.cluster.reports import Stopped
 from kajitori.kit.console import confirm, progress
 from kajitori.kit.errors import CommandError
+from kajitori.kit.system import signals
 from kajitori.kit.system.console import kill_command
 from kajitori.kit.system.users import is_root
-from kajitori.kit.waiting import waiting_for
+from kajitori.kit.waiting import poll, waiting_for
 
 
 def down(  # noqa: C901
@@ -71,6 +82,8 @@ def down(  # noqa: C901
         from kajitori.cluster.nodes.self_removal import drain_itself
 
         drain_itself(layout, record)
+    if nodes and grace_s and _stop_pods_before_api(layout, record, nodes, grace_s):
+        grace_s = 0
     stop_supervisor(layout, record)
     held = lock_data_dir(layout)
     try:
@@ -156,6 +169,37 @@ def _record_of_folders(layout: Layout) -> ClusterRecord:
     return record_of_nodes(nodes)
 
 
+def _stop_pods_before_api(layout: Layout, record: ClusterRecord, nodes: list[str], grace_s: float) -> bool:
+    """Make the supervisor begin its stop, and stop the pods while it keeps the API server running. Returns False if
+    they must be stopped afterwards instead."""
+    from kajitori.cluster.nodes.host_nodes import HostNode
+    from kajitori.cluster.nodes.pod_shutdown import shut_down_pods
+
+    if (pid := supervisor_of(layout)) is None or not running_pids(layout, ["apiserver", "switch"]):
+        return False
+    limit_s = stop_limit_s(record) + STOP_LIMIT_S
+    with hold_pod_stop(layout) as is_held:
+        if not is_held:
+            return False
+        _take_containers(layout)
+        with suppress(ProcessLookupError):
+            signals.send(pid, signals.SIGTERM)
+        # A running agent would restart the containers.
+        with waiting_for("the node agents to stop", f"run `{kill_command(pid)}`, then run this again"):
+            poll(lambda: not running_pids(layout, nodes), limit_s, LOOKING_S)
+        shut_down_pods([HostNode(layout.root, name) for name in nodes], grace_s)
+    # Another signal could reach the supervisor after its event loop, and kill it.
+    with waiting_for("the API server to stop"):
+        asyncio.run(process_end(pid, limit_s))
+    return True
+
+
+def _take_containers(layout: Layout) -> None:
+    """Make a supervisor in the foreground leave the containers to this command."""
+    with suppress(OSError):
+        layout.foreground_pid.unlink()
+
+
 def stop_supervisor(layout: Layout, record: ClusterRecord) -> None:
     """Stop the supervisor; returns when the processes of the control plane and the node agents have ended. Raises
     CommandError."""
@@ -166,8 +210,7 @@ def stop_supervisor(layout: Layout, record: ClusterRecord) -> None:
         raise CommandError(
             f"{layout.lock} is held by a process that has not written its pid yet: try again in a second"
         )
-    with suppress(OSError):  # without this file, a supervisor in the foreground leaves the containers to this command
-        layout.foreground_pid.unlink()
+    _take_containers(layout)
     _end_supervisor(pid, stop_limit_s(record) + STOP_LIMIT_S)
 
 

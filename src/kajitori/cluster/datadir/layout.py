@@ -22,6 +22,11 @@ class NodeLayout:
     """Sockets and pidfiles. The path is short, because that of a Unix socket has at most 107 bytes."""
 
     @property
+    def run(self) -> Path:
+        """The node's own /run."""
+        return self.runtime / "run"
+
+    @property
     def containerd_socket(self) -> Path:
         return self.runtime / "containerd.sock"
 
@@ -280,6 +285,10 @@ class Layout:
     def runtime(self) -> Path:
         """A directory below /run for each data directory."""
         return Path("/run/kajitori") / hashlib.sha256(str(self.root).encode()).hexdigest()[:8]
+
+    @property
+    def pod_stop_lock(self) -> Path:
+        return self.runtime / "pod-stop.lock"
 
     def keepalived(self, suffix: str) -> Path:
         return self.runtime / f"keepalived.{suffix}"

@@ -96,6 +96,25 @@ def hold_start(layout: Layout) -> Iterator[bool]:
             os.close(taken)
 
 
+@contextlib.contextmanager
+def hold_pod_stop(layout: Layout) -> Iterator[bool]:
+    """Make a stopping supervisor keep the API server running. Yields False if the lock cannot be taken."""
+    taken = None
+    with contextlib.suppress(CommandError):  # the cluster must stop in any case
+        taken = _lock(layout.pod_stop_lock, None)
+    try:
+        yield isinstance(taken, int)
+    finally:
+        if isinstance(taken, int):
+            layout.pod_stop_lock.unlink(missing_ok=True)
+            os.close(taken)
+
+
+def is_stopping_pods(layout: Layout) -> bool:
+    """Whether a command is within `hold_pod_stop`."""
+    return os.access(layout.pod_stop_lock, os.R_OK) and _holder(layout.pod_stop_lock) is not None
+
+
 def lock_host(layout: Layout) -> int:
     """Lock this host for one cluster's nodes until the returned descriptor is closed. Raises CommandError."""
     taken = _lock(HOST_LOCK, str(layout.root))

@@ -180,10 +180,14 @@ def is_component(state: ComponentState, layout: Layout) -> bool:
 
 def end_orphans(layout: Layout) -> None:
     """End the processes that a killed supervisor left running; returns when they have ended."""
-    states = (read_state(layout, name) for name in recorded_components(layout))
-    pids = [state.pid for state in states if state is not None and is_component(state, layout)]
-    if pids:
+    if pids := running_pids(layout, recorded_components(layout)):
         asyncio.run(_end(pids))
+
+
+def running_pids(layout: Layout, components: Iterable[str]) -> list[int]:
+    """The process IDs of those of these components that run."""
+    states = (read_state(layout, name) for name in components)
+    return [state.pid for state in states if state is not None and is_component(state, layout)]
 
 
 async def _end(pids: Iterable[int]) -> None:

@@ -60,6 +60,7 @@ async def stop_nodes(
     failures += await _failures_of(*stops)
     for node in nodes:
         with contextlib.suppress(OSError):
+            node.layout.pod_stop_lock.unlink(missing_ok=True)  # that of a `down` that was killed
             node.layout.runtime.rmdir()
     if network_of is not None:
         failures += await _failures_of(remove_network(network_of))

@@ -11,14 +11,14 @@ import contextlib
 import json
 import logging
 import os
-import subprocess
 import sys
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 from kajitori.cluster.datadir.failure import one_line
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.locks import lock_data_dir, lock_host
+from kajitori.cluster.datadir.locks import LOOKING_S, is_stopping_pods, lock_data_dir, lock_host
 from kajitori.cluster.datadir.record import ClusterRecord, require_record
 from kajitori.cluster.host.open_files import open_as_many_files_as_allowed
 from kajitori.cluster.host.processes import NOTIFY, READ_AGAIN, RENEW_NOW, Component, ComponentState, components_of
@@ -39,7 +39,6 @@ from kajitori.cluster.supervisor.systemd import STOP_SCOPE, enter_own_scope, mac
 from kajitori.kit import log
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
-from kajitori.kit.interpreter import module_command
 from kajitori.kit.system import signals
 from kajitori.kit.system.children import inherited_pipe
 
@@ -50,11 +49,23 @@ OOM_SCORE_ADJ = -997
 logger = logging.getLogger("kajitori.supervisor")
 
 
-async def _supervise(supervisor: Supervisor, layout: Layout, final_stop: FinalStop, *, detached: bool) -> None:
+async def _supervise(
+    supervisor: Supervisor, layout: Layout, final_stop: FinalStop, *, detached: bool, has_nodes: bool
+) -> None:
     def receive(number: int) -> None:
+        handlers[number]()
         if number in stops:
             final_stop.note_signal(number)
-        handlers[number]()
+
+    def stop() -> None:
+        if final_stop.is_stopping:
+            return
+        if is_stopping_pods(layout):
+            supervisor.stop_api_last(partial(_wait_for_down, layout))
+        elif has_nodes and (layout.foreground_pid.exists() or machine_is_stopping()):
+            supervisor.stop_api_last(partial(asyncio.to_thread, final_stop.stop_nodes))
+        else:
+            supervisor.stop()
 
     def follow() -> None:
         try:
@@ -62,9 +73,7 @@ async def _supervise(supervisor: Supervisor, layout: Layout, final_stop: FinalSt
         except CommandError as error:
             logger.error("cannot reload the cluster configuration: %s", error)
 
-    stops: dict[int, Callable[[], None]] = dict.fromkeys(
-        (*STOP_SIGNALS, *([STOP_SCOPE] if detached else [])), supervisor.stop
-    )
+    stops: dict[int, Callable[[], None]] = dict.fromkeys((*STOP_SIGNALS, *([STOP_SCOPE] if detached else [])), stop)
     handlers: dict[int, Callable[[], None]] = {
         **stops,
         READ_AGAIN: follow,
@@ -74,6 +83,12 @@ async def _supervise(supervisor: Supervisor, layout: Layout, final_stop: FinalSt
     signals.unblock_all()  # release d4ccf4ad hands over with its signals blocked
     with logging_own_stalls("the supervisor"):
         await supervisor.run()
+
+
+async def _wait_for_down(layout: Layout) -> None:
+    """Wait until `kajitori down` has stopped the pods, or has ended. Its `--grace-period` is the limit."""
+    while is_stopping_pods(layout):  # noqa: ASYNC110
+        await asyncio.sleep(LOOKING_S)
 
 
 def _reporter(layout: Layout, *, foreground: bool, service: bool) -> Reporter:
@@ -123,8 +138,10 @@ def _take_over(layout: Layout, report: Reporter, notes: str) -> tuple[Supervisor
 def _run(supervisor: Supervisor, locks: list[int], layout: Layout, options: argparse.Namespace) -> str:
     """Run the cluster. Returns the reason why it did not start; empty when it ran until it was asked to stop."""
     final_stop = FinalStop(layout)
+    has_nodes = len(locks) > 1  # the second lock is the host's
+    detached = not (options.foreground or options.service)
     try:
-        asyncio.run(_supervise(supervisor, layout, final_stop, detached=not (options.foreground or options.service)))
+        asyncio.run(_supervise(supervisor, layout, final_stop, detached=detached, has_nodes=has_nodes))
         # A command that stops this supervisor deletes the file, and then decides about the containers itself.
         owns_containers = options.foreground and (layout.foreground_pid.exists() or not layout.record.exists())
     finally:
@@ -132,10 +149,9 @@ def _run(supervisor: Supervisor, locks: list[int], layout: Layout, options: argp
         layout.foreground_pid.unlink(missing_ok=True)
         for lock in locks:
             os.close(lock)
-    has_nodes = len(locks) > 1  # the second lock is the host's
     with final_stop.noting_interrupts():
         if has_nodes and machine_is_stopping():
-            subprocess.run(module_command("kajitori.cluster.nodes.power_off", str(layout.root)), check=False)
+            final_stop.stop_nodes()
         elif owns_containers or (supervisor.failure and not (options.adopting or options.service)):
             # Stop what would otherwise keep running without a supervisor: containers, their containerd, Envoy.
             final_stop.run()

@@ -9,7 +9,7 @@ import logging
 import signal
 import time
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -44,6 +44,8 @@ from kajitori.kit.waiting import FIRST_REPORT_S, REPORT_S
 BETWEEN_COMPONENTS_S = 10.0
 STABLE_AFTER_S = 10.0
 """A component that ran this long is restarted at once when it ends."""
+API_COMPONENTS = frozenset({"apiserver", "etcd", "switch"})
+"""The components that a pod's requests to the API pass through."""
 
 logger = logging.getLogger("kajitori.supervisor")
 
@@ -83,6 +85,7 @@ class Supervisor:
         self._suspects: defaultdict[str, Suspects] = defaultdict(Suspects)
         """The watchdog of each component's latest run."""
         self._stopping = False
+        self._ordered_stop: asyncio.Task[None] | None = None
         self._ready: set[str] = set()
         self._backoff = Backoff(initial_s=0.5, max_s=10.0)
         clock = SystemClock()
@@ -112,6 +115,25 @@ class Supervisor:
         self._stopping = True
         for leaving in self._leaving.values():
             leaving.set()
+
+    def stop_api_last(self, stop_pods: Callable[[], Awaitable[None]]) -> None:
+        """Like `stop`, but the API stays available until the other components have ended and `stop_pods` has returned.
+
+        Pods use it while they stop: to release a Lease, or to tell a reboot from their own uninstallation.
+        """
+
+        async def finish(ending: list[asyncio.Task[None]]) -> None:
+            try:
+                await asyncio.gather(*ending, return_exceptions=True)
+                await stop_pods()
+            finally:
+                self.stop()
+
+        self._stopping = True
+        first = self._kept.keys() - API_COMPONENTS
+        for name in first:
+            self._leaving[name].set()
+        self._ordered_stop = asyncio.create_task(finish([self._kept[name] for name in first]))
 
     def follow(self, record: ClusterRecord) -> None:
         """Start the components that are new in the record, and end those that it no longer has. All others continue."""
@@ -169,6 +191,8 @@ class Supervisor:
             for component in self._components:
                 self._begin(component)
             await self._ended.wait()
+            if self._ordered_stop is not None:
+                await self._ordered_stop
             if self._fault is not None:
                 raise self._fault
         finally:
