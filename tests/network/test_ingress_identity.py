@@ -127,3 +127,13 @@ def test_no_other_process_leaves_the_node_with_the_address(namespace):
     namespace.sh("nft 'table ip raw { chain output { type filter hook output priority raw; notrack; }; }'")
     with pytest.raises(PermissionError):
         is_translated(namespace, "10.244.2.2", "10.244.9.1")
+
+
+@pytest.mark.parametrize(("group", "counts_as_probe"), [(0, False), (1 << 31, True)])
+def test_a_mesh_does_not_take_envoy_for_a_probe(namespace, group, counts_as_probe):
+    namespace.require(NETWORK)
+    own = node(9)
+    namespace.sh(f"nft '{address_rules(own, [own], ClusterNetwork(), group)}'")
+    probes = "type nat hook postrouting priority srcnat; ip daddr 10.244.9.2 snat to 192.0.2.127;"
+    namespace.sh(f"nft 'table ip mesh {{ chain probes {{ {probes} }}; }}'")
+    assert is_translated(namespace, "10.244.9.2") == counts_as_probe

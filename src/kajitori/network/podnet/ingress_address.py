@@ -1,4 +1,4 @@
-"""Gives the Ingress its own source address towards the pods of other nodes, and keeps other connections from it."""
+"""Gives the Ingress its own source address towards pods, and keeps other connections from it."""
 
 import logging
 from collections.abc import Sequence
@@ -29,10 +29,13 @@ def address_rules(own: Object | None, nodes: Sequence[Object], network: ClusterN
 
     A pod with `hostNetwork` can bind the bridge's address, so its connections are masqueraded. Packets that the kernel
     does not track cannot be, and are dropped.
+
+    Towards the node's own pods, the translation keeps the address, but forestalls later ones: a service mesh gives
+    connections from the node an address that it exempts from its policies, because it takes them for probes.
     """
     family, pods = FAMILIES[network.family], ip_network(network.pod_cidr)
     ip, table = family.nft, f"table {family.nft} {TABLE}"
-    cidrs = (pod_cidr_of(node, family) for node in nodes if node is not own and knows_ingress(node))
+    cidrs = (pod_cidr_of(node, family) for node in nodes if knows_ingress(node))
     ranges = collapsed(each for cidr in cidrs if cidr and is_within(each := ip_network(cidr, strict=False), pods))
     chains = ""
     if ranges and own and (source := source_of(own, family)):
