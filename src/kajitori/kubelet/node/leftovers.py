@@ -20,9 +20,14 @@ _INITIAL_PID_NAMESPACE = 0xEFFFFFFC
 """PROC_PID_INIT_INO of the kernel."""
 
 
+def tasks_directory(config: ContainerdConfig) -> Path:
+    """It has the bundle of each sandbox and container, by ID."""
+    return config.run_state / "io.containerd.runtime.v2.task" / CRI_NAMESPACE
+
+
 def task_ids(config: ContainerdConfig) -> list[str]:
     """The IDs of the sandboxes and containers that this containerd has started."""
-    return [path.name for path in config.run_state.glob(f"io.containerd.runtime.v2.task/{CRI_NAMESPACE}/*")]
+    return [path.name for path in tasks_directory(config).glob("*")]
 
 
 def remove_task_files(config: ContainerdConfig, tasks: Iterable[str], shared: Path = SHARED_STATE) -> None:

@@ -28,6 +28,7 @@ from kajitori.kubelet.pods.environment import ConfigProblem, container_environme
 from kajitori.kubelet.pods.field_paths import pod_field, resource_field
 from kajitori.kubelet.pods.hosts_file import hosts_text, pod_hostname, with_node
 from kajitori.kubelet.pods.log_links import views
+from kajitori.kubelet.pods.process_one import with_node_namespaces
 from kajitori.kubelet.pods.sandbox_spec import sandbox_config
 from kajitori.kubelet.pods.security import container_security, has_strict_groups, pod_namespaces
 from kajitori.kubelet.pods.state import PodState, container_named
@@ -102,6 +103,7 @@ class ContainerStarter:
             text = str(error)
             record_event("Warning", "Failed", f"Error: {text}")
             raise StartProblem("CreateContainerConfigError", text, CONFIG_RETRY_S) from None
+        resolved = replace(resolved, mounts=with_node_namespaces(self._context.config, sandbox.id, resolved.mounts))
         return await self._create_and_start(pod, container, resolved, sandbox, record_event)
 
     def watch_references(self) -> None:
