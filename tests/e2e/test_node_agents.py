@@ -21,7 +21,7 @@ pytestmark = [pytest.mark.e2e, pytest.mark.machines, pytest.mark.skipif(os.geteu
 NODES = ("node-1", "node-2")
 HOST_PATHS = (
     *("/var/lib/kubelet/pods", "/run/containerd/containerd.sock", "/var/log/pods"),
-    *("/etc/cni/net.d", "/opt/cni/bin", "/sys/fs/cgroup"),
+    *("/etc/cni/net.d", "/opt/cni/bin", "/sys/fs/cgroup", "/proc", "/var/run/agent"),
 )
 HOST_FILES = "mkdir -p /etc/cni/net.d /opt/cni/bin; echo '{}' > /etc/cni/net.d/00-host.conflist"
 LIST_HOST_FILES = "find /etc/cni /opt/cni -printf '%p %s %T@\\n'"
@@ -36,7 +36,7 @@ if os.environ["CNI_COMMAND"] == "ADD":
 """
 INSTALL = r"""
 cat > /host/opt/cni/bin/witness; chmod +x /host/opt/cni/bin/witness; cd /host/etc/cni/net.d
-sed 's|^  ]|, {"type": "witness", "log": "/etc/cni/net.d/calls"}]|' *.conflist > new; mv new *.conflist
+sed 's|^  ]|, {"type": "witness", "log": "/var/run/agent/calls"}]|' *.conflist > new; mv new *.conflist
 """
 MEMORY_MIB = 128
 
@@ -72,6 +72,10 @@ class Agents:
         self.kubectl("wait", "daemonset/agent", "--for=jsonpath={.status.numberReady}=2", TIMEOUT)
         pods = json.loads(self.kubectl("get", "pods", "-o", "json"))["items"]
         self.pods = {each["spec"]["nodeName"]: each for each in pods}
+
+    def stop(self) -> str:
+        """Returns the progress messages."""
+        return self._run("kajitori", "down", *self._name).stderr
 
     def sh(self, node: str, script: str, stdin: str = "") -> str:
         return self.kubectl("exec", "-i", self.pods[node]["metadata"]["name"], "--", "sh", "-ec", script, stdin=stdin)
@@ -127,6 +131,7 @@ def test_agents_find_their_own_node(agents: Agents) -> None:
     check_backup(agents)
     growth = {node: agents.memory_mib(node) - before[node] for node in NODES}
     assert growth["node-1"] < MEMORY_MIB / 2 < growth["node-2"]
+    check_api_during_stop(agents)
 
 
 def check_standard_directories(agents: Agents) -> None:
@@ -146,8 +151,9 @@ def check_standard_directories(agents: Agents) -> None:
 
 
 def check_process_1(agents: Agents) -> None:
-    """It belongs to the first node, and only the pod on the other is warned."""
-    for node, command in (("node-1", "nsenter -t 1 -n ip address"), ("node-2", "ip address")):
+    """It belongs to the first node, except in a volume of /proc. Only the pod on the other node is warned."""
+    through_volume = [(node, "nsenter -n/host/proc/1/ns/net ip address") for node in NODES]
+    for node, command in (("node-1", "nsenter -t 1 -n ip address"), ("node-2", "ip address"), *through_volume):
         assert f" {agents.pods[node]['status']['hostIP']}/" in agents.sh(node, command)
     (warning,) = eventually(lambda: agents.events("SharedProcessNamespace"), "the warning")
     assert warning["involvedObject"]["uid"] == agents.pods["node-2"]["metadata"]["uid"]
@@ -177,7 +183,7 @@ def start_applications(agents: Agents) -> None:
 
 
 def check_chained_plugin(agents: Agents) -> None:
-    assert [agents.sh(node, "cat /host/etc/cni/net.d/calls") for node in NODES] == ["web\n", "database\n"]
+    assert [agents.sh(node, "cat /host/var/run/agent/calls") for node in NODES] == ["web\n", "database\n"]
     agents.apply(obj("Pod", "rejected", spec=pod_spec("true") | on("node-2")))
     failure, *_ = eventually(lambda: agents.events("FailedCreatePodSandBox"), "the plugin's failure")
     assert "witness" in failure["message"] and "no proxy" in failure["message"]
@@ -194,3 +200,14 @@ def check_backup(agents: Agents) -> None:
     script = f"cd /host/var/lib/kubelet/pods/{uid}/volumes/*/{volume}; cat db/table; stat -c %g .; echo old > restored"
     assert agents.sh("node-2", script).split() == ["rows", "998"]
     assert agents.kubectl("exec", "database", "--", "cat", "/data/restored") == "old\n"
+
+
+def check_api_during_stop(agents: Agents) -> None:
+    """A mesh's installer removes its plugin if it cannot ask why it is stopped. This pod exits only if it can."""
+    script = (
+        "trap 'nc $KUBERNETES_SERVICE_HOST 443 -e true && exit' TERM; echo set; while :; do sleep 999 & wait || :; done"
+    )
+    agents.apply(obj("Pod", "asking", spec=pod_spec(script) | on("node-2") | {"terminationGracePeriodSeconds": 30}))
+    eventually(lambda: agents.kubectl("logs", "asking", check=False), "the signal handler")
+    report = agents.stop()
+    assert report.count("stopping pods") == 1 and "default/asking (30 s)" not in report

@@ -160,6 +160,8 @@ class KubeletConfig:
     """The directory that this node's pods see as `/var/run/cdi`."""
     cni_dir: Path | None = None
     """The directory that this node's pods see as `/etc/cni` and `/opt/cni`; None for the host's."""
+    run_dir: Path | None = None
+    """Without `files`, the place for what this node's pods create in `/run`; None for the host's."""
     files: NodeFilesConfig | None = None
     """None if the node's file system is the host's."""
     claims_dir: Path | None = None

@@ -32,6 +32,7 @@ class Node:
             bin_dir=root / "node/opt/cni/bin",
             runtime_conf_dir=root / "runtime",
             installed=root / "installed",
+            run_dir=root / "node/run",
             locate=lambda path: root / "node" / path.lstrip("/"),
         )
         self.chain, self.file = (
@@ -68,6 +69,11 @@ async def test_a_chained_plugin_gets_the_nodes_paths_and_stays_when_our_settings
     assert (bridge["mtu"], bridge["ipam"]["dataDir"]) == (1400, "/var/ipam")
     assert mesh == MESH | {"kubernetes": {"kubeconfig": str(node.config.conf_dir / "token")}}
     assert json.loads(node.file.read_text())["plugins"][2] == MESH
+
+
+async def test_a_path_in_run_is_translated_before_its_agent_has_started(node):
+    node.install({"type": "mesh", "socket": "/run/mesh/agent.sock"})
+    assert (await node.published())[2]["socket"] == str(node.root / "node/run/mesh/agent.sock")
 
 
 async def test_an_installers_settings_for_our_own_plugins_stay(node):

@@ -71,6 +71,7 @@ def kubelet_config(layout: Layout, record: ClusterRecord, node: str) -> KubeletC
         root_links=STANDARD_ROOT if is_first else None,
         cdi_dir=CDI_DIR if is_first else layout.node(node).runtime / "cdi",
         cni_dir=_cni_dir(layout, record, node),
+        run_dir=None if is_first else layout.node(node).run,
         files=_files_config(layout, record, node) if this_sandbox() or has_own_files else None,
         # A server's controllers label its nodes, also with labels that a node may not set.
         labels={} if record.role.is_server else dict(map(parse_label, of_node(record.node_label, node))),
@@ -104,7 +105,7 @@ def _files_config(layout: Layout, record: ClusterRecord, node: str) -> NodeFiles
     mounts = {normalize(each.target): each for each in map(parse_mount, of_node(record.mount, node))}
     return NodeFilesConfig(
         directory=layout.node_files(node),
-        run_dir=layout.node(node).runtime / "run",
+        run_dir=layout.node(node).run,
         private=PRIVATE_DIRECTORIES,
         mounts={target: reach_host(each.source) if this_sandbox() else each.source for target, each in mounts.items()},
         read_only=frozenset(target for target, each in mounts.items() if each.is_read_only),
@@ -167,6 +168,7 @@ def cni_chain_config(layout: Layout, record: ClusterRecord, node: str) -> CniCha
         bin_dir=kubelet.containerd.cni_bin_dir,
         runtime_conf_dir=kubelet.containerd.cni_conf_dir,
         installed=network.plugins,
+        run_dir=layout.node(node).run,
         locate=partial(host_path, kubelet),
     )
 

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.node_files import NodeFiles, normalize
+from kajitori.kubelet.run_directories import locate_in_run
 from kajitori.kubelet.runtime.containerd_config import CDI_DIR, ContainerdConfig
 
 STANDARD_ROOT = Path("/var/lib/kubelet")
@@ -24,8 +25,12 @@ _CONTAINERD = Path("/run/containerd")
 
 def host_path(config: KubeletConfig, path: str | Path) -> Path:
     """The location on the host of what a pod on this node calls `path`."""
-    files = node_files(config)
-    return files.locate(path) if files else _standard_path(config, normalize(path)) or Path(path)
+    if files := node_files(config):
+        return files.locate(path)
+    found = _standard_path(config, normalize(path))
+    if found is None and config.run_dir:
+        found = locate_in_run(config.run_dir, normalize(path))
+    return found or Path(path)
 
 
 def node_files(config: KubeletConfig) -> NodeFiles | None:

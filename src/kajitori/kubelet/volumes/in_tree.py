@@ -7,6 +7,7 @@ from kajitori.api.meta import Object
 from kajitori.kit.clock import Clock
 from kajitori.kit.mounts import is_mount
 from kajitori.kubelet.node_files import NodeFiles, normalize
+from kajitori.kubelet.run_directories import claim_in_run
 from kajitori.kubelet.volumes.atomic_writer import write_payload
 from kajitori.kubelet.volumes.content import Contents
 from kajitori.kubelet.volumes.empty_dir import make_directory, make_empty_dir, make_in_memory, memory_size
@@ -99,11 +100,14 @@ class HostPathPlugin(VolumePlugin):
         if use.spec.get("mountOptions") and not use.is_block:
             raise MissingPart("mount options are not supported for this volume type")
         given, kind = use.source["path"], use.source.get("type") or ""
+        creates = not kind or kind.endswith("OrCreate")
         if files := self._files():
-            path = files.prepare(given, creates=not kind or kind.endswith("OrCreate"))
+            path = files.prepare(given, creates=creates)
             kind = kind or ("" if path.exists() else "DirectoryOrCreate")  # a claim lasts only while its path exists
         else:
             path = self._translate(given)
+            if creates:
+                claim_in_run(normalize(path.parent if kind == "FileOrCreate" else path))
         settle_host_path(path, "BlockDevice" if use.is_block else kind)
         return Placement(path, must_exist=bool(use.source.get("type")), node_path=normalize(given))
 

@@ -43,6 +43,8 @@ class CniChainConfig:
     runtime_conf_dir: Path
     installed: Path
     """The machine's directory of plugins."""
+    run_dir: Path
+    """The node's own /run, which is empty whenever the node starts."""
     locate: Callable[[str], Path]
     """Returns the machine's path for a path of the node."""
 
@@ -78,6 +80,7 @@ class CniChain:
     async def sync(self) -> None:
         """Raises OSError."""
         self._config.conf_dir.mkdir(parents=True, exist_ok=True)
+        self._config.run_dir.mkdir(parents=True, exist_ok=True)
         link_plugins(self._config.installed, self._config.bin_dir)
         if problem := self._publish():
             await self._clock.sleep(RETRY_S)  # an installer may be writing the file in place
@@ -107,7 +110,7 @@ class CniChain:
         return ""
 
     def _write(self, document: Settings) -> None:
-        text = json.dumps(_translate(document, self._config.locate), indent=2) + "\n"
+        text = json.dumps(_translate(document, self._config), indent=2) + "\n"
         target = self._config.runtime_conf_dir / CONFLIST
         is_private = target.exists() and not target.stat().st_mode & 0o077
         if not is_private or target.read_text(errors="replace") != text:
@@ -126,14 +129,15 @@ def _read_directory(directory: Path) -> tuple[dict[str, Settings], dict[str, str
     return files, errors
 
 
-def _translate(setting: Any, locate: Callable[[str], Path]) -> Any:
-    """A plugin's settings with the machine's paths for those whose directory the node has."""
+def _translate(setting: Any, config: CniChainConfig) -> Any:
+    """A plugin's settings with the machine's paths for those whose directory the node has, or will have in /run."""
     if isinstance(setting, dict) and not is_own_bridge(setting):  # ours has the machine's paths already
-        return {key: _translate(value, locate) for key, value in setting.items()}
+        return {key: _translate(value, config) for key, value in setting.items()}
     if isinstance(setting, list):
-        return [_translate(each, locate) for each in setting]
+        return [_translate(each, config) for each in setting]
     if isinstance(setting, str) and setting.startswith(_NODE_PATHS):
         with suppress(OSError, ValueError):
-            if (found := locate(setting)) != Path(setting) and found.parent.is_dir():
+            found = config.locate(setting)
+            if found != Path(setting) and (found.parent.is_dir() or found.is_relative_to(config.run_dir)):
                 return str(found)
     return setting
