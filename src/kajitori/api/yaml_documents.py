@@ -315,7 +315,7 @@ def load_yaml(text: bytes | str) -> Any:
     return _read(text).value if document is None else document
 
 
-def load_yaml_documents(text: str, *, lines_before: int = 0) -> list[Any]:
+def load_yaml_documents(text: str, *, lines_before: int = 0, rejects_repeated_keys: bool = False) -> list[Any]:
     """All documents of a file, without the empty ones. Raises YamlError, which names a line of the whole file."""
     documents, lines = [], lines_before
     for part in _BETWEEN_DOCUMENTS.split(text):
@@ -323,6 +323,8 @@ def load_yaml_documents(text: str, *, lines_before: int = 0) -> list[Any]:
             document = load_yaml(part)
         except YamlError:
             document = load_yaml("\n" * lines + part)  # fails again; padding every part would take quadratic time
+        if rejects_repeated_keys and repeated_keys(part.encode()):
+            raise YamlError(repeated_keys(("\n" * lines + part).encode())[0])
         if document is not None:
             documents.append(document)
         lines += part.count("\n")

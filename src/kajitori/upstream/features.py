@@ -61,6 +61,11 @@ def active() -> Features:
     return _Process.features
 
 
+def is_at_least(minor: int) -> bool:
+    """Whether the served version has the changes that upstream made in this one without a gate."""
+    return _Process.features.minor >= minor
+
+
 def enabled(gate: str) -> bool:
     """A gate is off in the versions before its first. Raises KeyError for a name that no version has."""
     return _states()[gate]

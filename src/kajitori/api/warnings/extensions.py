@@ -7,9 +7,9 @@ from typing import Any
 from kajitori.api.meta import Object, spec_of
 from kajitori.api.schema.string_formats import known_format
 from kajitori.api.selectors import label_key_errors
+from kajitori.api.validation.static_names import RESERVED, SUFFIX
 from kajitori.api.well_known import ANNOTATION_MOUNTABLE_SECRETS, SECRET_TLS
 
-_STATIC = ".static.k8s.io"
 _STANDARD_FINALIZERS = ("orphan", "foregroundDeletion", "kubernetes")
 _WRITERS = "to avoid accidental conflicts with other finalizer writers"
 _NESTED = ("items", "additionalProperties", "additionalItems", "not")
@@ -61,12 +61,7 @@ def custom_object_warnings(new: Object, old: Object | None) -> list[str]:
 
 def static_name_warnings(new: Object, old: Object | None) -> list[str]:
     """Warnings about admission configuration with a reserved name."""
-    if not (new["metadata"].get("name") or "").endswith(_STATIC):
-        return []
-    return [
-        f'metadata.name: names ending with "{_STATIC}" are reserved for static manifest-based configurations and '
-        "cannot be managed via the API"
-    ]
+    return [f"metadata.name: {RESERVED}"] if (new["metadata"].get("name") or "").endswith(SUFFIX) else []
 
 
 def resource_slice_warnings(new: Object, old: Object | None) -> list[str]:

@@ -86,6 +86,7 @@ def default_plugins(
         webhooks.as_users(WebhookUsers.read(path)) if path else webhooks
         for path in (settings.mutating_users, settings.validating_users)
     )
+    manifests = settings.static_manifests
     return Chain(
         [
             AlwaysAdmit(),
@@ -122,10 +123,10 @@ def default_plugins(
             PodGroupWorkloadExists(objects),
             NodeDeclaredFeatureValidator(objects),
             PodResizeValidator(objects),
-            MutatingPolicies(around),
-            MutatingWebhooks(around, mutating),
-            ValidatingPolicies(around),
-            ValidatingWebhooks(around, validating),
+            MutatingPolicies(around, manifests.get("MutatingAdmissionPolicy")),
+            MutatingWebhooks(around, mutating, manifests.get("MutatingAdmissionWebhook")),
+            ValidatingPolicies(around, manifests.get("ValidatingAdmissionPolicy")),
+            ValidatingWebhooks(around, validating, manifests.get("ValidatingAdmissionWebhook")),
             ResourceQuota(objects, ledger, settings.limited_resources),
             AlwaysDeny(),
         ],

@@ -13,11 +13,24 @@ from kajitori.api.selectors import LabelSelector, from_label_selector
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
 
 # Webhooks and policies do not apply to their own configuration. Otherwise a broken one could not be repaired.
+_REVIEWS = {
+    ("authentication.k8s.io", "selfsubjectreviews"),
+    ("authentication.k8s.io", "tokenreviews"),
+    ("authorization.k8s.io", "localsubjectaccessreviews"),
+    ("authorization.k8s.io", "selfsubjectaccessreviews"),
+    ("authorization.k8s.io", "selfsubjectrulesreviews"),
+    ("authorization.k8s.io", "subjectaccessreviews"),
+}
 _CONFIGURATION = "admissionregistration.k8s.io"
 _NAMESPACES = ("", "namespaces")
 
 Equivalents = Callable[[Resource, str], Sequence[Resource]]
 """Returns the other versions of a resource that also have this subresource."""
+
+
+def is_review(request: AdmissionRequest) -> bool:
+    """Whether it is a review of identity or access, without which the cluster does not work."""
+    return (request.resource.group, request.resource.plural) in _REVIEWS
 
 
 def is_configuration(request: AdmissionRequest) -> bool:

@@ -1,6 +1,7 @@
 """MutatingAdmissionPolicy: expressions that change objects (KEP-3962). They run before mutating webhooks."""
 
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from kajitori.api.kinds import admissionregistration
@@ -8,7 +9,7 @@ from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.apiserver.admission.evaluation_context import AdmissionDependencies, EvaluationContext
 from kajitori.apiserver.admission.plugin import Configured, RestsOn, rejection
 from kajitori.apiserver.admission.policy_matching import Matching, PolicyEvaluation
-from kajitori.apiserver.admission.policy_source import PolicySource, is_outside
+from kajitori.apiserver.admission.policy_source import PolicySource
 from kajitori.apiserver.admission.versions import converted, kind_of_document
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
 from kajitori.apiserver.requests.reinvocation import ReinvocationContext, state_of
@@ -28,13 +29,13 @@ def _compiled(spec: Object) -> "MutationRules":
 
 
 class MutatingPolicies(Configured):
-    def __init__(self, around: AdmissionDependencies) -> None:
+    def __init__(self, around: AdmissionDependencies, directory: Path | None = None) -> None:
         self._around = around
-        self._source: PolicySource[MutationRules] = PolicySource(around, POLICIES, BINDINGS, _compiled)
+        self._source: PolicySource[MutationRules] = PolicySource(around, POLICIES, BINDINGS, _compiled, directory)
 
     @property
     def idle(self) -> bool:
-        return not self._source.bound or not enabled("MutatingAdmissionPolicy")
+        return self._source.idle or not enabled("MutatingAdmissionPolicy")
 
     def rests_on(self, request: AdmissionRequest) -> RestsOn:
         return (POLICIES, BINDINGS) if self.idle else None
@@ -42,12 +43,12 @@ class MutatingPolicies(Configured):
     async def mutate(self, request: AdmissionRequest) -> None:
         """Runs one round. The original object decides which policies match; each policy then sees the changes of
         earlier ones. A deletion has no object to change."""
-        if self.idle or request.operation is Operation.DELETE or is_outside(request):
+        if self.idle or request.operation is Operation.DELETE or not (policies := self._source.candidates(request)):
             return
         if request.rounds is None:
             request.rounds = ReinvocationContext()
         matching: Matching[MutationRules] = Matching(self._around, request)
-        evaluations = [evaluation async for evaluation in matching.evaluations(self._source)]
+        evaluations = [evaluation async for evaluation in matching.evaluations(policies)]
         turn = _Turn(request, request.rounds, matching)
         for evaluation in evaluations:
             if evaluation.error:

@@ -1,12 +1,13 @@
 """Reads AdmissionConfiguration (apiserver.config.k8s.io/v1), which has the settings of admission plugins. Each plugin
 has its own format.
 
-Upstream is strict about the document and the settings of PodSecurity and of webhooks, and lenient about the others.
+Upstream is strict about the document and the settings of PodSecurity, webhooks and policies, and otherwise lenient.
 """
 
 import logging
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -25,7 +26,9 @@ _LIMIT_TYPES = ("Server", "Namespace", "User", "SourceAndObject")
 _BUCKETS_MAX = 4096
 _OLDER = "apiserver.k8s.io/v1alpha1"
 _MUTATING, _VALIDATING = "MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"
-_STRICT = ("PodSecurity", _MUTATING, _VALIDATING)
+_POLICIES = ("MutatingAdmissionPolicy", "ValidatingAdmissionPolicy")
+_WITH_MANIFESTS = (_MUTATING, _VALIDATING, *_POLICIES)
+_STRICT = ("PodSecurity", *_WITH_MANIFESTS)
 _UNVERSIONED = {"ImagePolicyWebhook": "imagePolicy", "PodNodeSelector": "podNodeSelectorPluginConfig"}
 """Plugins for which the whole file may be their settings, and the key that identifies these."""
 
@@ -81,6 +84,8 @@ class PluginSettings:
     mutating_users: Path | None = None
     validating_users: Path | None = None
     """Kubeconfigs with the credentials that the API server sends to webhooks."""
+    static_manifests: Mapping[str, Path] = field(default_factory=dict)
+    """The `staticManifestsDir` of each plugin that has one."""
 
 
 def read_plugin_settings(path: Path) -> PluginSettings:
@@ -89,6 +94,12 @@ def read_plugin_settings(path: Path) -> PluginSettings:
     for name, settings in _read_plugins(path):
         if name not in read and name in _READERS and settings is not None:  # only a plugin's first entry counts
             found = replace(found, **_READERS[name](replace(settings, lenient=name not in _STRICT)))
+            if name in _WITH_MANIFESTS and (directory := _absolute_path(settings, "staticManifestsDir")):
+                found = replace(found, static_manifests={**found.static_manifests, name: directory})
+        elif settings is not None and settings.has("staticManifestsDir"):  # ignoring it would admit too much
+            raise settings.error(
+                "staticManifestsDir", f"must be in the first entry of one of {', '.join(_WITH_MANIFESTS)}"
+            )
         elif settings is not None:
             why = "only its first entry counts" if name in read else "this plugin has no settings here"
             log.warning("%s: ignoring the configuration of %s: %s", path, name, why)
@@ -226,16 +237,28 @@ def _pod_security(settings: Section) -> dict[str, Any]:
 
 def _users(settings: Section) -> Path | None:
     settings.of_kind("WebhookAdmissionConfiguration", "apiserver.config.k8s.io", ("v1",))
-    named = settings.only("apiVersion", "kind", "kubeConfigFile").text("kubeConfigFile")
-    if not named:
+    settings.only("apiVersion", "kind", "kubeConfigFile", "staticManifestsDir")
+    if path := _absolute_path(settings, "kubeConfigFile"):
+        WebhookUsers.read(path)  # reports its errors at startup
+    return path
+
+
+def _policies(plugin: str, settings: Section) -> dict[str, Any]:
+    settings.of_kind(f"{plugin}Configuration", "apiserver.config.k8s.io", ("v1",))
+    settings.only("apiVersion", "kind", "staticManifestsDir")
+    return {}
+
+
+def _absolute_path(settings: Section, name: str) -> Path | None:
+    if not (text := settings.text(name)):
         return None
-    if not (path := Path(named)).is_absolute():
-        raise settings.error("kubeConfigFile", f"{named!r}: must be an absolute path")
-    WebhookUsers.read(path)  # reports its errors at startup
+    if not (path := Path(text)).is_absolute():
+        raise settings.error(name, f"{text!r}: must be an absolute path")
     return path
 
 
 _READERS: Mapping[str, Callable[[Section], dict[str, Any]]] = {
+    **{plugin: partial(_policies, plugin) for plugin in _POLICIES},
     _MUTATING: lambda settings: {"mutating_users": _users(settings)},
     _VALIDATING: lambda settings: {"validating_users": _users(settings)},
     "EventRateLimit": _events,

@@ -1,6 +1,6 @@
 """Determines which policies apply to a request, with their bindings and parameters."""
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Iterable
 from dataclasses import dataclass, replace
 from typing import Any, Generic, TypeVar
 
@@ -15,7 +15,7 @@ from kajitori.apiserver.admission.evaluation_context import (
 )
 from kajitori.apiserver.admission.matching import namespace_of_request
 from kajitori.apiserver.admission.policy_params import BadConfiguration, kind_of_params, params_of
-from kajitori.apiserver.admission.policy_source import Binding, Policy, PolicySource
+from kajitori.apiserver.admission.policy_source import Binding, Policy
 from kajitori.apiserver.requests.interfaces import AdmissionRequest
 
 T = TypeVar("T")
@@ -43,9 +43,9 @@ class Matching(Generic[T]):
         self._responses: dict[Any, Any] = {}
         self._namespace: Object | None = None
 
-    async def evaluations(self, source: PolicySource[T]) -> AsyncIterator[PolicyEvaluation[T]]:
+    async def evaluations(self, policies: Iterable[Policy[T]]) -> AsyncIterator[PolicyEvaluation[T]]:
         self._namespace = await namespace_of(self._around.objects, self._request)
-        for policy in source.bound:
+        for policy in policies:
             try:
                 version = policy.criteria.version_of(self._request, self._namespace)
             except StatusError as error:

@@ -6,6 +6,7 @@ A policy is compiled when it first matches, and again after it has changed.
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
+from pathlib import Path
 from typing import Generic, TypeVar
 
 import orjson
@@ -13,8 +14,9 @@ import orjson
 from kajitori.api.meta import Object, name_of, spec_of
 from kajitori.api.resource import Resource
 from kajitori.apiserver.admission.evaluation_context import AdmissionDependencies
-from kajitori.apiserver.admission.matching import Criteria
+from kajitori.apiserver.admission.matching import Criteria, is_review
 from kajitori.apiserver.admission.plugin import kind_of
+from kajitori.apiserver.admission.static_manifests import StaticManifests, Subscribe
 from kajitori.apiserver.requests.interfaces import AdmissionRequest
 from kajitori.kit.computation import compute
 
@@ -23,23 +25,13 @@ T = TypeVar("T")
 _GROUP = "admissionregistration.k8s.io"
 _LARGE_BYTES = 16 * 1024
 """Specifications up to this size compile within a twentieth of a second, so they may do so on the event loop."""
-_OUTSIDE = {
+_OF_POLICIES = {
     (_GROUP, "validatingadmissionpolicies"),
     (_GROUP, "validatingadmissionpolicybindings"),
     (_GROUP, "mutatingadmissionpolicies"),
     (_GROUP, "mutatingadmissionpolicybindings"),
-    ("authentication.k8s.io", "selfsubjectreviews"),
-    ("authentication.k8s.io", "tokenreviews"),
-    ("authorization.k8s.io", "localsubjectaccessreviews"),
-    ("authorization.k8s.io", "selfsubjectaccessreviews"),
-    ("authorization.k8s.io", "selfsubjectrulesreviews"),
-    ("authorization.k8s.io", "subjectaccessreviews"),
 }
-"""Kinds to which policies never apply: policies themselves, and reviews without which the cluster does not work."""
-
-
-def is_outside(request: AdmissionRequest) -> bool:
-    return kind_of(request) in _OUTSIDE
+"""Kinds to which only policies from files apply, so that a stored policy can always be removed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,10 +76,43 @@ class Policy(Generic[T]):
 
 
 class PolicySource(Generic[T]):
-    """Follows the stored policies and bindings of one kind."""
+    """The policies of one kind: those from the files in `directory`, and then the stored ones."""
 
     def __init__(
-        self, around: AdmissionDependencies, policies: Resource, bindings: Resource, compile: Callable[[Object], T]
+        self,
+        around: AdmissionDependencies,
+        policies: Resource,
+        bindings: Resource,
+        compile: Callable[[Object], T],
+        directory: Path | None,
+    ) -> None:
+        self._manifests = StaticManifests(directory, (policies, bindings), around.clock)
+        self._static = _Policies(around, policies, bindings, compile, self._manifests.subscribe)
+        self._stored = _Policies(around, policies, bindings, compile, around.objects.subscribe)
+
+    @property
+    def idle(self) -> bool:
+        """Whether only a change of stored objects can make a policy apply."""
+        return self._manifests.directory is None and not self._stored.bound
+
+    def candidates(self, request: AdmissionRequest) -> tuple[Policy[T], ...]:
+        """The policies that may see the request."""
+        if self.idle or is_review(request):
+            return ()
+        self._manifests.refresh()
+        return self._static.bound + (() if kind_of(request) in _OF_POLICIES else self._stored.bound)
+
+
+class _Policies(Generic[T]):
+    """Follows the policies and bindings of one kind and origin. A binding cannot refer to a policy of another."""
+
+    def __init__(
+        self,
+        around: AdmissionDependencies,
+        policies: Resource,
+        bindings: Resource,
+        compile: Callable[[Object], T],
+        subscribe: Subscribe,
     ) -> None:
         self._equivalents = around.versions.others
         self._compile = compile
@@ -95,8 +120,8 @@ class PolicySource(Generic[T]):
         self._policies: dict[str, Policy[T]] = {}
         self._bindings: dict[str, Binding] = {}
         self._bound: tuple[Policy[T], ...] | None = ()
-        around.objects.subscribe(policies, self._policy_changed)
-        around.objects.subscribe(bindings, self._binding_changed)
+        subscribe(policies, self._policy_changed)
+        subscribe(bindings, self._binding_changed)
 
     @property
     def bound(self) -> tuple[Policy[T], ...]:

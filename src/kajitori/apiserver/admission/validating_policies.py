@@ -1,6 +1,7 @@
 """ValidatingAdmissionPolicy (KEP-3488): expressions that reject requests, warn about them, or add audit annotations."""
 
 from collections.abc import Iterable, Mapping
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import orjson
@@ -11,7 +12,7 @@ from kajitori.apiserver.admission.evaluation_context import AdmissionDependencie
 from kajitori.apiserver.admission.metrics import AdmissionMetrics
 from kajitori.apiserver.admission.plugin import Configured, RestsOn, rejection
 from kajitori.apiserver.admission.policy_matching import Matching, PolicyEvaluation
-from kajitori.apiserver.admission.policy_source import PolicySource, is_outside
+from kajitori.apiserver.admission.policy_source import PolicySource
 from kajitori.apiserver.requests.interfaces import AdmissionRequest
 
 if TYPE_CHECKING:
@@ -31,24 +32,24 @@ def _compiled(spec: dict[str, object]) -> "ValidationRules":
 
 
 class ValidatingPolicies(Configured):
-    def __init__(self, around: AdmissionDependencies) -> None:
+    def __init__(self, around: AdmissionDependencies, directory: Path | None = None) -> None:
         self._around = around
-        self._source: PolicySource[ValidationRules] = PolicySource(around, POLICIES, BINDINGS, _compiled)
+        self._source: PolicySource[ValidationRules] = PolicySource(around, POLICIES, BINDINGS, _compiled, directory)
 
     @property
     def idle(self) -> bool:
-        return not self._source.bound
+        return self._source.idle
 
     def rests_on(self, request: AdmissionRequest) -> RestsOn:
         return (POLICIES, BINDINGS) if self.idle else None
 
     async def validate(self, request: AdmissionRequest) -> None:
         """Evaluates all policies, even after a denial, because some only warn or add annotations."""
-        if not self._source.bound or is_outside(request):
+        if not (policies := self._source.candidates(request)):
             return
         response = _Response(request, self._around.metrics)
         matching: Matching[ValidationRules] = Matching(self._around, request)
-        async for evaluation in matching.evaluations(self._source):
+        async for evaluation in matching.evaluations(policies):
             if evaluation.error:
                 response.misconfigured(evaluation)
                 continue

@@ -3,13 +3,17 @@
 from collections import Counter
 from dataclasses import dataclass
 from itertools import chain
+from pathlib import Path
 
 from kajitori.api.kinds import admissionregistration
 from kajitori.api.meta import Object, name_of
 from kajitori.api.resource import Resource
 from kajitori.apiserver.admission.conditions import Conditions
 from kajitori.apiserver.admission.evaluation_context import AdmissionDependencies
-from kajitori.apiserver.admission.matching import Criteria
+from kajitori.apiserver.admission.matching import Criteria, is_configuration, is_review
+from kajitori.apiserver.admission.static_manifests import StaticManifests, Subscribe
+from kajitori.apiserver.requests.interfaces import AdmissionRequest
+from kajitori.upstream.features import enabled
 
 MUTATING = admissionregistration.MUTATING_WEBHOOK_CONFIGURATION
 VALIDATING = admissionregistration.VALIDATING_WEBHOOK_CONFIGURATION
@@ -33,16 +37,37 @@ class Hook:
     wants_changes: bool
 
 
-class WebhookConfigurations:
-    """Follows the stored webhook configurations of one kind."""
+class WebhookSource:
+    """The webhooks of one kind: those from the files in `directory`, and then the stored ones."""
 
-    def __init__(self, surroundings: AdmissionDependencies, resource: Resource) -> None:
+    def __init__(self, surroundings: AdmissionDependencies, resource: Resource, directory: Path | None) -> None:
+        self._manifests = StaticManifests(directory, (resource,), surroundings.clock)
+        self._static = _Configurations(surroundings, resource, self._manifests.subscribe)
+        self._stored = _Configurations(surroundings, resource, surroundings.objects.subscribe)
+
+    @property
+    def idle(self) -> bool:
+        """Whether only a change of stored objects can make a webhook apply."""
+        return self._manifests.directory is None and not self._stored.hooks
+
+    def candidates(self, request: AdmissionRequest) -> tuple[Hook, ...]:
+        """The webhooks that may see the request."""
+        if self.idle or (is_review(request) and enabled("ExcludeAdmissionWebhookVirtualResources")):
+            return ()
+        self._manifests.refresh()
+        return self._static.hooks + (() if is_configuration(request) else self._stored.hooks)
+
+
+class _Configurations:
+    """Follows the webhook configurations of one kind and origin."""
+
+    def __init__(self, surroundings: AdmissionDependencies, resource: Resource, subscribe: Subscribe) -> None:
         self._equivalents = surroundings.versions.others
         self._metrics = surroundings.metrics
         self._step = "admit" if resource.kind.startswith("Mutating") else "validating"
         self._by_configuration: dict[str, list[Hook]] = {}
         self.hooks: tuple[Hook, ...] = ()
-        surroundings.objects.subscribe(resource, self._changed)
+        subscribe(resource, self._changed)
 
     def _changed(self, event: str, configuration: Object) -> None:
         if event == "DELETED":

@@ -6,6 +6,7 @@ concurrently. Matching, reinvocation and object versions follow "Dynamic Admissi
 
 import asyncio
 import logging
+from pathlib import Path
 
 import orjson
 
@@ -21,12 +22,11 @@ from kajitori.apiserver.admission.evaluation_context import (
     evaluation_context_of,
     namespace_of,
 )
-from kajitori.apiserver.admission.matching import is_configuration
 from kajitori.apiserver.admission.metrics import INTERNAL
 from kajitori.apiserver.admission.plugin import Configured, RestsOn
 from kajitori.apiserver.admission.versions import converted, kind_of_document
 from kajitori.apiserver.admission.webhook_calls import Caller, CallFailed, Deadline, WebhookCallError, ask, asked_of
-from kajitori.apiserver.admission.webhook_configurations import MUTATING, VALIDATING, Hook, WebhookConfigurations
+from kajitori.apiserver.admission.webhook_configurations import MUTATING, VALIDATING, Hook, WebhookSource
 from kajitori.apiserver.requests.interfaces import AdmissionRequest
 from kajitori.apiserver.requests.reinvocation import ReinvocationContext, state_of
 
@@ -43,15 +43,17 @@ _VALIDATION = "validating.webhook.admission.k8s.io/"
 
 
 class _Webhooks(Configured):
-    def __init__(self, surroundings: AdmissionDependencies, caller: Caller, resource: Resource) -> None:
+    def __init__(
+        self, surroundings: AdmissionDependencies, caller: Caller, resource: Resource, directory: Path | None
+    ) -> None:
         self._around = surroundings
         self._caller = caller
         self._resource = resource
-        self._configured = WebhookConfigurations(surroundings, resource)
+        self._configured = WebhookSource(surroundings, resource, directory)
 
     @property
     def idle(self) -> bool:
-        return not self._configured.hooks
+        return self._configured.idle
 
     def rests_on(self, request: AdmissionRequest) -> RestsOn:
         return (self._resource,) if self.idle else None
@@ -104,19 +106,19 @@ def _forbidden(request: AdmissionRequest, why: str) -> Forbidden:
 
 
 class MutatingWebhooks(_Webhooks):
-    def __init__(self, surroundings: AdmissionDependencies, caller: Caller) -> None:
-        super().__init__(surroundings, caller, MUTATING)
+    def __init__(self, surroundings: AdmissionDependencies, caller: Caller, directory: Path | None = None) -> None:
+        super().__init__(surroundings, caller, MUTATING, directory)
 
     async def mutate(self, request: AdmissionRequest) -> None:
         """Runs one round. In the second one, `ReinvocationContext` determines which webhooks are called."""
-        if not self._configured.hooks or is_configuration(request):
+        if not (hooks := self._configured.candidates(request)):
             return
         rounds = self._rounds(request)
         memory = rounds.webhooks
         if rounds.second:
             memory.begin(request.object)
         namespace = await namespace_of(self._around.objects, request)
-        for index, hook in enumerate(self._configured.hooks):
+        for index, hook in enumerate(hooks):
             inputs = await self._inputs(hook, request, namespace)
             if inputs is None or (rounds.second and hook.uid not in memory.due):
                 continue
@@ -186,17 +188,15 @@ def _check_kind(kind: Resource, patched: Object) -> None:
 
 
 class ValidatingWebhooks(_Webhooks):
-    def __init__(self, surroundings: AdmissionDependencies, caller: Caller) -> None:
-        super().__init__(surroundings, caller, VALIDATING)
+    def __init__(self, surroundings: AdmissionDependencies, caller: Caller, directory: Path | None = None) -> None:
+        super().__init__(surroundings, caller, VALIDATING, directory)
 
     async def validate(self, request: AdmissionRequest) -> None:
-        if not self._configured.hooks or is_configuration(request):
+        if not (hooks := self._configured.candidates(request)):
             return
         namespace = await namespace_of(self._around.objects, request)
         concerned = [
-            (hook, inputs)
-            for hook in self._configured.hooks
-            if (inputs := await self._inputs(hook, request, namespace)) is not None
+            (hook, inputs) for hook in hooks if (inputs := await self._inputs(hook, request, namespace)) is not None
         ]
         if not concerned:
             return

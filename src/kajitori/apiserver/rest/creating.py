@@ -11,6 +11,7 @@ from kajitori.api.patch.configuration import untyped
 from kajitori.api.resource import Resource
 from kajitori.api.schema.gated_fields import drop_gated_fields, reject_unsupported_fields
 from kajitori.api.times import timestamp
+from kajitori.api.validation.static_names import static_name_errors
 from kajitori.apiserver.requests.hooks import WriteContext
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
 from kajitori.apiserver.requests.origin import Origin
@@ -222,6 +223,8 @@ def check(resource: Resource, obj: Object, context: RequestContext | None = None
     errors = object_meta.validate(resource, obj["metadata"])
     if resource.validate is not None:
         errors += resource.validate(obj)
+    if resource.group == "admissionregistration.k8s.io":  # only here, because stored objects stay editable
+        errors += static_name_errors(obj["metadata"].get("name", ""))
     if errors:
         raise invalid_object(resource, obj["metadata"].get("name", ""), errors, context)
 
