@@ -209,3 +209,8 @@ def test_y_and_n_are_booleans(word, means):
 def test_duplicate_key_error_has_the_values_position_and_follows_nested_errors():
     text = b"l:\n  a: 1\nl:\n  a: 1\n  a: 2\n"
     assert repeated_keys(text) == ['line 5: key "a" already set in map', 'line 4: key "l" already set in map']
+
+
+@pytest.mark.parametrize("text", ["a: 1\r\n---\r\nb: 2\r\n", "a: 1\n--- {b: 2}\n", "a: 1\n--- # {c: 3}\nb: 2"])
+def test_no_document_is_lost_at_a_separator(text):
+    assert load_yaml_documents(text) == [{"a": 1}, {"b": 2}]
