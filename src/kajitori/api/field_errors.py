@@ -7,6 +7,7 @@ from typing import Any, TypeVar
 
 import orjson
 
+from kajitori.api.go_json import with_go_escapes
 from kajitori.api.meta import Object
 from kajitori.api.values.go_text import quoted
 
@@ -82,14 +83,7 @@ def _shown(value: Any) -> str:
 
 def escaped(document: bytes) -> str:
     """JSON as Go's encoder writes it: safe inside of HTML."""
-    text = document.decode()
-    for mark, code in _IN_HTML.items():
-        text = text.replace(mark, code)
-    return text
-
-
-_IN_HTML = {mark: f"\\u{ord(mark):04x}" for mark in "<>&\u2028\u2029"}
-"""Characters that Go's JSON encoder escapes."""
+    return with_go_escapes(document).decode()
 
 
 _STEP = re.compile(r"[^.\[\]]+")

@@ -122,7 +122,7 @@ class Resource:
     adapt_version: "Callable[[Resource], Resource] | None" = None
     """Adjusts a copy of this declaration for the API version of another release, where its fields differ."""
     shown: Callable[[bytes], bytes] | None = None
-    """`from_stored` for whole documents, where it remembers them."""
+    """Turns a whole stored document into the served one: `from_stored` with a memory, or another spelling."""
     shown_after_write: Callable[[bytes], bytes] | None = None
     """The same with less work, for a document that was just written through this declaration."""
     conversion: Conversion | None = None
@@ -161,7 +161,7 @@ class Resource:
     @property
     def shown_as_stored(self) -> bool:
         """Whether the stored document can be returned without conversion."""
-        return self.stored_as is None and self.from_stored is None
+        return self.stored_as is None and self.from_stored is None and self.shown is None
 
     def has_subresource(self, name: str) -> bool:
         """Whether the kind has this subresource."""

@@ -20,6 +20,11 @@ def _each_byte(error: UnicodeError) -> tuple[str, int]:
 codecs.register_error("kajitori.each_byte", _each_byte)
 
 
+def readable_text(text: str | bytes) -> str:
+    """Decode bytes, with U+FFFD for each one that is not UTF-8."""
+    return text if isinstance(text, str) else text.decode("utf-8", "kajitori.each_byte")
+
+
 def json_document(body: bytes) -> Any:
     """Raises orjson.JSONDecodeError."""
     try:
@@ -29,5 +34,5 @@ def json_document(body: bytes) -> Any:
 
 
 def _lenient(body: bytes) -> Any:
-    text = body.decode("utf-8", "kajitori.each_byte")
+    text = readable_text(body)
     return orjson.loads(_ESCAPE.sub(lambda found: r"\ufffd" if found["half"] else found[0], text))

@@ -8,7 +8,6 @@ from collections.abc import Callable
 from math import isfinite
 from typing import Any
 
-import orjson
 from google.protobuf.descriptor import FieldDescriptor
 from google.protobuf.message import DecodeError
 
@@ -22,6 +21,7 @@ from kajitori.api.schema.conform import empty_struct
 from kajitori.api.schema.nodes import Node, node_of
 from kajitori.api.times import exact_timestamp
 from kajitori.api.values import quantity
+from kajitori.kit.lenient_json import json_document, readable_text
 from kajitori.upstream.features import per_features
 
 PARSED_BYTES_MAX = 64 << 20
@@ -62,10 +62,10 @@ def decode_protobuf(body: bytes) -> Object:
     try:
         envelope = parse(_ENVELOPE, body[len(MAGIC) :])
         named = parse(_TYPE, envelope.type)
-        api_version, kind = named.api_version, named.kind
+        api_version, kind = readable_text(named.api_version), readable_text(named.kind)
         if definition := message_of(api_version, kind):
             return {"kind": kind, "apiVersion": api_version, **_struct(definition).decode(envelope.raw, _Cost())}
-    except (DecodeError, ValueError) as error:  # also for the text, JSON, quantities and times inside
+    except (DecodeError, ValueError) as error:  # also for the JSON, quantities and times inside
         raise BadRequest(f"the body is not valid protobuf: {error}") from None
     except RecursionError:
         raise BadRequest(_TOO_DEEP) from None
@@ -116,7 +116,7 @@ class _Struct:
         for field, value in parse(self._class or self._declare(), data).ListFields():
             name, convert = fields[field]
             if convert is None:
-                document[name] = value
+                document[name] = readable_text(value) if type(value) is bytes else value
             elif not name:
                 document |= convert(b"".join(value[:]), cost)
             elif (converted := convert(value, cost)) is not None:
@@ -158,6 +158,8 @@ def _converter(node: Node) -> _Convert:
 
 
 def _list(element: Node) -> _Convert:
+    if element.kind == nodes.STRING:
+        return lambda items, _cost: list(map(readable_text, items[:]))
     if element.kind in _NATIVE:
         return lambda items, _cost: items[:]
     convert = _converter(element)
@@ -180,14 +182,14 @@ def _map(element: Node) -> _Convert:
         converted = {}
         for data in entries[:]:
             entry = parse(_ENTRY, data)
-            converted[entry.key] = convert(entry.value, cost)
+            converted[readable_text(entry.key)] = convert(entry.value, cost)
         return converted
 
     return convert_entries
 
 
 def _wrapped_list(data: bytes, _cost: _Cost) -> list[str]:
-    return list(parse(_STRINGS, data).items)
+    return list(map(readable_text, parse(_STRINGS, data).items))
 
 
 def _float(number: float, _cost: _Cost) -> float:
@@ -212,13 +214,13 @@ def _quantity(data: bytes, _cost: _Cost) -> str:
 
 def _int_or_string(data: bytes, _cost: _Cost) -> Any:
     choice = parse(_INT_OR_STRING, data)
-    return choice.text if choice.type else choice.number
+    return readable_text(choice.text) if choice.type else choice.number
 
 
 def _embedded_json(data: bytes, _cost: _Cost) -> Any:
     """Decodes RawExtension, JSON and FieldsV1."""
     raw = parse(_RAW, data).raw
-    return orjson.loads(raw) if raw else None
+    return json_document(raw) if raw else None
 
 
 def _schema_or_bool(data: bytes, cost: _Cost) -> Any:
@@ -237,11 +239,11 @@ def _schema_or_strings(data: bytes, cost: _Cost) -> Any:
     choice = parse(_SCHEMA_OR_LIST, data)
     if choice.HasField("schema"):
         return _struct(nodes.JSON_SCHEMA).decode(choice.schema, cost)
-    return [name.decode() for name in choice.items]
+    return list(map(readable_text, choice.items))
 
 
 _CONVERTERS: dict[str, _Convert] = {
-    nodes.STRING: lambda data, _cost: data.decode(),
+    nodes.STRING: lambda data, _cost: readable_text(data),
     nodes.BYTES: lambda data, _cost: b64encode(data).decode(),
     nodes.FLOAT: _float,
     nodes.LIST: _wrapped_list,

@@ -12,6 +12,7 @@ from typing import Any
 
 import orjson
 
+from kajitori.api.go_json import with_go_escapes
 from kajitori.api.meta import Object
 from kajitori.api.protobuf.numbers import (
     LIST_ITEMS,
@@ -192,6 +193,8 @@ def _content(node: Node) -> Encode:
     """Returns the function that encodes a value as a string or as a message."""
     if node.kind == nodes.STRUCT:
         return message_encoder(node.definition)
+    if node.definition == nodes.RAW_EXTENSION:
+        return lambda value: bytes_field(1, with_go_escapes(orjson.dumps(value)))
     if node.kind in _SCALARS:
         return _SCALARS[node.kind]
     assert node.element is not None, "all other types contain another"
@@ -230,6 +233,6 @@ _SCALARS: dict[str, Encode] = {
     nodes.MICRO_TIME: _time,
     nodes.QUANTITY: lambda value: bytes_field(1, str(value).encode()),
     nodes.INT_OR_STRING: _int_or_string,
-    # RawExtension, JSON and FieldsV1 hold JSON.
+    # JSON and FieldsV1 hold JSON.
     nodes.ANY: lambda value: bytes_field(1, orjson.dumps(value)),
 }

@@ -28,8 +28,9 @@ class Declared(NamedTuple):
 
 
 def declare(fields: Iterable[Declared]) -> Any:
-    """Returns the class of a new message."""
+    """Returns the class of a new message. A Go string need not be UTF-8: the package then returns it as bytes."""
     file = FileDescriptorProto(name="message.proto", syntax="editions", edition=EDITION_2023)
+    file.options.features.utf8_validation = FeatureSet.NONE
     message = file.message_type.add(name="Message")
     for each in fields:
         field = message.field.add(name=each.name, number=each.number)

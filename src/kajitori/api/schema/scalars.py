@@ -77,7 +77,10 @@ def _parse_time(text: str, layout: str) -> datetime:
     zone = numbers[-1]
     if zone != "Z":
         offset = timedelta(hours=int(zone[1:3]), minutes=int(zone[4:6]))
-        moment += -offset if zone[0] == "+" else offset
+        try:
+            moment += -offset if zone[0] == "+" else offset
+        except OverflowError:
+            raise ValueError(f'parsing time "{text}": in UTC, the year must be from 1 to 9999') from None
     return moment
 
 

@@ -71,7 +71,9 @@ def _reported(event: Object, controller_field: str) -> Errors:
         if not text:
             yield required(field)
         yield from _bounded(field, text, _NAME_BYTES_MAX)
-    yield from _bounded("message", event.get("message") or "", _NOTE_BYTES_MAX)
+    # A Go client cuts a long message at the limit, even inside a character. Each such byte has become three.
+    message = (event.get("message") or "").replace("\N{REPLACEMENT CHARACTER}", "?")
+    yield from _bounded("message", message, _NOTE_BYTES_MAX)
 
 
 def _bounded(path: str, text: str, most: int) -> Errors:
