@@ -26,6 +26,7 @@ from kajitori.kubelet.images.loaded import find_loaded, list_irreplaceable
 from kajitori.kubelet.images.puller import Copy, Images
 from kajitori.kubelet.metrics import AgentMetrics, rejection_labels
 from kajitori.kubelet.node.document import allocatable, pods_limits
+from kajitori.kubelet.node.events import record_node_events
 from kajitori.kubelet.node.eviction import rejection_under
 from kajitori.kubelet.node.housekeeping import Housekeeping
 from kajitori.kubelet.node.large_volumes import report_large_volumes
@@ -195,7 +196,7 @@ class Kubelet:
                 group.create_task(self._changes.compare(), name="runtime comparison")
                 self._static = self._new_static_pods()
                 group.create_task(self._static.run(), name="static pods")
-                group.create_task(self._run_pods(), name="pods")
+                group.create_task(self._run_pods(events), name="pods")
                 group.create_task(self._cgroups.run(), name="cgroups")
                 group.create_task(volumes.run(), name="volumes")
                 group.create_task(self._report_large_volumes(housekeeping, events), name="large volumes")
@@ -258,10 +259,14 @@ class Kubelet:
 
     # --- pods
 
-    async def _run_pods(self) -> None:
+    async def _run_pods(self, events: EventRecorder) -> None:
         await self._pods.synced()
         await self._services.synced()
-        subscribed = (self._pods.subscribe(self._pod_changed), self._nodes.subscribe(self._node_changed))
+        subscribed = (
+            self._pods.subscribe(self._pod_changed),
+            self._nodes.subscribe(self._node_changed),
+            self._nodes.subscribe(partial(record_node_events, events)),
+        )
         try:
             if self._static is not None:
                 await self._static.files_read.wait()  # or their pods would look like orphans
