@@ -13,11 +13,12 @@ from kajitori.configuration.feature_gates import read_features
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.errors import CommandError
 from kajitori.upstream.features import Features, active, enabled, using
+from kajitori.upstream.gate_support import IMPLEMENTED, INTERNAL, MISSING
 from kajitori.upstream.gates import all_gates, gates
 from kajitori.upstream.release import PATCHES
 from kajitori.upstream.switchable import SWITCHABLE
 from tests.support.command_line import kajitori
-from tools.generate.gate_table import markdown
+from tools.generate.gate_table import classes_markdown, markdown
 from tools.harness.cluster import ROOT
 
 
@@ -152,3 +153,14 @@ def test_every_command_rejects_them_before_it_creates_anything(command, option, 
 
 def test_the_manual_lists_the_switchable_gates():
     assert markdown() in (ROOT / "docs/reference/kubernetes-versions.md").read_text(), "run ./run reference"
+
+
+def test_every_gate_that_is_on_by_default_has_exactly_one_class_in_the_manual():
+    on = {name for minor in PATCHES for name in Features(minor).enabled_gates()}
+    assert sorted([*IMPLEMENTED, *INTERNAL, *MISSING]) == sorted(on)
+    assert classes_markdown() in (ROOT / "docs/reference/feature-gates.md").read_text(), "run ./run reference"
+
+
+@pytest.mark.parametrize(("version", "gate"), [("1.34", "PodIndexLabel=true"), ("1.37", "WatchListCompression=true")])
+def test_the_default_of_a_gate_that_only_another_version_has_is_accepted(version, gate):
+    assert not read_features(version, [gate]).switched

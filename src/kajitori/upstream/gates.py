@@ -31,6 +31,17 @@ _OTHER_RESOURCES = {
     "StorageVersionAPI": ("storageversions.internal.apiserver.k8s.io",),
 }
 """Resources that Kajitori does not implement."""
+_REMOVED = {
+    ("GA", True): """
+        CSIMigrationPortworx ComponentSLIs CronJobsScheduledAnnotation HonorPVReclaimPolicy LoadBalancerIPMode
+        MemoryManager PodIndexLabel ProbeHostPodSecurityStandards ServiceTrafficDistribution SizeMemoryBackedVolumes
+        StatefulSetAutoDeletePVC StrictCostEnforcementForVAP StrictCostEnforcementForWebhooks
+        StructuredAuthorizationConfiguration TopologyAwareHints""",
+    ("Alpha", False): "InTreePluginPortworxUnregister UserNamespacesPodSecurityStandards",
+    ("Deprecated", False): """
+        AllowServiceLBStatusOnNonLB InPlacePodVerticalScalingAllocatedStatus WatchFromStorageWithoutResourceVersion""",
+}
+"""The gates that v1.34.3 reports and the default version lacks, by stage and default."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,15 +55,19 @@ class Gate:
     dependencies: tuple[str, ...]
 
 
+def _removed() -> dict[str, Gate]:
+    return {name: Gate(*facts, False, (), (), ()) for facts, names in _REMOVED.items() for name in names.split()}
+
+
 def all_gates() -> Collection[str]:
     """The names of the gates of all versions."""
-    return {*gates(), *preview.STAGES}
+    return {*gates(), *_removed(), *preview.STAGES}
 
 
 @cache
 def gates(minor: int = MINOR) -> Mapping[str, Gate]:
-    """The gates by name, as of this minor version. Those that upstream has removed since are missing."""
-    found = {}
+    """The gates by name, as of this minor version."""
+    found = _removed() if minor < MINOR else {}
     for name, entry in read_table("feature_gates", minor).items():
         reached = [facts for since, *facts in entry["stages"] if tuple(map(int, since.split("."))) <= (MAJOR, minor)]
         if reached and not (minor == PREVIEW and name in preview.MERGED):

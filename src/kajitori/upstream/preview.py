@@ -22,7 +22,8 @@ _CHANGES = {
         HugepageAwareEviction KubeletInUserNamespace ManifestBasedAdmissionControlConfig MaxUnavailableStatefulSet
         MemoryQoS NFTablesNetlink NativeHistograms NodeControllerLeaseCircuitBreaker
         PersistentVolumeClaimUnusedSinceTime PodLevelResourcesFixDefaulting PodLevelResourcesFixKubeletQOSClass PodsAPI
-        StaleControllerConsistencyHPA StorageCapacityScoring VolumeLimitScaling""",
+        StaleControllerConsistencyHPA StorageCapacityScoring VolumeLimitScaling WatchListCompression
+        WebhookRoundTripLoadBalancing""",
     ("GA", True, False): """
         ClusterTrustBundle ClusterTrustBundleProjection DRADeviceTaintRules DRADeviceTaints PodCertificateRequest
         SELinuxMount StorageVersionMigrator""",

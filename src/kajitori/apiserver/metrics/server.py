@@ -13,12 +13,16 @@ from kajitori.kit import process_metrics
 from kajitori.kit.exposition import Distribution, Family, Labels
 from kajitori.kit.version import build_info
 from kajitori.upstream.features import active, enabled
+from kajitori.upstream.gate_support import MISSING
 from kajitori.upstream.gates import gates
 
 
 def _gates() -> list[tuple[dict[str, str], int]]:
     return [
-        ({"name": name, "stage": "" if gate.stage == "GA" else gate.stage.upper()}, int(enabled(name)))
+        (
+            {"name": name, "stage": "" if gate.stage == "GA" else gate.stage.upper()},
+            int(enabled(name) and name not in MISSING),
+        )
         for name, gate in gates(active().minor).items()
     ]
 
