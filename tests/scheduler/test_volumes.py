@@ -11,6 +11,7 @@ from kajitori.scheduler.model.pod_view import PodView
 from kajitori.scheduler.plugins import volumes as volume_plugins
 from kajitori.scheduler.plugins.capacity import rows_with_space
 from kajitori.scheduler.plugins.volume_plans import let_go, plan
+from kajitori.scheduler.plugins.volumes import VolumeBinding
 from kajitori.upstream.features import Features, using
 
 ONE_DISK = "1Gi"
@@ -324,3 +325,21 @@ def test_claims_that_are_still_to_be_provisioned_count_for_their_drivers_limit(p
         _claim(placer, name)
     assert placer.decide(_using(pod, "one")).node == "a"
     assert "exceed max volume count" in placer.decide(_using(pod, "one", "two")).message
+
+
+@pytest.mark.parametrize(
+    ("minor", "arguments", "expected"),
+    [(36, {}, None), (37, {}, [20, 98, 75]), (37, {"shape": ((0, 0), (100, 100))}, [80, 2, 25])],
+)
+def test_nodes_are_scored_by_the_storage_that_the_claims_would_use(placer, pod, minor, arguments, expected):
+    _driver(placer)
+    for node, room in {"a": "25Gi", "b": "1000Gi", "c": "1000Gi"}.items():
+        placer.node(node)
+        _capacity(placer, node, _on(node), room)
+    _volume(placer, "existing", "c", "40Gi")
+    for name in ("data", "logs"):
+        _claim(placer, name, size="10Gi")
+    with using(Features(minor)):
+        view = PodView(_using(pod, "data", "logs"))
+        scores = VolumeBinding(**arguments).score(view, placer.cluster, placer.cluster.nodes.alive)
+    assert (scores if scores is None else [scores[placer.cluster.nodes.row(node)] for node in "abc"]) == expected

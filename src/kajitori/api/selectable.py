@@ -3,6 +3,7 @@
 from collections.abc import Callable, Mapping
 
 from kajitori.api.meta import Object, status_of, value_at
+from kajitori.upstream.features import is_at_least
 
 Fields = Mapping[str, Callable[[Object], str]]
 
@@ -88,4 +89,9 @@ JOB: Fields = {"status.successful": _at("status", "succeeded", absent="0")}
 CERTIFICATE_SIGNING_REQUEST = _paths("spec.signerName")
 CLUSTER_TRUST_BUNDLE = _paths("spec.signerName")
 POD_CERTIFICATE_REQUEST = _paths("spec.signerName", "spec.podName", "spec.nodeName")
-RESOURCE_SLICE = _paths("spec.nodeName", "spec.driver")
+RESOURCE_SLICE = _paths("spec.nodeName", "spec.driver", "spec.pool.name")
+
+
+def too_new(qualified_name: str) -> set[str]:
+    """The selectable fields of a kind that the served version lacks."""
+    return {"spec.pool.name"} if qualified_name == "resourceslices.resource.k8s.io" and not is_at_least(37) else set()

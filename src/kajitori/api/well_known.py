@@ -112,3 +112,10 @@ SIGNER_KUBELET_SERVING = "kubernetes.io/kubelet-serving"
 NO_PROVISIONER = "kubernetes.io/no-provisioner"
 
 ANNOTATION_SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
+
+
+# The reason and the messages of a false PodReadyToStartContainers condition, since 1.37
+REASON_SANDBOX = "PodSandboxNotReady"
+NO_SANDBOX = "no pod sandbox exists"
+SANDBOX_STOPPED = "pod sandbox is not ready"
+SANDBOX_WITHOUT_IP = "pod sandbox has no IP address"

@@ -90,7 +90,7 @@ from kajitori.apiserver.streams.kubelets import Kubelets
 from kajitori.apiserver.streams.node_measurements import Measuring
 from kajitori.apiserver.streams.pods import PodStreams, SimulatedStreams
 from kajitori.apiserver.streams.proxies import Proxies
-from kajitori.apiserver.streams.resource_metrics import NODE_METRICS, POD_METRICS, ResourceMetrics
+from kajitori.apiserver.streams.resource_metrics import ResourceMetrics, metrics_resources
 from kajitori.apiserver.streams.service_endpoints import ServiceEndpoints
 from kajitori.apiserver.streams.webhook_caller import WebhookCaller
 from kajitori.apiserver.worker_group import WorkerGroup, is_leading
@@ -308,7 +308,7 @@ def build(
     more: list[Plugin] = [] if config.allow_privileged else [PrivilegedContainers()]
     more += [] if has_pod_groups else [DropSchedulingGroup()]
     plugins = plugins.configured(config.plugins_on, config.plugins_off, more)
-    for resource in (NODE_METRICS, POD_METRICS) if config.has_resource_metrics else ():
+    for resource in metrics_resources() if config.has_resource_metrics else ():
         registry.add(resource)
     stem = directory / "front-proxy-client"
     shown = config.front_proxy or (stem.with_suffix(".crt"), stem.with_suffix(".key"))

@@ -140,7 +140,7 @@ def node_status(number: int, now_s: float, failure: str = "", shape: NodeShape |
             "osImage": "simulated",
             "containerRuntimeVersion": "simulated://1",
             "kubeletVersion": served_version(),
-            "kubeProxyVersion": served_version(),
+            "kubeProxyVersion": "",
             "operatingSystem": "linux",
             "architecture": "amd64",
         },

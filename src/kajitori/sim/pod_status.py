@@ -11,11 +11,13 @@ from kajitori.api.objects.pod_phase import next_phase
 from kajitori.api.objects.pods import TERMINAL, ContainerKind, is_sidecar, is_terminal
 from kajitori.api.objects.resource_claims import FAILED_PREPARE
 from kajitori.api.times import parse_timestamp, timestamp
+from kajitori.api.well_known import NO_SANDBOX, REASON_SANDBOX, SANDBOX_STOPPED
 from kajitori.client.events import NORMAL, WARNING
 from kajitori.sim.behaviour import DEFAULT, Behaviour
 from kajitori.sim.containers import Container, Event, Turn
 from kajitori.sim.pods import closed_gate, is_of_job
 from kajitori.sim.references import NOTHING, Missing
+from kajitori.upstream.features import is_at_least
 
 RESIZE_PENDING = "PodResizePending"
 _DEADLINE = {"reason": "DeadlineExceeded", "message": "Pod was active on the node longer than the specified deadline"}
@@ -164,6 +166,9 @@ def _conditions(
         "ContainersReady": containers,
         "PodScheduled": true,
     }
+    if not has_sandbox and is_at_least(37):
+        why = SANDBOX_STOPPED if phase in TERMINAL else NO_SANDBOX
+        found["PodReadyToStartContainers"] = (False, REASON_SANDBOX, why)
     if around.resize_rejection is not None and phase not in TERMINAL:
         found[RESIZE_PENDING] = (True, *around.resize_rejection)
     return found

@@ -38,6 +38,7 @@ SWITCHABLE = frozenset(
         "PodTopologyLabelsAdmission",
         "RelaxedServiceNameValidation",
         "RestartAllContainersOnContainerExits",
+        "StorageCapacityScoring",
         "StorageVersionMigrator",
         "StrictIPCIDRValidation",
         "VolumeLimitScaling",

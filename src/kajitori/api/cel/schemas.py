@@ -30,6 +30,7 @@ from kajitori.api.cel.types import (
 )
 from kajitori.api.cel.values import MapList, SetList
 from kajitori.api.meta import Object
+from kajitori.upstream.features import is_at_least
 
 Convert = Callable[[Any], Any]
 _INT_OR_STRING, _EMBEDDED = "x-kubernetes-int-or-string", "x-kubernetes-embedded-resource"
@@ -62,12 +63,21 @@ def declare(schema: Object, *, root: bool, name: str) -> Declared | None:
 
 
 _TEXT: Object = {"type": "string"}
+_NAME_LENGTHS = {"name": 253, "generateName": 252}
 
 
 def _with_identity(schema: Object) -> Object:
+    """Add the fields that every object has. As upstream, a schema that declares them all keeps its own lengths."""
     given = schema.get("properties") or {}
     own = (given.get("metadata") or {}).get("properties") or {}
-    metadata = {"type": "object", "properties": {**own, "name": _TEXT, "generateName": _TEXT}}
+    declared = (given.get("kind"), given.get("apiVersion"), *map(own.get, _NAME_LENGTHS))
+    if all(each and each.get("type") == "string" for each in declared) and given["metadata"].get("type") == "object":
+        return schema
+    names = dict.fromkeys(_NAME_LENGTHS, _TEXT)
+    if is_at_least(37):
+        for name, most in _NAME_LENGTHS.items():
+            names[name] = _TEXT | {"maxLength": min(most, (own.get(name) or {}).get("maxLength", most))}
+    metadata = {"type": "object", "properties": own | names}
     return {**schema, "properties": {**given, "apiVersion": _TEXT, "kind": _TEXT, "metadata": metadata}}
 
 

@@ -1,5 +1,6 @@
 """Merges a write to a subresource into its object, for subresources that only one kind has."""
 
+from kajitori.api.defaults.pod_level import default_pod_level, defaults_after_admission
 from kajitori.api.meta import Object, spec_of, status_of
 
 
@@ -40,6 +41,8 @@ def merge_resize(new: Object, old: Object) -> Object:
             spec[group] = [_resized(was, now) for was, now in zip(before, after, strict=True)]
     if resources := wanted.get("resources"):
         spec["resources"] = resources
+    if defaults_after_admission():
+        default_pod_level(spec)
     return _with_spec(old, spec)
 
 

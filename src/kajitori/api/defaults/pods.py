@@ -3,15 +3,15 @@
 from collections.abc import Callable
 
 from kajitori.api.defaults.filling import each, fill, fill_zero, part, round_amounts
+from kajitori.api.defaults.pod_level import default_pod_level, defaults_after_admission
 from kajitori.api.defaults.status import keep_status
 from kajitori.api.defaults.volumes import default_field_reference, default_volume
 from kajitori.api.meta import Object
-from kajitori.api.objects.pods import containers_of, needed_together, profile_of_annotation, qos_class
+from kajitori.api.objects.pods import containers_of, profile_of_annotation, qos_class
 from kajitori.api.values.images import default_pull_policy
 from kajitori.api.well_known import ANNOTATION_APPARMOR_PREFIX
 
 _CONTAINER_LISTS = ("initContainers", "containers")
-_POD_LEVEL, _HUGE_PAGES = ("cpu", "memory"), "hugepages-"
 
 
 def default_pod_spec(spec: Object) -> None:
@@ -46,7 +46,8 @@ def default_pod(pod: Object) -> None:
             if spec.get("hostNetwork"):
                 for port in each(container, "ports"):
                     fill_zero(port, hostPort=port.get("containerPort", 0))
-    _default_pod_level(spec)
+    if "resources" in spec and not defaults_after_admission():
+        default_pod_level(spec)
     fill(spec, enableServiceLinks=True)
 
 
@@ -55,7 +56,9 @@ def prepare_pod(pod: Object) -> None:
     _merge_match_label_keys(pod)
     _copy_app_armor_annotations(pod)
     _drop_empty_overhead(pod)
-    status: Object = {"phase": "Pending", "qosClass": qos_class(pod)}
+    if defaults_after_admission():
+        default_pod_level(pod["spec"])
+    status: Object = {"phase": "Pending", "qosClass": qos_class({"spec": pod["spec"]})}
     if pod["spec"].get("schedulingGates"):
         status["conditions"] = [
             {
@@ -84,6 +87,8 @@ def _copy_app_armor_annotations(pod: Object) -> None:
 def prepare_pod_update(new: Object, old: Object) -> None:
     keep_status(new, old)
     _drop_empty_overhead(new)
+    if "resources" in old["spec"] and defaults_after_admission():  # older clients drop the field
+        new["spec"].setdefault("resources", old["spec"]["resources"])
 
 
 def _drop_empty_overhead(pod: Object) -> None:
@@ -136,28 +141,6 @@ def _requests_from_limits(resources: Object) -> None:
     limits = resources.get("limits") or {}
     if limits:
         resources["requests"] = {**limits, **(resources.get("requests") or {})}
-
-
-def _default_pod_level(spec: Object) -> None:
-    """Sets the resources of the whole pod (KEP-2837). The limit of huge pages is the sum of the containers' limits; a
-    request is the sum of the containers' requests, or else the limit."""
-    resources = spec.get("resources")
-    if not resources or not (resources.get("limits") or resources.get("requests")):
-        return
-    requests, limits = dict(resources.get("requests") or {}), dict(resources.get("limits") or {})
-    for name, quantity in needed_together(spec, "limits").items():
-        if name.startswith(_HUGE_PAGES) and name not in requests:
-            limits.setdefault(name, quantity)
-    if limits:
-        resources["limits"] = limits
-        for name, quantity in needed_together(spec, "requests").items():
-            if name in _POD_LEVEL:
-                requests.setdefault(name, quantity)
-        for name, quantity in limits.items():
-            if name in _POD_LEVEL or name.startswith(_HUGE_PAGES):
-                requests.setdefault(name, quantity)
-    if requests:
-        resources["requests"] = requests
 
 
 def _merge_match_label_keys(pod: Object) -> None:

@@ -6,6 +6,7 @@ from copy import deepcopy
 
 from kajitori.api.meta import Object, status_of
 from kajitori.api.objects.resource_claims import allocated_devices, allocation_of, device_identity
+from kajitori.upstream.features import is_at_least
 
 
 def begin_with(status: Object) -> Callable[[Object], None]:
@@ -61,10 +62,11 @@ def _conditions(request: Object) -> list[Object]:
 
 
 def keep_quality_of_service(new: Object, old: Object, now: str) -> None:
-    """Keeps fields of a pod's status that the writer left out: the quality-of-service class and the observed
-    generations."""
+    """Keeps fields of a pod's status that the writer left out: the quality-of-service class, the observed
+    generations, and since 1.37 the names of its claims."""
     status, before = new.setdefault("status", {}), status_of(old)
-    for field in ("qosClass", "observedGeneration"):
+    of_claims = ("resourceClaimStatuses", "extendedResourceClaimStatus") if is_at_least(37) else ()
+    for field in ("qosClass", "observedGeneration", *of_claims):
         if not status.get(field) and before.get(field):
             status[field] = before[field]
     _settle_pod_ips(status)

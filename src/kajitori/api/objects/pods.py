@@ -9,6 +9,7 @@ from enum import StrEnum
 
 from kajitori.api.meta import Object, annotations_of, condition_of, spec_of, status_of
 from kajitori.api.values.quantity import Quantity, milli, parse, value
+from kajitori.upstream.features import enabled, is_at_least
 
 Amounts = dict[str, int]
 
@@ -24,23 +25,23 @@ _ANY_ADDRESS = "0.0.0.0"  # noqa: S104
 
 GUARANTEED, BURSTABLE, BEST_EFFORT = "Guaranteed", "Burstable", "BestEffort"
 
-SAFE_SYSCTLS = frozenset(
-    (
-        "kernel.shm_rmid_forced",
-        "net.ipv4.ip_local_port_range",
-        "net.ipv4.ip_local_reserved_ports",
-        "net.ipv4.ip_unprivileged_port_start",
-        "net.ipv4.ping_group_range",
-        "net.ipv4.tcp_fin_timeout",
-        "net.ipv4.tcp_keepalive_intvl",
-        "net.ipv4.tcp_keepalive_probes",
-        "net.ipv4.tcp_keepalive_time",
-        "net.ipv4.tcp_rmem",
-        "net.ipv4.tcp_syncookies",
-        "net.ipv4.tcp_wmem",
-    )
-)
-"""Settings that cannot harm the node or other pods (upstream's list)."""
+_SAFE_SYSCTLS = {
+    "kernel.shm_rmid_forced": 0,
+    "net.ipv4.ip_local_port_range": 0,
+    "net.ipv4.ip_local_reserved_ports": 27,
+    "net.ipv4.ip_unprivileged_port_start": 0,
+    "net.ipv4.ping_group_range": 0,
+    "net.ipv4.tcp_fin_timeout": 29,
+    "net.ipv4.tcp_keepalive_intvl": 29,
+    "net.ipv4.tcp_keepalive_probes": 29,
+    "net.ipv4.tcp_keepalive_time": 29,
+    "net.ipv4.tcp_notsent_lowat": 37,
+    "net.ipv4.tcp_rmem": 32,
+    "net.ipv4.tcp_slow_start_after_idle": 37,
+    "net.ipv4.tcp_syncookies": 0,
+    "net.ipv4.tcp_wmem": 32,
+}
+"""Settings that cannot harm the node or other pods, each with the minor version that added it to upstream's list."""
 
 _QOS_RESOURCES = ("cpu", "memory")
 _POD_LEVEL_RESOURCES = ("cpu", "memory")
@@ -243,6 +244,19 @@ def pod_limits(pod: Object) -> Amounts:
     return limits
 
 
+def safe_sysctls(minor: int) -> set[str]:
+    """The safe settings of this minor version, or of the served one if that is older."""
+    return {name for name, since in _SAFE_SYSCTLS.items() if since <= minor and is_at_least(since)}
+
+
+def _has_class_of_pod_level(pod: Object) -> bool:
+    if (resources := pod["spec"].get("resources")) is None:
+        return False
+    if resources.get("requests") or resources.get("limits") or not enabled("PodLevelResourcesFixKubeletQOSClass"):
+        return True
+    return status_of(pod).get("qosClass") == BEST_EFFORT  # a pod from before that gate stays in its cgroup
+
+
 def qos_class(pod: Object) -> str:
     """The class by which a node chooses whom to evict first.
 
@@ -250,7 +264,7 @@ def qos_class(pod: Object) -> str:
     for either; Burstable otherwise. Resources of the whole pod stand in for those of its containers (KEP-2837).
     """
     spec = pod["spec"]
-    bearers: list[Object] = [{"resources": spec["resources"]}] if spec.get("resources") is not None else []
+    bearers: list[Object] = [{"resources": spec["resources"]}] if _has_class_of_pod_level(pod) else []
     if not bearers:
         bearers = [*(spec.get("containers") or ()), *(spec.get("initContainers") or ())]
     requests: Amounts = {}

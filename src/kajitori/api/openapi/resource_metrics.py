@@ -4,6 +4,7 @@ project."""
 from typing import Any
 
 from kajitori.api.meta import Object
+from kajitori.upstream.features import is_at_least
 
 GROUP = "metrics.k8s.io"
 _META = "#/$defs/io.k8s.apimachinery.pkg.apis.meta.v1."
@@ -25,32 +26,40 @@ _MEASURED = {
 }
 
 
+def served_versions() -> tuple[str, ...]:
+    return ("v1", "v1beta1") if is_at_least(37) else ("v1beta1",)
+
+
 def definition_name_of(version: str, kind: str) -> str:
     return f"io.k8s.metrics.pkg.apis.metrics.{version}.{kind}"
 
 
-def _kind(kind: str, description: str, properties: dict[str, Any], required: list[str]) -> Object:
+def _kind(version: str, kind: str, description: str, properties: dict[str, Any], required: list[str]) -> Object:
     return {
         "description": description,
         "type": "object",
         "properties": properties,
         "required": required,
-        "x-kubernetes-group-version-kind": [{"group": GROUP, "version": "v1beta1", "kind": kind}],
+        "x-kubernetes-group-version-kind": [{"group": GROUP, "version": version, "kind": kind}],
     }
 
 
-def _list(kind: str) -> Object:
-    items = {"type": "array", "items": {"$ref": f"#/$defs/{definition_name_of('v1beta1', kind)}"}}
+def _list(version: str, kind: str) -> Object:
+    items = {"type": "array", "items": {"$ref": f"#/$defs/{definition_name_of(version, kind)}"}}
     properties = {
         **_HEAD,
         "items": {"description": "The list of metrics.", **items},
         "metadata": {"description": "Standard list metadata.", "$ref": f"{_META}ListMeta"},
     }
-    return _kind(f"{kind}List", f"{kind}List is a list of {kind}.", properties, ["items"])
+    return _kind(version, f"{kind}List", f"{kind}List is a list of {kind}.", properties, ["items"])
 
 
 def definitions() -> dict[str, Object]:
-    container = definition_name_of("v1beta1", "ContainerMetrics")
+    return {name: each for version in served_versions() for name, each in _definitions(version).items()}
+
+
+def _definitions(version: str) -> dict[str, Object]:
+    container = definition_name_of(version, "ContainerMetrics")
     containers = {
         "description": "The resource usage of each container.",
         "type": "array",
@@ -68,8 +77,8 @@ def definitions() -> dict[str, Object]:
             [*measured, "containers"],
         ),
     }
-    found = {definition_name_of("v1beta1", kind): _kind(kind, *rest) for kind, rest in kinds.items()}
-    found |= {definition_name_of("v1beta1", f"{kind}List"): _list(kind) for kind in kinds}
+    found = {definition_name_of(version, kind): _kind(version, kind, *rest) for kind, rest in kinds.items()}
+    found |= {definition_name_of(version, f"{kind}List"): _list(version, kind) for kind in kinds}
     found[container] = {
         "description": "The resource usage of a container.",
         "type": "object",

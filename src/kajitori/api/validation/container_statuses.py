@@ -4,6 +4,7 @@ from kajitori.api.field_errors import duplicate, forbidden, invalid, required, t
 from kajitori.api.formats import label_errors, subdomain_errors
 from kajitori.api.meta import Object
 from kajitori.api.validation.checks import INT32_MAX, Errors, each, must, must_be_given, one_of, within
+from kajitori.upstream.features import is_at_least
 
 _HEALTH_MESSAGE_BYTES_MAX = 1024
 _CONTAINERS = {"containerStatuses": "containers", "initContainerStatuses": "initContainers"}
@@ -60,8 +61,8 @@ def _user(path: str, user: Object, spec: Object) -> Errors:
     if (spec.get("os") or {}).get("name") == "windows":
         yield forbidden(path, "cannot be set for a windows pod")
         return
-    for field in ("uid", "gid"):
-        yield from within(f"{path}.{field}", user.get(field), 0, INT32_MAX)
+    yield from within(f"{path}.uid", user.get("uid"), 0, 2**32 - 1 if is_at_least(37) else INT32_MAX)
+    yield from within(f"{path}.gid", user.get("gid"), 0, INT32_MAX)
     for index, group in enumerate(user.get("supplementalGroups") or ()):
         yield from within(f"{path}.supplementalGroups[{index}]", group, 0, INT32_MAX)
 

@@ -48,6 +48,7 @@ from kajitori.api.validation.security import (
 from kajitori.api.validation.sysctls import sysctls
 from kajitori.api.validation.volumes import pod_volumes
 from kajitori.api.well_known import ANNOTATION_MIRROR_POD
+from kajitori.upstream.features import enabled
 
 RESTART_POLICIES = ("Always", "OnFailure", "Never")
 _HOST_NAME_BYTES_MAX = 64
@@ -222,7 +223,8 @@ def _security_context(path: str, spec: Object) -> Errors:
     groups = context.get("supplementalGroupsPolicy")
     yield from optional_one_of(f"{at}.supplementalGroupsPolicy", groups, ("Merge", "Strict"))
     labels_change = context.get("seLinuxChangePolicy")
-    yield from optional_one_of(f"{at}.seLinuxChangePolicy", labels_change, ("Recursive",))
+    policies = ("MountOption", "Recursive") if enabled("SELinuxMount") else ("Recursive",)
+    yield from optional_one_of(f"{at}.seLinuxChangePolicy", labels_change, policies)
 
 
 def _host_name(path: str, spec: Object) -> Errors:

@@ -2,6 +2,7 @@
 accounts."""
 
 from collections.abc import Iterator
+from itertools import chain
 from typing import Any
 
 from kajitori.api.meta import Object, spec_of
@@ -9,6 +10,7 @@ from kajitori.api.schema.string_formats import known_format
 from kajitori.api.selectors import label_key_errors
 from kajitori.api.validation.static_names import RESERVED, SUFFIX
 from kajitori.api.well_known import ANNOTATION_MOUNTABLE_SECRETS, SECRET_TLS
+from kajitori.upstream.features import is_at_least
 
 _STANDARD_FINALIZERS = ("orphan", "foregroundDeletion", "kubernetes")
 _WRITERS = "to avoid accidental conflicts with other finalizer writers"
@@ -18,29 +20,40 @@ _NAMED = ("properties", "patternProperties", "definitions")
 
 
 def definition_warnings(new: Object, old: Object | None) -> list[str]:
-    """Warnings about a CustomResourceDefinition: formats that are unsupported and new in this write."""
-    before = set(_unknown_formats(old)) if old is not None else set()
-    return [f'unrecognized format "{form}"' for form in _unknown_formats(new) if form not in before]
+    """Warnings about a CustomResourceDefinition's schemas that are new in this write."""
+    before = set(_schema_warnings(old)) if old is not None else set()
+    return [each for each in _schema_warnings(new) if each not in before]
 
 
-def _unknown_formats(definition: Object) -> Iterator[str]:
-    for version in definition["spec"].get("versions") or ():
-        yield from _formats((version.get("schema") or {}).get("openAPIV3Schema"))
+def _schema_warnings(definition: Object) -> Iterator[str]:
+    roots = ((each.get("schema") or {}).get("openAPIV3Schema") for each in definition["spec"].get("versions") or ())
+    in_sets = set()
+    for schema in chain.from_iterable(map(_schemas, roots)):
+        if (form := schema.get("format")) and not known_format(schema):
+            yield f'unrecognized format "{form}"'
+        if schema.get("x-kubernetes-list-type") == "set" and isinstance(items := schema.get("items"), dict):
+            in_sets.add(items.get("type"))
+    for kind in ("array", "object"):
+        if kind in in_sets and is_at_least(37):
+            yield (
+                f'x-kubernetes-list-type: set for items of type "{kind}" is not supported by server-side apply or CEL '
+                "validation rules"
+            )
 
 
-def _formats(schema: Any) -> Iterator[str]:
+def _schemas(schema: Any) -> Iterator[Object]:
+    """A schema, and all those inside of it."""
     if not isinstance(schema, dict):
         return
-    if (form := schema.get("format")) and not known_format(schema):
-        yield form
+    yield schema
     for key in _NESTED:
-        yield from _formats(schema.get(key))
+        yield from _schemas(schema.get(key))
     for key in _LISTED:
         for part in schema.get(key) or ():
-            yield from _formats(part)
+            yield from _schemas(part)
     for key in _NAMED:
         for part in (schema.get(key) or {}).values():
-            yield from _formats(part)
+            yield from _schemas(part)
 
 
 def custom_object_warnings(new: Object, old: Object | None) -> list[str]:

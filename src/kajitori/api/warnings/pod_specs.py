@@ -9,7 +9,7 @@ from kajitori.api.objects.pods import profile_of_annotation
 from kajitori.api.warnings.addresses import address_warnings
 from kajitori.api.warnings.mounted_paths import overlapping_paths
 from kajitori.api.warnings.placement import deprecated_label, term_warnings
-from kajitori.api.warnings.volumes import GONE, claim_spec_warnings, fraction_warning, gone
+from kajitori.api.warnings.volumes import GONE, NO_SELINUX_MOUNTS, claim_spec_warnings, fraction_warning, gone
 from kajitori.api.well_known import ANNOTATION_APPARMOR_PREFIX, ANNOTATION_SECCOMP_POD, ANNOTATION_SECCOMP_PREFIX
 
 _ANNOTATIONS = {
@@ -58,6 +58,8 @@ def template_warnings(path: str, template: Object) -> Iterator[str]:  # noqa: C9
         for name in _BYTES:
             yield from fraction_warning(f"{at}.overhead", overhead, name)
     yield from _profiles(prefix, spec, annotations)
+    if "seLinuxChangePolicy" in (spec.get("securityContext") or ()):
+        yield f"{at}.securityContext.seLinuxChangePolicy: {NO_SELINUX_MOUNTS}"
     containers = [
         (f"{at}.{group}[{index}]", container)
         for group in _CONTAINERS

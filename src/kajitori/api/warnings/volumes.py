@@ -91,6 +91,7 @@ def capacity_warnings(new: Object, old: Object | None) -> list[str]:
     return list(selector_warnings("nodeTopology", new.get("nodeTopology") or {}))
 
 
+NO_SELINUX_MOUNTS = "ignored: Kajitori does not choose between SELinux mount options and relabeling"
 _TOKENS = (
     "spec.serviceAccountTokenInSecrets is unset; if supported by this CSI driver, set to true to prevent possible "
     "logging of tokens in volume attributes"
@@ -102,6 +103,8 @@ def driver_warnings(new: Object, old: Object | None) -> list[str]:
     spec = spec_of(new)
     asked = spec.get("tokenRequests") or []
     before = (spec_of(old).get("tokenRequests") or []) if old is not None else None
-    if not enabled("CSIServiceAccountTokenSecrets"):
-        return []
-    return [_TOKENS] if asked and asked != before and spec.get("serviceAccountTokenInSecrets") is None else []
+    lacks_choice = asked and asked != before and spec.get("serviceAccountTokenInSecrets") is None
+    found = [_TOKENS] if lacks_choice and enabled("CSIServiceAccountTokenSecrets") else []
+    if spec.get("seLinuxMount") and not (old and spec_of(old).get("seLinuxMount")):
+        found.append(f"spec.seLinuxMount: {NO_SELINUX_MOUNTS}")
+    return found

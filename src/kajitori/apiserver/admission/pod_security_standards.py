@@ -8,7 +8,7 @@ from functools import partial
 from typing import NamedTuple
 
 from kajitori.api.meta import Object
-from kajitori.api.objects.pods import SAFE_SYSCTLS
+from kajitori.api.objects.pods import safe_sysctls
 from kajitori.api.well_known import ANNOTATION_APPARMOR_PREFIX, ANNOTATION_SECCOMP_POD, ANNOTATION_SECCOMP_PREFIX
 
 LATEST = 1 << 30
@@ -214,7 +214,7 @@ def _seccomp_annotations(metadata: Object, spec: Object) -> Violation | None:
 
 
 def _sysctls(metadata: Object, spec: Object, minor: int = LATEST) -> Violation | None:
-    safe = SAFE_SYSCTLS - {name for since, names in _SYSCTLS_SINCE.items() if minor < since for name in names}
+    safe = safe_sysctls(minor)
     names = [s["name"] for s in _context(spec).get("sysctls") or () if s["name"] not in safe]
     return Violation("forbidden sysctls", ", ".join(names)) if names else None
 
@@ -346,14 +346,6 @@ _NOT_OF_WINDOWS, _WINDOWS_SINCE = (_escalation, _drops_all, _seccomp_set), 25
 _NOT_OF_OWN_USERS, _USER_NAMESPACES_SINCE = (_proc_mount, _non_root, _root_user), 35
 _SECCOMP_FIELDS_SINCE = 19
 _ENGINE_TYPE_SINCE = 31
-_SYSCTLS_SINCE = {
-    27: ("net.ipv4.ip_local_reserved_ports",),
-    29: (
-        *("net.ipv4.tcp_keepalive_time", "net.ipv4.tcp_fin_timeout"),
-        *("net.ipv4.tcp_keepalive_intvl", "net.ipv4.tcp_keepalive_probes"),
-    ),
-    32: ("net.ipv4.tcp_rmem", "net.ipv4.tcp_wmem"),
-}
 _RESTRICTED: tuple[Check, ...] = (
     _escalation,
     _drops_all,

@@ -3,7 +3,8 @@
 from collections.abc import Mapping
 
 from kajitori.api.errors import BadRequest, Conflict, Invalid
-from kajitori.api.field_errors import not_supported, required
+from kajitori.api.field_errors import invalid, not_supported, required
+from kajitori.api.formats import subdomain_errors
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, is_deleting, labels_of, name_of, set_condition, status_of, uid_of
 from kajitori.api.times import timestamp
@@ -14,7 +15,7 @@ from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContex
 from kajitori.apiserver.rest.metadata import SYSTEM_FIELDS
 from kajitori.apiserver.rest.unstored import is_dry_run, only, read_part, success
 from kajitori.kit.clock import Clock
-from kajitori.upstream.features import enabled
+from kajitori.upstream.features import enabled, is_at_least
 
 
 class Bindings:
@@ -66,6 +67,8 @@ def _check(name: str, target: Object) -> None:
         errors.append(not_supported("target.kind", target["kind"], ["Node", "<empty>"]))
     if not target.get("name"):
         errors.append(required("target.name"))
+    elif is_at_least(37):
+        errors += (invalid("target.name", target["name"], why) for why in subdomain_errors(target["name"]))
     if errors:
         raise Invalid.of("", "Binding", name, errors)
 

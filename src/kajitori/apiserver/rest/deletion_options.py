@@ -12,10 +12,12 @@ from kajitori.apiserver.requests.negotiation import decode_body
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.rest.options import dry_run_errors, integer_of
 from kajitori.kit.syntax_errors import literal, not_an_object
+from kajitori.upstream.features import enabled
 
 _KIND, _API_VERSION, _INTERNAL = "DeleteOptions", "meta.k8s.io/v1", "meta.k8s.io/__internal"
 _DEFINITION = "io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions"
 _SCHEME = "k8s.io/apimachinery/pkg/apis/meta/internalversion/scheme/register.go:27"
+_ONLY_UNREADABLE = "ignoreStoreReadErrorWithClusterBreakingPotential"
 _POLICIES = ("Foreground", "Background", "Orphan")
 _OF_ANY_VERSION = frozenset(
     (
@@ -79,6 +81,9 @@ def delete_options(query: Query, body: bytes, content_type: str) -> DeleteOption
         listed = ", ".join(f'"{name}"' for name in (*_POLICIES, "nil"))
         errors.append(FieldError("FieldValueNotSupported", "propagationPolicy", policy, f"supported values: {listed}"))
     errors += dry_run_errors(dry_run)
+    if document.get(_ONLY_UNREADABLE) and enabled("AllowUnsafeMalformedObjectDeletion"):
+        why = "deleting unreadable objects is not supported by Kajitori: delete a readable object without this option"
+        errors.append(invalid(_ONLY_UNREADABLE, True, why))
     if errors:
         raise Invalid.of("meta.k8s.io", _KIND, "", errors)
     # The deprecated `orphanDependents` is another way to choose a policy.
@@ -148,8 +153,7 @@ def _from_query(query: Query) -> Object:
         document["gracePeriodSeconds"] = integer_of(query, "gracePeriodSeconds")
     if "propagationPolicy" in given:
         document["propagationPolicy"] = query.get("propagationPolicy")
-    if "orphanDependents" in given:
-        document["orphanDependents"] = query.flag("orphanDependents")
+    document |= {name: query.flag(name) for name in ("orphanDependents", _ONLY_UNREADABLE) if name in given}
     preconditions = {name: query.get(name) for name in ("uid", "resourceVersion") if name in given}
     if preconditions:
         document["preconditions"] = preconditions

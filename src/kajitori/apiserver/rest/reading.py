@@ -8,6 +8,7 @@ from itertools import islice
 
 import orjson
 
+from kajitori.api import selectable
 from kajitori.api.errors import BadRequest, Expired, Timeout, TooManyRequests
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
@@ -152,6 +153,7 @@ def selection_of(resource: Resource, context: RequestContext, options: ListOptio
         # A custom resource, or a version that renames fields, lists its own. Others have those of the stored version.
         lists_own_fields = stored_names or is_custom
         known = {"metadata.name", *(stored_names if lists_own_fields else stored_resource(resource).selectable_fields)}
+        known -= selectable.too_new(resource.qualified_name)
         # A built-in kind without selectable fields gets upstream's default rule, which allows the namespace too.
         has_only_name = not is_custom and known == {"metadata.name"}
         if resource.namespaced or has_only_name:

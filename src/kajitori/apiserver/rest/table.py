@@ -4,11 +4,13 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from kajitori.api.columns.descriptions import AGE_HELP, NAME_HELP, description_of
+from kajitori.api.columns.v1_37 import changed_columns
 from kajitori.api.errors import BadRequest
 from kajitori.api.meta import Object
 from kajitori.api.resource import Column, Resource
 from kajitori.api.values.durations import time_since
 from kajitori.api.values.go_text import quoted
+from kajitori.upstream.features import is_at_least
 
 
 def _age(obj: Object, now_s: float) -> str:
@@ -51,6 +53,9 @@ def table_of(
     """
     check_included(include)
     columns = columns_of(resource)
+    if is_at_least(37):
+        items = list(items)
+        columns = changed_columns(resource, items) or columns
     api_version = f"meta.k8s.io/{version}"
     conditions = resource.row_conditions
     rows = []

@@ -1,7 +1,8 @@
-"""metrics.k8s.io/v1beta1: the current resource usage of nodes and pods, for `kubectl top` and autoscalers."""
+"""metrics.k8s.io: the current resource usage of nodes and pods, for `kubectl top` and autoscalers."""
 
 from collections.abc import Iterable, Iterator, Mapping
-from functools import partial, reduce
+from dataclasses import replace
+from functools import cache, partial, reduce
 
 import orjson
 
@@ -9,6 +10,7 @@ from kajitori.api.errors import NotFound
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of, uid_of
 from kajitori.api.objects.pods import node_name
+from kajitori.api.openapi.resource_metrics import served_versions
 from kajitori.api.resource import Column, Resource
 from kajitori.api.selectors import LabelSelector, parse_field_selector, parse_label_selector
 from kajitori.api.selectors.indexes import LabelIndex
@@ -52,6 +54,16 @@ NODE_METRICS = _read_only(kind="NodeMetrics", plural="nodes", namespaced=False)
 POD_METRICS = _read_only(kind="PodMetrics", plural="pods")
 
 
+def metrics_resources() -> list[Resource]:
+    """Both kinds in each served version."""
+    return [_in_version(kind, version) for version in served_versions() for kind in (NODE_METRICS, POD_METRICS)]
+
+
+@cache
+def _in_version(kind: Resource, version: str) -> Resource:
+    return replace(kind, version=version)
+
+
 class ResourceMetrics:
     """Lists leave out nodes that do not respond within five seconds."""
 
@@ -72,7 +84,7 @@ class ResourceMetrics:
             chosen = _selected(self._objects.cached_list(core.NODE), labels, context)
         measured = await self._measurements.get(name_of(node) for node in chosen)
         items = [
-            self._metrics("NodeMetrics", node, found.at_s, {"usage": _usage(found.node)})
+            self._metrics(node, found.at_s, {"usage": _usage(found.node)})
             for node in chosen
             if (found := measured.get(name_of(node)))
         ]
@@ -91,7 +103,7 @@ class ResourceMetrics:
         for pod in chosen:
             found = measured.get(node_name(pod))
             if found and (containers := list(_containers(found.pods.get(uid_of(pod), {})))):
-                items.append(self._metrics("PodMetrics", pod, found.at_s, {"containers": containers}))
+                items.append(self._metrics(pod, found.at_s, {"containers": containers}))
         return self._respond(context, POD_METRICS, items)
 
     def _candidates(self, namespace: str, selector: LabelSelector) -> list[Object]:
@@ -117,18 +129,19 @@ class ResourceMetrics:
             raise NotFound.of(GROUP, "nodes", name)
         return node
 
-    def _metrics(self, kind: str, obj: Object, at_s: float, content: Object) -> Object:
+    def _metrics(self, obj: Object, at_s: float, content: Object) -> Object:
         now = timestamp(self._clock.now())
         meta: Object = {"name": name_of(obj), "creationTimestamp": now}
         if obj["metadata"].get("namespace"):
             meta["namespace"] = obj["metadata"]["namespace"]
         if labels_of(obj):
             meta["labels"] = dict(labels_of(obj))
-        head = {"kind": kind, "apiVersion": f"{GROUP}/{VERSION}", "metadata": meta}
-        return {**head, "timestamp": timestamp(at_s), "window": _WINDOW, **content}
+        return {"metadata": meta, "timestamp": timestamp(at_s), "window": _WINDOW, **content}
 
     def _respond(self, context: RequestContext, resource: Resource, items: list[Object]) -> Response:
         """The object or the list, in the form that the client accepts, such as a table."""
+        resource = _in_version(resource, context.attributes.version)
+        items = [{"kind": resource.kind, "apiVersion": resource.api_version, **item} for item in items]
         accept = accepted(context.headers.get("accept", ""), lists=not _is_get(context))
         include, now_s = context.query.get("includeObject"), self._clock.now()
         if not _is_get(context):

@@ -57,7 +57,8 @@ def check_settings(layout: Layout, record: ClusterRecord) -> None:
         from kajitori.app.settings.scheduler import check_configuration
 
         in_use = before.scheduler_config == record.scheduler_config
-        check_configuration(Path(record.scheduler_config), in_use=in_use, gates=features.enabled_gates())
+        with using(features):
+            check_configuration(Path(record.scheduler_config), in_use=in_use, gates=features.enabled_gates())
     if record.decision_log:
         from kajitori.app.settings.scheduler import open_decision_log
         from kajitori.kit.clock import SystemClock

@@ -14,7 +14,7 @@ from kajitori.controllers.batches import WRITES_PER_ROUND_MAX
 from kajitori.controllers.replicas import replicas_of, resolve
 from kajitori.controllers.statefulset.identity import first_ordinal
 from kajitori.controllers.statefulset.members import Members, State
-from kajitori.upstream.features import enabled
+from kajitori.upstream.features import enabled, is_at_least
 
 
 @dataclass(frozen=True, slots=True)
@@ -164,12 +164,13 @@ def _update(statefulset: Object, members: Members, revisions: Revisions) -> list
 
 
 def next_status(statefulset: Object, members: Members, revisions: Revisions, collisions: int | None) -> Object:
-    """Return the StatefulSet's new status. When a rolling update is complete, its revision becomes the current one."""
+    """Return the StatefulSet's new status. When an update is complete, its revision becomes the current one."""
     count = members.states.count
     ready = count(lambda pod: pod.is_ready)
     updated = count(lambda pod: pod.revision == revisions.update and not pod.is_deleting)
     is_complete = updated == ready == len(members.pods) == replicas_of(statefulset)
-    current = revisions.update if is_complete and _strategy(statefulset) == "RollingUpdate" else revisions.current
+    advances = _strategy(statefulset) == "RollingUpdate" or is_at_least(37)
+    current = revisions.update if is_complete and advances else revisions.current
     status: Object = {
         "replicas": len(members.pods),
         "readyReplicas": ready,

@@ -26,7 +26,7 @@ from kajitori.api.well_known import FINALIZER_PV_PROTECTION, FINALIZER_PVC_PROTE
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, mapped, own
 from kajitori.controllers.volumes.users import RECHECK_S, ClaimUsers, claims_of, is_terminated
-from kajitori.upstream.features import enabled
+from kajitori.upstream.features import enabled, is_at_least
 
 BY_ATTRIBUTES = "classes of attributes"
 _USED = {
@@ -100,6 +100,8 @@ class ClaimProtection(Protection):
     async def _report_use(self, claim: Object) -> None:
         """Set the claim's condition Unused, according to whether a pod that has not ended refers to it."""
         status = status_of(claim)
+        if status.get("phase") != "Bound" and is_at_least(37):
+            return
         conditions = [dict(each) for each in status.get("conditions") or ()]
         is_used = not all(map(is_terminated, self._users.cached(key_of(claim))))
         if set_condition(conditions, _USED if is_used else _UNUSED, timestamp(self.clock.now())):

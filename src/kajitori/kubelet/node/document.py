@@ -15,7 +15,7 @@ from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.node.eviction import Pressure
 from kajitori.kubelet.node.machine import Machine
 from kajitori.kubelet.runtime.interface import HandlerFeatures, ImageRecord, RuntimeHealth, RuntimeVersion
-from kajitori.upstream.features import enabled
+from kajitori.upstream.features import enabled, is_at_least
 
 EVICTION_MARKS = {"memory.available": "100Mi"}
 _EVICTED_FOR = {"memory.available": "memory", "nodefs.available": "ephemeral-storage"}
@@ -36,10 +36,11 @@ _PRESSED = {
 
 def capacity(machine: Machine, config: KubeletConfig) -> dict[str, str]:
     pods = min(config.max_pods, config.pods_per_core * machine.cpus or config.max_pods)
+    disk = from_value(machine.disk_bytes, "decimal") if is_at_least(37) else f"{machine.disk_bytes // 1024}Ki"
     found = {
         "cpu": str(machine.cpus),
         "memory": f"{machine.memory_bytes // 1024}Ki",
-        "ephemeral-storage": f"{machine.disk_bytes // 1024}Ki",
+        "ephemeral-storage": disk,
         "pods": str(pods),
         **{huge_page_resource(size): from_value(total, "binary") for size, total in machine.huge_pages.items()},
     }

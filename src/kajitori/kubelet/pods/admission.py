@@ -7,12 +7,13 @@ from fnmatch import fnmatchcase
 
 from kajitori.api.meta import Object, labels_of, status_of
 from kajitori.api.objects.node_fit import matches_affinity, taints_of, untolerated
-from kajitori.api.objects.pods import SAFE_SYSCTLS, amount, containers_of, host_ports, host_ports_clash, pod_requests
+from kajitori.api.objects.pods import amount, containers_of, host_ports, host_ports_clash, pod_requests, safe_sysctls
 from kajitori.api.objects.resource_claims import claimed_resources
 from kajitori.api.validation.resources import is_extended
 from kajitori.api.well_known import LABEL_OS
 from kajitori.kit.user_namespace import ALL_IDS
 from kajitori.kubelet.pods.security import has_strict_groups
+from kajitori.upstream.features import active
 
 AFFINITY = "NodeAffinity"
 _REASONS = {"cpu": "OutOfcpu", "memory": "OutOfmemory", "ephemeral-storage": "OutOfephemeral-storage"}
@@ -56,7 +57,7 @@ def rejection(
 def _forbidden_sysctl(pod: Object, allowed: Iterable[str]) -> tuple[str, str] | None:
     for sysctl in (pod["spec"].get("securityContext") or {}).get("sysctls") or ():
         name = sysctl["name"].replace("/", ".")  # both separators are allowed
-        if name not in SAFE_SYSCTLS and not any(fnmatchcase(name, pattern) for pattern in allowed):
+        if name not in safe_sysctls(active().minor) and not any(fnmatchcase(name, pattern) for pattern in allowed):
             return "SysctlForbidden", f'forbidden sysctl: "{name}" not allowlisted'
     return None
 

@@ -7,6 +7,7 @@ from kajitori.api.meta import Object, condition_is, condition_of, set_condition,
 from kajitori.api.objects.pod_phase import Progress, next_phase, restarts_after
 from kajitori.api.objects.pods import TERMINAL, is_sidecar, may_restart_all, qos_class
 from kajitori.api.times import timestamp
+from kajitori.api.well_known import NO_SANDBOX, REASON_SANDBOX, SANDBOX_STOPPED, SANDBOX_WITHOUT_IP
 from kajitori.kubelet.pods.container_status import container_status
 from kajitori.kubelet.pods.final_status import final_status
 from kajitori.kubelet.pods.granted import IN_PROGRESS, PENDING
@@ -17,6 +18,7 @@ from kajitori.kubelet.pods.restart_all import CONDITION as RESTARTING_ALL
 from kajitori.kubelet.pods.state import PodState
 from kajitori.kubelet.pods.termination import left_to_free
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState
+from kajitori.upstream.features import is_at_least
 
 RESIZES = (PENDING, IN_PROGRESS)
 DISRUPTIONS = ("Evicted", "Preempting", "Terminated")
@@ -286,7 +288,11 @@ def _ready_to_start(state: PodState) -> Object:
     """Return the PodReadyToStartContainers condition: the sandbox is ready, and has its network."""
     newest = state.sandboxes[0] if state.sandboxes else None
     up = newest is not None and newest.ready and bool(newest.ips or state.spec.get("hostNetwork"))
-    return {"type": "PodReadyToStartContainers", "status": "True" if up else "False"}
+    condition = {"type": "PodReadyToStartContainers", "status": "True" if up else "False"}
+    if up or not is_at_least(37):
+        return condition
+    why = NO_SANDBOX if newest is None else SANDBOX_WITHOUT_IP if newest.ready else SANDBOX_STOPPED
+    return condition | {"reason": REASON_SANDBOX, "message": why}
 
 
 def _initialized_condition(state: PodState, phase: str, inits: list[Object]) -> Object:

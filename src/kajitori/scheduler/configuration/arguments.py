@@ -21,7 +21,9 @@ from kajitori.scheduler.plugins.preemption import DefaultPreemption
 from kajitori.scheduler.plugins.resources import BalancedAllocation, ResourcesFit
 from kajitori.scheduler.plugins.spread import PodTopologySpread
 from kajitori.scheduler.plugins.strategies import CPU_AND_MEMORY, Resources, Shape, Strategy, StrategyType
+from kajitori.scheduler.plugins.volume_scores import MOST_FREE
 from kajitori.scheduler.plugins.volumes import VolumeBinding
+from kajitori.upstream.features import enabled
 
 GROUP_VERSION = "kubescheduler.config.k8s.io/v1"
 TIE_BREAK = "TieBreak"
@@ -95,7 +97,7 @@ def _resources_fit(section: Section, ignored: frozenset[str]) -> ResourcesFit:
     if ratio != scoring.has("requestedToCapacityRatio"):
         when = "required when" if ratio else "only for"
         raise scoring.error("requestedToCapacityRatio", f"{when} type RequestedToCapacityRatio")
-    shape = _shape(scoring.section("requestedToCapacityRatio")) if ratio else ()
+    shape = _shape(scoring.section("requestedToCapacityRatio").only("shape")) if ratio else ()
     strategy = Strategy(type_, _resources(scoring, 100), shape)
     if section.has("scoringStrategy") and not scoring.text("type"):
         scoring.newly_rejected("type", f"required: one of {', '.join(get_args(StrategyType))}")
@@ -116,7 +118,6 @@ def _resources(section: Section, weight_max: int) -> Resources:
 
 
 def _shape(section: Section) -> Shape:
-    section.only("shape")
     points: list[tuple[int, int]] = []
     for point in section.sections("shape"):
         point.only("utilization", "score")
@@ -150,8 +151,11 @@ def _preemption(section: Section) -> DefaultPreemption:
 
 
 def _volumes(section: Section) -> VolumeBinding:
-    _only(section, "bindTimeoutSeconds")
-    return VolumeBinding(_within(section, "bindTimeoutSeconds", 600, 0, 2**31 - 1))
+    _only(section, "bindTimeoutSeconds", "shape")
+    if section.has("shape") and not enabled("StorageCapacityScoring"):
+        raise section.error("shape", "needs the feature gate StorageCapacityScoring: turn it on, or remove the field")
+    shape = _shape(section) if section.fields.get("shape") else MOST_FREE
+    return VolumeBinding(_within(section, "bindTimeoutSeconds", 600, 0, 2**31 - 1), shape)
 
 
 def _devices(section: Section) -> DynamicResources:

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from kajitori.configuration.section import Section
-from kajitori.configuration.support import Entry, Support, ignored, implemented, rejected
+from kajitori.configuration.support import Entry, Support, ignored, implemented
 from kajitori.scheduler.configuration.arguments import CONFIGURABLE
 from kajitori.scheduler.configuration.plugin_sets import OTHER_POINTS, POINTS
 
@@ -23,7 +23,7 @@ FIELDS: dict[str, Entry] = {
         *("enableProfiling", "enableContentionProfiling"),
     ),
     **ignored("the search for devices is bounded by steps, not by time", "DynamicResourcesArgs.filterTimeout"),
-    **rejected("needs the feature gate StorageCapacityScoring, which is off", "VolumeBindingArgs.shape"),
+    **implemented("with the feature gate StorageCapacityScoring", "VolumeBindingArgs.shape"),
 }
 _MATCHING = {"percentageOfNodesToScore": 100, "delayCacheUntilActive": False}
 """Values of ignored fields that describe what the scheduler does anyway."""

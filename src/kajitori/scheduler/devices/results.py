@@ -5,12 +5,13 @@ from collections.abc import Callable, Iterator, Sequence
 from kajitori.api.meta import Object, name_of, spec_of
 from kajitori.scheduler.devices.allocator import Pick
 from kajitori.scheduler.devices.requests import device_spec, names_option
+from kajitori.upstream.features import is_at_least
 
 
 def allocation_result(claim: Object, picks: Sequence[Pick], node: str, new_share_id: Callable[[], str]) -> Object:
     devices = {
         "results": [_device_result(pick, new_share_id) for pick in picks],
-        "config": [*_class_config(picks), *_claim_config(claim, picks)],
+        "config": [_shortened(each, picks) for each in (*_class_config(picks), *_claim_config(claim, picks))],
     }
     return {"devices": _without_empty(devices)} | _without_empty({"nodeSelector": _node_selector(picks, node)})
 
@@ -31,6 +32,13 @@ def _device_result(pick: Pick, new_share_id: Callable[[], str]) -> Object:
             "consumedCapacity": {capacity: str(amount) for capacity, amount in pick.consumed.items()},
         }
     )
+
+
+def _shortened(config: Object, picks: Sequence[Pick]) -> Object:
+    """Since 1.37, a configuration for all requests names none."""
+    if is_at_least(37) and all(names_option(config.get("requests"), pick.option.name) for pick in picks):
+        return {key: value for key, value in config.items() if key != "requests"}
+    return config
 
 
 def _class_config(picks: Sequence[Pick]) -> Iterator[Object]:

@@ -116,7 +116,7 @@ def candidate_volumes(claim: Object, cluster: Cluster) -> list[Object]:
     if reserved := [volume for volume in volumes if _is_reserved_for(volume, claim, cluster)]:
         return reserved[:1]
     free = [volume for volume in volumes if _is_free(volume, cluster) and _matches_modes_and_selector(volume, claim)]
-    return sorted(free, key=lambda volume: (_size(volume), name_of(volume)))
+    return sorted(free, key=lambda volume: (size_of(volume), name_of(volume)))
 
 
 def _fits(volume: Object, claim: Object) -> bool:
@@ -127,7 +127,7 @@ def _fits(volume: Object, claim: Object) -> bool:
         and not is_deleting(volume)
         and (spec.get("volumeMode") or "Filesystem") == (wanted.get("volumeMode") or "Filesystem")
         and (spec.get("volumeAttributesClassName") or "") == (wanted.get("volumeAttributesClassName") or "")
-        and _size(volume) >= size_asked(claim)
+        and size_of(volume) >= size_asked(claim)
     )
 
 
@@ -154,5 +154,5 @@ def _is_free(volume: Object, cluster: Cluster) -> bool:
     return not taken and status_of(volume).get("phase") == "Available"
 
 
-def _size(volume: Object) -> int:
+def size_of(volume: Object) -> int:
     return value((volume["spec"].get("capacity") or {}).get("storage") or 0)

@@ -19,6 +19,7 @@ from kajitori.scheduler.feasibility.filtering import availability, away, nominat
 from kajitori.scheduler.feasibility.resource_fit import FreeResources, free_resources
 from kajitori.scheduler.framework import Cluster, Decision, Filtering, Remedy
 from kajitori.scheduler.model.pod_view import PodView
+from kajitori.upstream.features import is_at_least
 
 BY_SCHEDULER = "PreemptionByScheduler"
 """Reason of the condition DisruptionTarget on pods that were evicted for another."""
@@ -222,7 +223,9 @@ def preempt(
             return Remedy("preemption: no candidate node for preemption")
     if found:
         best = _best(found)
-        return Remedy(node=cluster.nodes.names[best.row], victims=best.victims)
+        node = cluster.nodes.names[best.row]
+        message = f"found a potential placement for pod on node {node}, preempting {len(best.victims)} victims"
+        return Remedy(f"preemption: {message}" if is_at_least(37) else "", node, best.victims)
     reasons = +search.reasons  # the plus drops counts of zero
     return Remedy(f"preemption: {availability(len(cluster.nodes), reasons)}", node="")
 

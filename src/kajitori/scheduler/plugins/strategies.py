@@ -66,17 +66,18 @@ class Strategy:
         if self.type == "LeastAllocated":
             return (room - capped_use) * SCORE_MAX // capacity
         share = capped_use * SCORE_MAX // capacity
-        return share if self.type == "MostAllocated" else self._along_shape(share)
+        return share if self.type == "MostAllocated" else along_shape(self.shape, share)
 
-    def _along_shape(self, share: Number) -> Number:
-        """The shape's score at a percentage: linear between its points, and constant beyond its ends."""
-        percent = np.asarray(share)
-        first_percent, first_score = self.shape[0]
-        _, last_score = self.shape[-1]
-        result = np.full_like(percent, last_score)
-        # From right to left, so that the segment that contains a percentage is the last to overwrite its result.
-        for (x0, y0), (x1, y1) in reversed(list(pairwise(self.shape))):
-            # Rounded towards zero, as integer division does in Go.
-            between = y0 + np.trunc((y1 - y0) * (percent - x0) / (x1 - x0)).astype(np.int64)
-            result = np.where(percent <= x1, between, result)
-        return np.where(percent <= first_percent, first_score, result)
+
+def along_shape(shape: Shape, share: Number) -> Number:
+    """The shape's score at a percentage: linear between its points, and constant beyond its ends."""
+    percent = np.asarray(share)
+    first_percent, first_score = shape[0]
+    _, last_score = shape[-1]
+    result = np.full_like(percent, last_score)
+    # From right to left, so that the segment that contains a percentage is the last to overwrite its result.
+    for (x0, y0), (x1, y1) in reversed(list(pairwise(shape))):
+        # Rounded towards zero, as integer division does in Go.
+        between = y0 + np.trunc((y1 - y0) * (percent - x0) / (x1 - x0)).astype(np.int64)
+        result = np.where(percent <= x1, between, result)
+    return np.where(percent <= first_percent, first_score, result)

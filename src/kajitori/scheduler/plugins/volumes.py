@@ -11,12 +11,26 @@ from kajitori.api.meta import Object, ObjectKey, annotations_of, key_of, name_of
 from kajitori.api.well_known import ANNOTATION_BOUND_BY_CONTROLLER, ANNOTATION_SELECTED_NODE
 from kajitori.kit.clock import within
 from kajitori.scheduler.feasibility import claims
-from kajitori.scheduler.framework import Change, Cluster, Event, Filter, Handle, PreBind, Reserve, Unschedulable
+from kajitori.scheduler.framework import (
+    Change,
+    Cluster,
+    Event,
+    Filter,
+    Handle,
+    PreBind,
+    Reserve,
+    Score,
+    Scores,
+    Unschedulable,
+)
 from kajitori.scheduler.model.node_table import Mask
 from kajitori.scheduler.model.pod_view import PodView
 from kajitori.scheduler.plugins.capacity import rows_with_space
 from kajitori.scheduler.plugins.node import rows_of_terms
+from kajitori.scheduler.plugins.strategies import Shape
 from kajitori.scheduler.plugins.volume_plans import VolumePlan, choices, hold, let_go, plan, rows_of_volume
+from kajitori.scheduler.plugins.volume_scores import MOST_FREE, storage_scores
+from kajitori.upstream.features import enabled
 
 NOT_WHERE_VOLUME_IS = "node(s) didn't match PersistentVolume's node affinity"
 NOTHING_TO_BIND = "node(s) didn't find available persistent volumes to bind"
@@ -30,13 +44,14 @@ class VolumesNotBound(Exception):
     """The pod's volumes were not bound; the message says why."""
 
 
-class VolumeBinding(Filter, Reserve, PreBind):
+class VolumeBinding(Filter, Score, Reserve, PreBind):
     """Checks the node affinity of bound volumes; finds or requests volumes for claims that wait for the pod's node."""
 
     name = "VolumeBinding"
     wakes_on = Change.NODE | Change.STORAGE
 
-    def __init__(self, bind_timeout_s: float = BIND_TIMEOUT_S) -> None:
+    def __init__(self, bind_timeout_s: float = BIND_TIMEOUT_S, shape: Shape = MOST_FREE) -> None:
+        self._shape = shape
         self._bind_timeout_s = bind_timeout_s
         self._plans: dict[str, VolumePlan] = {}
         """Plans by the uid of their pod, until its volumes are bound."""
@@ -68,6 +83,11 @@ class VolumeBinding(Filter, Reserve, PreBind):
             raise Unschedulable("pod has unbound immediate PersistentVolumeClaims")
         bound = [_check_bound(claim, cluster) for claim in found if claims.is_bound(claim)]
         return [*bound, *_check_waiting(waiting, cluster)]
+
+    def score(self, pod: PodView, cluster: Cluster, feasible: Mask) -> Scores | None:
+        if pod.claims and enabled("StorageCapacityScoring") and (waiting := claims.claims_to_place(pod, cluster)):
+            return storage_scores(waiting, self._shape, cluster)
+        return None
 
     def reserve(self, pod: PodView, node: str, cluster: Cluster) -> None:
         if claims.claims_to_place(pod, cluster):
