@@ -13,7 +13,7 @@ from kajitori.upstream.tables import read_table
 
 _STRINGS = ("a", "a", "b-1", "", "-x", "A_b", "example.com/a", "/a", "../a", "x" * 64, "192.0.2.1", "a b")
 _INTEGERS = (0, 1, 1, 2, 80, -1, 101, 65536, 2**31 - 1)
-_SCALARS: dict[str, tuple[Any, ...]] = {
+SCALARS: dict[str, tuple[Any, ...]] = {
     "Quantity": ("1", "100m", "1Gi", "0", "-1", "1e3", "x"),
     "IntOrString": (1, 0, -1, "25%", "110%", "http", ""),
     "Time": ("2020-01-02T03:04:05Z", "2020-01-02"),
@@ -32,7 +32,7 @@ class Mutator:
     """`scalars` has the values to draw for each type, and `keys` those for the keys of maps."""
 
     def __init__(
-        self, rng: random.Random, scalars: Mapping[str, Sequence[Any]] = _SCALARS, keys: Sequence[str] = _KEYS
+        self, rng: random.Random, scalars: Mapping[str, Sequence[Any]] = SCALARS, keys: Sequence[str] = _KEYS
     ) -> None:
         self.rng = rng
         self._scalars = scalars

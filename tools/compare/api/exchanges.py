@@ -20,7 +20,8 @@ from kajitori.api.registry import BUILT_IN_GROUPS
 from kajitori.api.schema import conform_definition
 from kajitori.apiserver.requests.negotiation import PROTOBUF
 from kajitori.apiserver.requests.response import JSON
-from tools.compare.api.requests import SETUP, Request
+from kajitori.kit.lenient_json import readable_text
+from tools.compare.api.requests import NOT_UTF_8, SETUP, UNUSUAL, Request
 from tools.harness.connection import Target
 from tools.harness.protobuf import decode_events
 
@@ -73,6 +74,8 @@ def _encode_body(request: Request) -> tuple[bytes | None, str]:
 def exchange(connection: http.client.HTTPSConnection, target: Target, request: Request) -> Response:
     """The body of a watch is the list of its events."""
     body, content_type = _encode_body(request)
+    if body and request.subject == UNUSUAL:
+        body = body.replace(NOT_UTF_8.encode(), b"\xe6\x95")
     accept = (
         PROTOBUF if request.uses_protobuf and _is_built_in(request.path) and request.accept == JSON else request.accept
     )
@@ -89,7 +92,9 @@ def exchange(connection: http.client.HTTPSConnection, target: Target, request: R
     elif "yaml" in media:
         document = yaml.safe_load(content)
     else:
-        document = json.loads(content) if "json" in media else {"message": content.decode(errors="replace")}
+        document = (
+            json.loads(readable_text(content)) if "json" in media else {"message": content.decode(errors="replace")}
+        )
     return Response(response.status, document, sorted(response.headers.get_all("Warning", [])))
 
 

@@ -13,9 +13,17 @@ import yaml
 from kajitori.api.meta import Object
 from kajitori.api.registry import built_in
 from kajitori.api.resource import Resource
-from tools.harness.mutator import Mutator
+from tools.harness.mutator import SCALARS, Mutator
 
-SETUP = "set-up"
+SETUP, UNUSUAL = "set-up", "unusual values"
+NOT_UTF_8 = "~~"
+"""Stands in a body for the first two bytes of a character that has three."""
+_UNUSUAL_SCALARS = SCALARS | {
+    "string": ("a", f"a{NOT_UTF_8}", "a && b > c", "\u2028"),
+    "RawExtension": ({"b": "a && b > c", "a": NOT_UTF_8},),
+    "Time": ("0001-01-01T00:00:00+09:00", "0001-01-01T00:00:00-09:00", "9999-12-31T23:59:59+09:00"),
+    "MicroTime": ("0001-01-01T00:00:00.000000+09:00", "9999-12-31T23:59:59.999999Z"),
+}
 _PATCHES = {
     "application/merge-patch+json": "",
     "application/strategic-merge-patch+json": "",
@@ -39,7 +47,7 @@ class Request:
 
 
 def generate(seed: int, cases: int) -> Iterator[Request]:
-    """The set-up, then `cases` requests for each subject."""
+    """The set-up, then `cases` requests for each subject, and a tenth as many with unusual values."""
     objects = list(valid_objects())
     for resource, obj in objects:
         namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace_for(resource)}}
@@ -48,15 +56,21 @@ def generate(seed: int, cases: int) -> Iterator[Request]:
     mutator = Mutator(random.Random(seed))
     with_status = [each for each in objects if each[0].has_subresource("status")]
     for _ in range(cases):
-        resource, obj = mutator.rng.choice(objects)
-        body = mutator.mutated(resource, obj) | {"metadata": {"name": "new"}}
-        yield Request("creates", "POST", f"{resource.path(namespace_for(resource))}?dryRun=All", body)
+        yield _creation("creates", mutator, objects)
         for subject, subresource, choices in (("patches and applies", "", objects), ("status", "status", with_status)):
             resource, obj = mutator.rng.choice(choices)
             content_type, options = mutator.rng.choice(list(_PATCHES.items()))
             path = resource.path(namespace_for(resource), "stored", subresource)
             body = mutator.mutated(resource, obj, only=subresource)
             yield Request(subject, "PATCH", f"{path}?dryRun=All&fieldManager=other{options}", body, content_type)
+    unusual = Mutator(mutator.rng, _UNUSUAL_SCALARS)
+    yield from (_creation(UNUSUAL, unusual, objects) for _ in range(cases // 10))
+
+
+def _creation(subject: str, mutator: Mutator, objects: list[tuple[Resource, Object]]) -> Request:
+    resource, obj = mutator.rng.choice(objects)
+    body = mutator.mutated(resource, obj) | {"metadata": {"name": "new"}}
+    return Request(subject, "POST", f"{resource.path(namespace_for(resource))}?dryRun=All", body)
 
 
 def valid_objects() -> Iterator[tuple[Resource, Object]]:
