@@ -286,7 +286,7 @@ def test_plugin_sets_are_read_strictly(points, message):
         ("InterPodAffinity", {"hardPodAffinityWeight": 101}, "must be from 0 to 100"),
         ("PodTopologySpread", {"defaultConstraints": [{"maxSkew": 1}]}, "topologyKey: required"),
         ("DefaultPreemption", {"minCandidateNodesPercentage": 0, "minCandidateNodesAbsolute": 0}, "must not be 0 when"),
-        ("VolumeBinding", {"shape": []}, "shape: unknown field"),
+        ("VolumeBinding", {"shape": []}, "shape: needs the feature gate StorageCapacityScoring"),
         (f"{__name__}:Coloured", {"size": 1}, "does not take these arguments"),
     ],
 )

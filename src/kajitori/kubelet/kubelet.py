@@ -182,6 +182,7 @@ class Kubelet:
         self._registration = NodeRegistration(
             self.config, self._client, self._runtime, machine, self._clock, housekeeping, self.devices.plugins
         )
+        end_node_events = self._nodes.subscribe(partial(record_node_events, events))
         try:
             async with asyncio.TaskGroup() as group:
                 if self._containerd is not None:
@@ -196,7 +197,7 @@ class Kubelet:
                 group.create_task(self._changes.compare(), name="runtime comparison")
                 self._static = self._new_static_pods()
                 group.create_task(self._static.run(), name="static pods")
-                group.create_task(self._run_pods(events), name="pods")
+                group.create_task(self._run_pods(), name="pods")
                 group.create_task(self._cgroups.run(), name="cgroups")
                 group.create_task(volumes.run(), name="volumes")
                 group.create_task(self._report_large_volumes(housekeeping, events), name="large volumes")
@@ -217,6 +218,7 @@ class Kubelet:
             for task in self._tasks.values():
                 task.cancel()
             self._certificates.close()
+            end_node_events()
             await events.close()
 
     async def _report_large_volumes(self, housekeeping: Housekeeping, events: EventRecorder) -> None:
@@ -259,14 +261,10 @@ class Kubelet:
 
     # --- pods
 
-    async def _run_pods(self, events: EventRecorder) -> None:
+    async def _run_pods(self) -> None:
         await self._pods.synced()
         await self._services.synced()
-        subscribed = (
-            self._pods.subscribe(self._pod_changed),
-            self._nodes.subscribe(self._node_changed),
-            self._nodes.subscribe(partial(record_node_events, events)),
-        )
+        subscribed = (self._pods.subscribe(self._pod_changed), self._nodes.subscribe(self._node_changed))
         try:
             if self._static is not None:
                 await self._static.files_read.wait()  # or their pods would look like orphans

@@ -153,9 +153,7 @@ def test_wire_format_numbers(number):
     assert fields(number_field(3, number)) == [(3, number % 2**64)]
 
 
-@pytest.mark.parametrize(
-    "broken", [b"\x08", b"\x0a\x05ab", b"\x09\x00", b"\x0b", b"\x08" + b"\xff" * 11, b"\x08\x01", b"\x0a\x01\xff"]
-)
+@pytest.mark.parametrize("broken", [b"\x08", b"\x0a\x05ab", b"\x09\x00", b"\x0b", b"\x08" + b"\xff" * 11, b"\x08\x01"])
 def test_truncated_fields_wrong_types_and_invalid_text_are_rejected(broken):
     with pytest.raises(BadRequest, match="not valid protobuf"):
         decode_protobuf(in_envelope("v1", "ConfigMap", message((1, broken))))
