@@ -217,6 +217,7 @@ async def test_a_new_agent_spreads_the_probes_of_the_containers_that_it_finds(no
     probe = {"exec": {"command": ["check"]}, "periodSeconds": 20}
     containers = [{"name": f"c{n}", "image": "app:1", "livenessProbe": probe} for n in range(20)]
     await node.create(pod_object(containers=containers))
+    await node.advance(20)
     assert len(node.runtime.done("exec")) == 20
     await node.stop()
     await node.start()

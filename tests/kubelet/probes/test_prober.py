@@ -67,17 +67,28 @@ async def probed(field, results, leaves_s=99, **settings):
 @pytest.mark.parametrize(
     ("field", "results", "settings", "verdicts"),
     [
-        ("livenessProbe", [1, 1, 0, 1], {}, {50: False}),
+        ("livenessProbe", [1, 1, 0, 1], {}, {60: False}),
         ("livenessProbe", [1], {"leaves_s": 15}, {}),
         ("startupProbe", [1], {"leaves_s": 15}, {}),
         ("readinessProbe", [0, 1], {"leaves_s": 15}, {0: True, 30: False}),
         ("readinessProbe", [0, 1, 0], {"successThreshold": 2, "periodSeconds": 3}, {9: True}),
         ("startupProbe", [1, 0, 1], {"initialDelaySeconds": 5}, {13: True}),
-        ("startupProbe", [1, 0], {"failureThreshold": 1}, {0: False}),
+        ("startupProbe", [1, 1, 0], {"failureThreshold": 1}, {10: False}),
+        ("startupProbe", [0], {}, {0: True}),
     ],
 )
 async def test_a_verdict_needs_enough_results_in_a_row(field, results, settings, verdicts):
     assert (await probed(field, results, **settings))[0] == verdicts
+
+
+@pytest.mark.parametrize("field", ["livenessProbe", "startupProbe"])
+@pytest.mark.parametrize(("delay_s", "failures", "period_s"), [(2, 1, 10), (2, 3, 5), (12, 3, 15)])
+async def test_a_slow_container_has_its_delay_and_a_period_for_each_failure(field, delay_s, failures, period_s):
+    verdicts, _, _ = await probed(
+        field, [1], initialDelaySeconds=delay_s, failureThreshold=failures, periodSeconds=period_s
+    )
+    started_s = -2
+    assert verdicts == {started_s + delay_s + failures * period_s: False}
 
 
 async def test_three_errors_of_the_runtime_are_no_failure_of_the_container():

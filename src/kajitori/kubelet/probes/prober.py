@@ -50,9 +50,9 @@ class Thresholds:
     """Turns outcomes into verdicts: `take` returns None until enough outcomes in a row agree, and unless the verdict is
     new."""
 
-    def __init__(self, probe: Object, initial: bool | None) -> None:
+    def __init__(self, probe: Object, initial: bool | None, extra_failures: int = 0) -> None:
         self._success = int(probe.get("successThreshold") or 1)
-        self._failure = int(probe.get("failureThreshold") or 3)
+        self._failure = int(probe.get("failureThreshold") or 3) + extra_failures
         self._verdict = initial
         self._last: bool | None = None
         self._run = 0
@@ -171,7 +171,11 @@ class Ticker:
 
 
 class Prober:
-    """All probes of one container: the startup probe alone at first, then the other two."""
+    """All probes of one container: the startup probe alone at first, then the other two.
+
+    A new container has `initialDelaySeconds + failureThreshold * periodSeconds` to pass a startup or liveness probe.
+    Manifests rely on that: upstream's timers begin before the container, so its first probe is up to a period late.
+    """
 
     def __init__(
         self,
@@ -219,6 +223,8 @@ class Prober:
             # every later period.
             digest = sha256(f"{self._target.container_id} {kind}".encode()).digest()
             await self._clock.sleep(digest[0] / 256 * period_of(probe))
+        elif kind is ProbeKind.LIVENESS:
+            await self._clock.sleep(period_of(probe))
 
     async def _once(self, kind: ProbeKind, probe: Object, thresholds: Thresholds) -> bool | None:
         """Make one probe. Returns the verdict if it is new."""
@@ -250,7 +256,8 @@ class Prober:
         return kind is not ProbeKind.READINESS and self._leaving()
 
     async def _until_started(self, probe: Object) -> bool:
-        thresholds = Thresholds(probe, None)
+        # The first probe is made at once, so that a fast container need not wait. It must not cost a slow one a period.
+        thresholds = Thresholds(probe, None, extra_failures=1)
         await self._wait_first(ProbeKind.STARTUP, probe)
         beat = Ticker(self._clock, period_of(probe))
         while not self._over(ProbeKind.STARTUP):
