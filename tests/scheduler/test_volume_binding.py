@@ -187,3 +187,15 @@ async def test_volume_that_another_claim_got_meanwhile_is_left_to_it():
         client.patch = send_too_late
         await cluster.add(with_claim("p"))
         assert (await client.get(core.PERSISTENT_VOLUME, "pv"))["spec"]["claimRef"] == rival
+
+
+async def test_a_pod_is_not_bound_if_its_claim_is_deleted_during_the_binding():
+    async with running(node("a"), STATIC, volume("pv", "a"), claim(), with_claim("p")) as cluster:
+        client = cluster.plane.client
+        await client.patch(core.PERSISTENT_VOLUME_CLAIM, "data", {"metadata": {"finalizers": None}}, "default")
+        await client.delete(core.PERSISTENT_VOLUME_CLAIM, "data", "default")
+        await cluster.clock.advance(0.1)
+        assert await cluster.node_of("p") == ""
+        assert (
+            'persistentvolumeclaim "data" not found' in condition_of(await cluster.get("p"), "PodScheduled")["message"]
+        )

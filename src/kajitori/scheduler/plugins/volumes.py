@@ -199,7 +199,7 @@ async def _set_claim_ref(volume: Object, claim: Object, handle: Handle) -> None:
 async def _wait_until_bound(pod: PodView, node: str, planned: VolumePlan, handle: Handle, timeout_s: float) -> None:  # noqa: C901
     """Wait until all of the pod's claims are bound.
 
-    Raises VolumesNotBound after the timeout, if the node cannot reach a volume, or if a provisioner gives up.
+    Raises VolumesNotBound after the timeout, if a claim or its volume becomes unusable, or if a provisioner gives up.
     """
     cluster = handle.cluster
     done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
@@ -250,6 +250,10 @@ def _out_of_reach(pod: PodView, node: str, cluster: Cluster) -> str:
     row = cluster.nodes.row(node)
     if row is None:
         return f'failed to get node "{node}": node "{node}" not found'
+    try:
+        claims.claims_of(pod, cluster)
+    except Unschedulable as error:
+        return f"failed to check binding: {error}"
     for volume in claims.bound_volumes(pod, cluster):
         reached = rows_of_volume(volume, cluster.nodes)
         if reached is not None and not reached[row]:
