@@ -86,6 +86,7 @@ class Kubelet:
         around_pull: AroundPull | None = None,
         volumes_changed: Callable[[], None] = lambda: None,
         component_pods: ComponentPods | None = None,
+        services_ready: asyncio.Event | None = None,
     ) -> None:
         """`cache` must be run by the caller, who may share it with other components of the node.
 
@@ -95,6 +96,7 @@ class Kubelet:
         self.component_pods = component_pods
         self._furnish = furnish
         self._guard = guard
+        self._services_ready = services_ready
         self._copy_image = copy_image
         self._volumes_changed = volumes_changed
         self.config = config
@@ -252,6 +254,7 @@ class Kubelet:
             mounted=volumes.mounted,
             devices=self.devices,
             guard=self._guard,
+            services_ready=self._services_ready,
             ensure_sandbox_image=self._ensure_sandbox_image,
         )
 

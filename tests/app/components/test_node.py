@@ -1,19 +1,21 @@
 """The moment at which a node process reports that it is ready."""
 
 import asyncio
+from itertools import compress
 from pathlib import Path
 
 import pytest
 
 from kajitori.api.kinds.core import NODE
 from kajitori.api.times import timestamp
-from kajitori.app.components.node import _Node, _node_ready
+from kajitori.app.components.node import _Node, _node_ready, _set_when_synced
 from kajitori.client.cache import Cache
 from kajitori.cluster.component_options import ComponentOptions
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.kit.clock import VirtualClock
 from kajitori.testing.cluster import ControlPlane
+from tests.support.doubles import running as in_background
 
 
 def _status(heartbeat_s: float, ready: str) -> dict[str, object]:
@@ -40,6 +42,18 @@ async def test_a_heartbeat_of_an_earlier_run_does_not_count() -> None:
         await clock.advance(5)
         assert waiting.done()
         running.cancel()
+
+
+@pytest.mark.parametrize(("synced", "is_early"), [([], True), ([True, True], True), ([True, False], False)])
+async def test_pods_wait_for_every_service_proxy_but_not_forever(synced: list[bool], is_early: bool) -> None:
+    clock, ready, proxies = VirtualClock(), asyncio.Event(), [asyncio.Event() for _ in synced]
+    for proxy in compress(proxies, synced):
+        proxy.set()
+    async with in_background(_set_when_synced(ready, proxies, clock)):
+        await clock.advance(29)
+        assert ready.is_set() == is_early
+        await clock.advance(2)
+        assert ready.is_set()
 
 
 async def test_every_network_service_runs_on_its_own(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,5 +1,6 @@
 """A node keeps its pods running without the API server, and no volume waits for another."""
 
+import asyncio
 from dataclasses import replace
 from pathlib import Path
 from unittest.mock import AsyncMock
@@ -78,6 +79,17 @@ async def test_a_new_pod_waits_for_its_network_policies(node):
     assert not node.runtime.found
     guard.return_value = ""
     await node.advance(31)
+    assert node.runtime.running("main")
+
+
+@pytest.mark.parametrize("on_host", [False, True])
+async def test_cni_plugins_are_called_only_when_services_work(node, on_host):
+    node.kubelet._context = replace(node.kubelet._context, services_ready=(ready := asyncio.Event()))
+    await node.create(pod_object(hostNetwork=on_host))
+    await node.advance(10)
+    assert bool(await node.runtime.sandboxes()) == on_host
+    ready.set()
+    await node.advance(1)
     assert node.runtime.running("main")
 
 

@@ -97,6 +97,8 @@ from kajitori.network.proxy.table import TableConfig
 from kajitori.serving.port import StatusPort
 
 IMAGES_LIMIT_S = 60.0
+SERVICES_LIMIT_S = 30.0
+"""How long after the agent's start new pods wait for the Service rules, which need the API server."""
 REPORTS_LIMIT_S = 2.0
 """How long a ready node waits for its annotations and its mirror pods, which an admission webhook may hold up."""
 
@@ -144,6 +146,8 @@ class _Node:
         self._serves_ingress = "ingress" not in options.disable and self._number == 1
         self._clock = clock
         self._waited: list[Coroutine[Any, Any, Any]] = []
+        self._proxies_synced: list[asyncio.Event] = []
+        self._services_ready = asyncio.Event()
         self._copying: asyncio.Future[None] | None = None
         self._events = EventRecorder(self._client(self._name), clock, "kajitori-network", self._name)
         self._components = Components(clock, self._report_failure, lambda: self._condition.changed())
@@ -170,6 +174,7 @@ class _Node:
         restarted."""
         cache = Cache(self._client(self._name), self._clock)
         services = [cache.run(), *self._network()]
+        services.append(_set_when_synced(self._services_ready, self._proxies_synced, self._clock))
         if self._record.role.has_joined:
             services += [
                 follow_servers(cache, self._layout, self._name),
@@ -217,6 +222,7 @@ class _Node:
             around_pull=self._around_pull(config.containerd),
             volumes_changed=partial(update_format, self._layout),
             component_pods=mirrors,
+            services_ready=self._services_ready,
         )
         self._waited.append(_node_ready(cache, self._name, self._clock.now(), self._record.has_pod_network))
         return kubelet
@@ -387,6 +393,7 @@ class _Node:
             )
             name = "the Service proxy" if each.family == network.family else f"the Service proxy for {family}"
             self._waited.append(self._components.settled(name, proxy.synced))
+            self._proxies_synced.append(proxy.synced)
             services.append(keep(name, self._reports.track("kube-proxy", proxy.run, proxy.synced)))
         return services
 
@@ -419,6 +426,21 @@ class _Node:
                 await within(self._clock, REPORTS_LIMIT_S, mirrors.attempted.wait())
         notify_ready()
         await asyncio.Event().wait()
+
+
+async def _set_when_synced(ready: asyncio.Event, proxies: list[asyncio.Event], clock: Clock) -> None:
+    """Set `ready` when all Service proxies have loaded their rules, or after SERVICES_LIMIT_S."""
+
+    async def wait() -> None:
+        for synced in proxies:
+            await synced.wait()
+
+    try:
+        await within(clock, SERVICES_LIMIT_S, wait())
+    except TimeoutError:
+        logging.getLogger("kajitori.kubelet").warning("starting pods although the Service rules are not loaded yet")
+    ready.set()
+    await asyncio.Event().wait()
 
 
 async def _announce(server: DnsServer, announcer: Announcer) -> None:

@@ -124,6 +124,9 @@ class PodActions:
         if self._state.sandboxes:
             # A sandbox that has died keeps its address and host ports until it is stopped.
             await context.runtime.stop_sandbox(self._state.sandboxes[0].id)
+        if context.services_ready and not self._state.spec.get("hostNetwork"):
+            # A mesh's CNI plugin reads the pod through the API's Service, and may leave it unprotected if that fails.
+            await context.services_ready.wait()
         await self._prepare_devices()
         make_pod_logs(context.config, self._state.pod, idle=True)
         handler = await self._runtime_handler()

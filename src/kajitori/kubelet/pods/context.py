@@ -56,6 +56,8 @@ class NodeContext:
     ensure_sandbox_image: Callable[[], Awaitable[None]]
     """Called before each new sandbox. Raises RuntimeFailure."""
     guard: Guard | None = None
+    services_ready: asyncio.Event | None = None
+    """Set when the node has loaded its Service rules, or no longer waits for that."""
     volumes: type[PodVolumes] = PodVolumes
     dial: Dial = open_socket
     """The playground replaces these two, because it has neither mounts nor sockets."""
