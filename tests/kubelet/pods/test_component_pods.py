@@ -1,6 +1,7 @@
 """The mirror pods of components, as docs/guides/system-pods.md describes them."""
 
 from functools import partial
+from types import SimpleNamespace
 from unittest.mock import ANY, AsyncMock
 
 import pytest
@@ -9,6 +10,7 @@ from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import uid_of
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Disconnected
+from kajitori.kubelet.node.orphans import pods_with_directory
 from kajitori.kubelet.pods.component_pods import ComponentPods, MirroredComponent, Run
 from kajitori.testing.cluster import ControlPlane
 from tests.support.doubles import running
@@ -18,13 +20,13 @@ NAME, BEGIN = "etcd-node-a", "2027-01-15T08:00:00Z"
 
 
 @pytest.fixture
-async def world():
+async def world(tmp_path):
     async with ControlPlane() as plane:
         plane.run = Run(60, 2, is_running=True, is_ready=True)
         components = [MirroredComponent(name, "own", lambda: plane.run, None) for name in ("etcd", "kube-dns")]
         cache = Cache(plane.client, plane.clock)
         plane.mirrors = ComponentPods(
-            "node-a", components, plane.client, cache.informer(POD), cache.informer(NODE), plane.clock
+            "node-a", components, plane.client, cache.informer(POD), cache.informer(NODE), plane.clock, tmp_path
         )
         plane.pod = partial(plane.client.get, POD, namespace="kube-system")
         async with running(cache.run(), plane.mirrors.run()):
@@ -72,6 +74,30 @@ async def test_a_pod_looks_like_kubeadms_and_takes_no_capacity(world):
         }.items()
     )
     assert (world.mirrors.find("kube-system", NAME).name, world.mirrors.find("default", NAME)) == ("etcd", None)
+
+
+async def directory_of(world, tmp_path):
+    return tmp_path / (await world.pod(NAME))["metadata"]["annotations"]["kubernetes.io/config.mirror"]
+
+
+async def test_a_pod_has_a_directory_that_is_no_orphan_and_is_replaced_with_the_pod(world, tmp_path, monkeypatch):
+    await register(world)
+    assert (first := await directory_of(world, tmp_path)).is_dir()
+    assert not pods_with_directory(SimpleNamespace(root_dir=None, root_links=None, pods_dir=tmp_path))
+    (bystander := tmp_path / ("0" * 32)).mkdir()
+    monkeypatch.setattr("kajitori.kubelet.pods.component_pods.__version__", "99")
+    world.mirrors.changed()
+    await world.clock.advance(2)
+    assert [each.is_dir() for each in (first, await directory_of(world, tmp_path), bystander)] == [False, True, True]
+
+
+async def test_a_directory_that_cannot_be_made_is_retried_and_does_not_hold_up_the_status(world, tmp_path):
+    tmp_path.rmdir()
+    await register(world)
+    assert (await world.pod(NAME))["status"]["phase"] == "Running"
+    tmp_path.mkdir()
+    await world.clock.advance(60)
+    assert (await directory_of(world, tmp_path)).is_dir()
 
 
 @pytest.mark.parametrize(("run", "reason"), [(Run(), "NotRunning"), (Run(is_stopped=True), "Stopped")])

@@ -198,7 +198,8 @@ class _Node:
         if Stoppable(KUBELET, self._name).is_stopped(self._layout):
             logging.getLogger("kajitori.kubelet").warning("%s", STOPPED_MESSAGE)
             return [*services, self._notify(None)]
-        mirrors = self._reports.mirror(client, cache) if self._record.mirror_pods else None
+        pods_dir = kubelet_config(self._layout, self._record, self._name).pods_dir
+        mirrors = self._reports.mirror(client, cache, pods_dir) if self._record.mirror_pods else None
         if mirrors is not None:
             services.append(mirrors.run())
         return [self._kubelet(client, cache, mirrors).run(), *services, self._notify(mirrors)]

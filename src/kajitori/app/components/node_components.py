@@ -109,11 +109,11 @@ class NodeComponents:
 
         return tracked
 
-    def mirror(self, client: Client, cache: Cache) -> ComponentPods:
+    def mirror(self, client: Client, cache: Cache, pods_dir: Path) -> ComponentPods:
         """Call this after all calls of `track`."""
         pods = cache.informer(POD, field_selector=f"spec.nodeName={self._node}")
         nodes = cache.informer(NODE, field_selector=f"metadata.name={self._node}")
-        self._pods = ComponentPods(self._node, list(self._components()), client, pods, nodes, self._clock)
+        self._pods = ComponentPods(self._node, list(self._components()), client, pods, nodes, self._clock, pods_dir)
         return self._pods
 
     def _components(self) -> Iterator[MirroredComponent]:

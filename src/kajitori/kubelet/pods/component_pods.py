@@ -6,6 +6,7 @@ from collections.abc import AsyncGenerator, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from hashlib import sha256
+from pathlib import Path
 from typing import NamedTuple
 
 from kajitori import __version__
@@ -166,7 +167,7 @@ def _pod_ips(node: Object) -> list[Object]:
 class ComponentPods:
     """Creates the mirror pods of a node's components, and keeps their status up to date.
 
-    The informers `pods` and `nodes` must include this node and its pods.
+    The informers `pods` and `nodes` must include this node and its pods. `pods_dir` is that of the node's kubelet.
     """
 
     def __init__(
@@ -177,6 +178,7 @@ class ComponentPods:
         pods: Informer,
         nodes: Informer,
         clock: Clock,
+        pods_dir: Path | None = None,
     ) -> None:
         self._node = ObjectKey("", node_name)
         self.components = {ObjectKey(NAMESPACE, f"{each.name}-{node_name}"): each for each in components}
@@ -184,6 +186,7 @@ class ComponentPods:
         self._pods = pods
         self._nodes = nodes
         self._clock = clock
+        self._pods_dir = pods_dir
         self._changed = asyncio.Event()
         self.attempted = asyncio.Event()
         """Set after the first attempt to create the pods, which admission may reject."""
@@ -235,7 +238,7 @@ class ComponentPods:
     async def _try_sync(self, key: ObjectKey, node: Object) -> bool:
         try:
             await self._sync(key, node)
-        except (StatusError, Disconnected) as error:
+        except (StatusError, Disconnected, OSError) as error:
             logger.info("cannot sync the mirror pod %s: %s; retrying", key, error)
             return False
         return True
@@ -248,7 +251,11 @@ class ComponentPods:
         # Somebody else's pod with this name is left alone.
         if not is_component_pod(pod):
             return
-        is_outdated = annotations_of(pod)[ANNOTATION_MIRROR_POD] != annotations_of(wanted)[HASH]
+        digest = annotations_of(pod)[ANNOTATION_MIRROR_POD]
+        is_outdated = digest != annotations_of(wanted)[HASH]
+        if is_outdated and self._pods_dir and digest.isalnum():
+            with suppress(OSError):
+                (self._pods_dir / digest).rmdir()
         if is_outdated or is_deleting(pod):
             with suppress(NotFound):
                 await self._client.delete(POD, key.name, key.namespace, grace_period_s=0, uid=uid_of(pod))
@@ -256,3 +263,7 @@ class ComponentPods:
         status = pod["status"] | mirror_status(component, pod, node, self._clock.now())
         if status != pod["status"]:
             await self._client.update(POD, pod | {"status": status}, subresource="status")
+        if self._pods_dir:
+            # As in upstream, every running pod has a directory, which agents check. This comes last, so that a full
+            # disk does not hold up the status.
+            (self._pods_dir / digest).mkdir(exist_ok=True)
