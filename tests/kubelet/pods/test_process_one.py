@@ -6,8 +6,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from kajitori.kubelet.node.leftovers import tasks_directory
 from kajitori.kubelet.pods.process_one import with_node_namespaces
+from kajitori.kubelet.runtime.containerd_config import tasks_directory
 from kajitori.kubelet.runtime.interface import Mount
 from tests.support.doubles import write_files
 

@@ -9,7 +9,7 @@ import shutil
 from collections.abc import Iterable
 from pathlib import Path
 
-from kajitori.kubelet.runtime.containerd_config import CRI_NAMESPACE, ContainerdConfig
+from kajitori.kubelet.runtime.containerd_config import CRI_NAMESPACE, ContainerdConfig, tasks_directory
 
 SHARED_STATE = Path("/run/containerd")
 """Shims and runc use this directory whatever containerd's configuration says."""
@@ -18,11 +18,6 @@ PROFILE = "cri-containerd.apparmor.d"
 _CNI_CACHES = ("/var/lib/cni/results", "/var/lib/cni/cache/results", "/var/lib/cni/cache", "/var/lib/cni")
 _INITIAL_PID_NAMESPACE = 0xEFFFFFFC
 """PROC_PID_INIT_INO of the kernel."""
-
-
-def tasks_directory(config: ContainerdConfig) -> Path:
-    """It has the bundle of each sandbox and container, by ID."""
-    return config.run_state / "io.containerd.runtime.v2.task" / CRI_NAMESPACE
 
 
 def task_ids(config: ContainerdConfig) -> list[str]:

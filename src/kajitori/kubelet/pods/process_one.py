@@ -10,7 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from kajitori.kubelet.config import KubeletConfig
-from kajitori.kubelet.node.leftovers import tasks_directory
+from kajitori.kubelet.runtime.containerd_config import tasks_directory
 from kajitori.kubelet.runtime.interface import Mount
 
 _PROC = Path("/proc")

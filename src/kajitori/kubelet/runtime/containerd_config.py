@@ -79,6 +79,11 @@ class ContainerdConfig:
         return self.state / "containerd"
 
 
+def tasks_directory(config: ContainerdConfig) -> Path:
+    """The directory with the bundle of each sandbox and container, by ID."""
+    return config.run_state / "io.containerd.runtime.v2.task" / CRI_NAMESPACE
+
+
 def snapshotter_file(socket: Path) -> Path:
     """The file with the name of the snapshotter that the containerd at `socket` uses."""
     return socket.with_name("snapshotter")
