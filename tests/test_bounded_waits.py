@@ -8,7 +8,6 @@ from tests.support.sources import find_functions
 RUNS = ("subprocess.run", "subprocess.check_output")
 PROGRAMS_WITHOUT_LIMIT = {
     "app/test_cluster/containers.py:_kajitori": "a command of Kajitori, which has its own limits",
-    "cluster/supervisor/program.py:_run": "a command of Kajitori, which has its own limits",
     "images/buildkit.py:build": "the user's own build, whose output is shown",
 }
 COMMANDS = ("app/commands/", "app/test_cluster/", "cli/", "cluster/", "images/", "machines/", "testing/")
@@ -24,6 +23,7 @@ LOOPS_WITHOUT_LIMIT = {
     "cluster/sandbox/relay.py:_copy": BACKGROUND,
     "cluster/stalls/watchdog.py:_follow_silence": BACKGROUND,
     "cluster/stalls/watchdog.py:_watch": BACKGROUND,
+    "cluster/supervisor/program.py:_wait_for_down": "it ends with `kajitori down`, which has its own limits",
     "cluster/supervisor/supervise.py:_report_waiting": "it counts its pauses up to the limit of the start",
     "cluster/virtual_ip/process.py:_watch_address": BACKGROUND,
     "images/distribution.py:_listed": "its caller has the limit",

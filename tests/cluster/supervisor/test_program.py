@@ -29,7 +29,7 @@ import functools, sys
 from kajitori.cluster.supervisor import program, supervise
 supervise.command_of = lambda part, layout: [sys.executable, "-c", "import signal; signal.pause()"]
 program.StartLimits = functools.partial(program.StartLimits, ready_within_s=0.1)
-program.subprocess.run = lambda *_, **__: None
+program.FinalStop.run = lambda _: None
 program.main()
 """
 
@@ -40,7 +40,7 @@ from kajitori.kit.backoff import Backoff
 waits, ends = "import signal; signal.pause()", "import sys; sys.exit('its disk is empty')"
 supervise.command_of = lambda part, layout: [sys.executable, "-c", ends if part.name == "etcd" else waits]
 supervise.Backoff = lambda **_: Backoff(initial_s=0.01, max_s=0.01)
-program.subprocess.run = lambda *_, **__: None
+program.FinalStop.run = lambda _: None
 program.main()
 """
 
