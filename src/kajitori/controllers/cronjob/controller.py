@@ -1,6 +1,7 @@
 """Carries out a CronJob's plan."""
 
 from collections.abc import Iterable
+from contextlib import suppress
 from zoneinfo import ZoneInfo
 
 from kajitori.api.errors import AlreadyExists, NotFound, StatusError
@@ -46,11 +47,11 @@ class CronJobController(Controller):
         if cronjob is None:
             self._schedules.pop(key, None)
             return None
-        jobs = self.jobs.by_index(BY_CONTROLLER, uid_of(cronjob))
+        jobs = await self._jobs_of(cronjob)
         cronjob = await self._note_ended(cronjob, jobs)
         # Old Jobs go first, because they may fill a quota. One that cannot be deleted must not stop the schedule.
         rejection: StatusError | None = None
-        for job in surplus_history(cronjob, jobs):
+        for job in surplus_history(cronjob, [job for job in jobs if controller_uid_of(job) == uid_of(cronjob)]):
             try:
                 await self._delete(cronjob, job)
             except StatusError as error:
@@ -108,12 +109,7 @@ class CronJobController(Controller):
         for reference in status.get("active") or ():
             job = by_uid.get(reference["uid"])
             if job is None:
-                # The cache may not have a Job that was just created, so ask the server.
-                if await self._still_exists(reference):
-                    active.append(reference)
-                else:
-                    message = f"Active job went missing: {reference['name']}"
-                    self.events.event(cronjob, "Normal", "MissingJob", message)
+                self.events.event(cronjob, "Normal", "MissingJob", f"Active job went missing: {reference['name']}")
             elif is_finished(job):
                 outcome = "Complete" if condition_is(job, "Complete") else "Failed"
                 message = f"Saw completed job: {name_of(job)}, condition: {outcome}"
@@ -140,12 +136,16 @@ class CronJobController(Controller):
             message = f"Saw a job that the controller did not create or forgot: {running[uid]}"
             self.events.event(cronjob, "Warning", "UnexpectedJob", message)
 
-    async def _still_exists(self, reference: Object) -> bool:
-        try:
-            job = await self.client.get(JOB, reference["name"], reference["namespace"])
-        except NotFound:
-            return False
-        return uid_of(job) == str(reference["uid"])
+    async def _jobs_of(self, cronjob: Object) -> list[Object]:
+        """The CronJob's Jobs. The cache may lack an active one that was just created, so that comes from the server."""
+        jobs = {uid_of(job): job for job in self.jobs.by_index(BY_CONTROLLER, uid_of(cronjob))}
+        for reference in status_of(cronjob).get("active") or ():
+            if reference["uid"] not in jobs:
+                with suppress(NotFound):
+                    job = await self.client.get(JOB, reference["name"], namespace_of(cronjob))
+                    if uid_of(job) == reference["uid"]:
+                        jobs[uid_of(job)] = job
+        return list(jobs.values())
 
     async def _start_due(self, cronjob: Object, jobs: list[Object], schedule: Schedule, zone: ZoneInfo) -> float | None:
         """Start the Job that is due, as the concurrency policy allows. Returns the seconds until the next check."""
