@@ -6,9 +6,9 @@ from itertools import chain
 from typing import Any
 
 from kajitori.api.meta import Object, spec_of
+from kajitori.api.objects.static_names import RESERVED, SUFFIX
 from kajitori.api.schema.string_formats import known_format
 from kajitori.api.selectors import label_key_errors
-from kajitori.api.validation.static_names import RESERVED, SUFFIX
 from kajitori.api.well_known import ANNOTATION_MOUNTABLE_SECRETS, SECRET_TLS
 from kajitori.upstream.features import is_at_least
 

@@ -7,9 +7,9 @@ from typing import Any
 
 from kajitori.api.errors import Invalid, StatusError
 from kajitori.api.meta import Object, name_of, spec_of
+from kajitori.api.objects.static_names import GATE, SUFFIX
 from kajitori.api.resource import Resource
 from kajitori.api.schema.conform import conform
-from kajitori.api.validation.static_names import GATE, SUFFIX
 from kajitori.configuration.section import BadConfiguration, read_file
 from kajitori.kit.clock import Clock
 from kajitori.upstream.features import enabled

@@ -6,12 +6,12 @@ import orjson
 
 from kajitori.api.errors import AlreadyExists, Forbidden, StatusError
 from kajitori.api.meta import Object
+from kajitori.api.objects.static_names import static_name_errors
 from kajitori.api.patch import managed_fields
 from kajitori.api.patch.configuration import untyped
 from kajitori.api.resource import Resource
 from kajitori.api.schema.gated_fields import drop_gated_fields, reject_unsupported_fields
 from kajitori.api.times import timestamp
-from kajitori.api.validation.static_names import static_name_errors
 from kajitori.apiserver.requests.hooks import WriteContext
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
 from kajitori.apiserver.requests.origin import Origin
