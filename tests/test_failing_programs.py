@@ -29,7 +29,6 @@ STATUS_NOT_NEEDED = {
     "cluster/etcd/versions.py:installed_version": "no output is an unknown version",
     "cluster/host/kubectl.py:kubectl_completions": "no output is no completion",
     "cluster/sandbox/launch.py:_start": "success is a line of output",
-    "cluster/supervisor/program.py:_run": "the last step before the exit, which prints its own errors",
     "kit/system/foreground.py:running": "the caller gets the process",
     "kit/system/inspection.py:read_usage": "ps fails for a process that has ended, and no output is an unknown usage",
     "kit/system/processes.py:start_time": "ps fails for a process that has ended",
