@@ -59,6 +59,24 @@ def test_a_ready_program_that_only_retries_is_not_called_healthy():
     assert "rejects its credentials" in ask([pod("web", log=LOGS["redis-replica"][1])], "web").text()
 
 
+@pytest.mark.parametrize(
+    ("probe", "ready_at", "error", "is_reported"),
+    [
+        ("readinessProbe", "03:55:10", "Connection refused", False),
+        ("readinessProbe", "03:54:30", "Connection refused", False),
+        ("readinessProbe", "03:54:00", "Connection refused", True),
+        ("livenessProbe", "03:55:10", "Connection refused", True),
+        ("readinessProbe", "03:55:10", "No space left on device", True),
+    ],
+)
+def test_a_scan_passes_over_retries_at_the_start_of_a_ready_container(probe, ready_at, error, is_reported):
+    log = "".join(f"2026-12-29T03:55:0{second}Z ERROR request failed: {error}\n" for second in range(6))
+    web = pod("web", f"{probe}: {{httpGet: {{port: 8000}}}}", log=log)
+    web["status"]["conditions"][0]["lastTransitionTime"] = f"2026-12-29T{ready_at}Z"
+    assert bool(ask([web]).result.findings) == is_reported
+    assert error in ask([web], "web").text()
+
+
 def test_a_reference_in_a_config_map_is_not_expanded():
     log = LOGS["python-name"][1].replace("cahce", "$(HOST)")
     client = pod("web", "envFrom: [{configMapRef: {name: a}}]", log=log, exit_code=1)

@@ -10,7 +10,7 @@ from kajitori.why.facts.credentials import mask_for
 from kajitori.why.facts.errors import KNOWN_ERRORS, failure_of
 from kajitori.why.facts.log_groups import summarize
 from kajitori.why.facts.log_text import REPEATED, Log
-from kajitori.why.facts.logs import NETWORK_ERROR, log_of
+from kajitori.why.facts.logs import NETWORK_ERROR, has_connected, log_of
 from kajitori.why.facts.rbac import DENIAL
 from kajitori.why.facts.severity import Severity
 from kajitori.why.facts.status import state_since
@@ -51,6 +51,8 @@ async def _judge_log(container: Container, log: Log, view: View) -> Finding | No
         return None
     is_connection = failure.known == "connection"
     if not is_ready and (is_connection or not failure.known):  # its probe's finding quotes the log
+        return None
+    if view.is_scan and NETWORK_ERROR.search(failure.line) and await has_connected(container, view):
         return None
     if is_connection and sum(each.count for each in log.groups if NETWORK_ERROR.search(each.line)) < REPEATED:
         addresses = await addresses_of(container.pod, view)
