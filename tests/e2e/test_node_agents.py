@@ -136,7 +136,9 @@ def test_agents_find_their_own_node(agents: Agents) -> None:
 
 def check_standard_directories(agents: Agents) -> None:
     uids, sockets = {node: agents.pods[node]["metadata"]["uid"] for node in NODES}, set()
+    mirror_hashes = r"-o=jsonpath={..annotations.kubernetes\.io/config\.mirror}"
     for node, uid in uids.items():
+        mirrors = agents.kubectl("get", "pods", "-A", f"--field-selector=spec.nodeName={node}", mirror_hashes).split()
         script = f"""
             ls /host/var/lib/kubelet/pods
             grep -o started /host/var/log/pods/default_agent-*/main/0.log
@@ -145,7 +147,7 @@ def check_standard_directories(agents: Agents) -> None:
             test -S /host/run/containerd/containerd.sock; stat -c %d:%i /host/run/containerd/containerd.sock
         """
         *found, socket = agents.sh(node, script).split()
-        assert found == [uid, "started", "10-kajitori.conflist"]
+        assert mirrors and found == [*sorted({uid, *mirrors}), "started", "10-kajitori.conflist"]
         sockets.add(socket)
     assert len(sockets) == len(NODES)
 
