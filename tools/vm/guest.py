@@ -18,7 +18,8 @@ LIMIT_S = 900.0
 # check fails at once. Other options skip slow work.
 _KERNEL = (
     "root=/dev/vda rw quiet mitigations=off nowatchdog no_timer_check tsc=reliable clocksource=tsc "
-    "norandmaps cryptomgr.notests fsck.mode=skip panic=-1 systemd.default_device_timeout_sec=900"
+    "norandmaps cryptomgr.notests fsck.mode=skip panic=-1 systemd.default_device_timeout_sec=900 "
+    "net.ifnames=0"  # systemd-networkd does not configure an interface that is renamed while it starts
 )
 _PATCHING_RACE = re.compile(r"Oops: int3.*Kernel panic", re.DOTALL)
 _ROOT_ENVIRONMENT = "export PATH=/opt/kajitori/bin:$PATH KUBECONFIG=/var/lib/kajitori/kubeconfig\n"
