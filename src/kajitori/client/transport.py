@@ -24,7 +24,7 @@ T = TypeVar("T")
 
 # Methods of requests that may be sent again when a kept connection turns out to be dead (RFC 9110, 9.2.2).
 SAFE_METHODS = frozenset({"GET", "HEAD", "OPTIONS"})
-_NAMESPACE = re.compile(r"/namespaces/([^/?]+)")
+_NAMESPACE = re.compile(r"/namespaces/([^/?]+(?:/events\b)?)")
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,7 +41,10 @@ class TransportSettings:
 
 
 def share_of(target: str, body: bytes, headers: Mapping[str, str]) -> tuple[str, str]:
-    """The owner and the group whose share a request uses: its namespace, and its controller's token."""
+    """The owner and the group whose share a request uses: its namespace, and its controller's token.
+
+    A namespace's events have a share of their own, because they tell its users why the other writes hang.
+    """
     if target == BATCH_PATH:  # all its writes are for one namespace
         target = body.split(b" ", 2)[1].decode()
     found = _NAMESPACE.search(target)
