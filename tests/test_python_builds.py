@@ -33,8 +33,8 @@ ALWAYS = {
 OPTIONAL = {
     "os": """O_CLOEXEC O_DIRECTORY O_NOFOLLOW O_PATH POSIX_SPAWN_DUP2 SEEK_DATA ST_NODEV ST_NOEXEC ST_NOSUID ST_RDONLY
         WNOHANG chown chroot execv execve execvp fchmod fork fstatvfs fsync ftruncate getegid geteuid getgroups
-        getloadavg getpgid getpgrp getppid kill killpg major minor mknod nice pipe posix_spawn pread sched_getaffinity
-        setegid seteuid setgroups setsid statvfs sync sysconf truncate uname waitpid""",
+        getloadavg getpgid getpgrp getppid kill killpg listxattr major minor mknod nice pipe posix_spawn pread
+        sched_getaffinity setegid seteuid setgroups setsid setxattr statvfs sync sysconf truncate uname waitpid""",
     "signal": """ITIMER_VIRTUAL SIGCHLD SIGHUP SIGIO SIGKILL SIGPIPE SIGQUIT SIGURG SIGUSR1 SIGUSR2 SIGVTALRM SIGWINCH
         SIGXFSZ SIG_BLOCK SIG_SETMASK pthread_sigmask setitimer siginterrupt sigpending sigwait valid_signals""",
     "socket": """AF_INET6 AF_NETLINK AF_PACKET AF_UNIX AI_NUMERICHOST EAI_AGAIN IPPROTO_IPV6 IPV6_V6ONLY NETLINK_ROUTE

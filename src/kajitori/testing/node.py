@@ -113,11 +113,12 @@ class FakeNode:
         return True
 
     async def reasons(self) -> list[str]:
-        """The reasons of all events, the oldest first."""
+        """The reasons of all events, the oldest first, except the Normal ones about the Node itself."""
         context = self.kubelet._context
         assert context is not None
         await context.events.flush()
         events = (await self.client.list(EVENT, "default")).items
+        events = [each for each in events if (each["involvedObject"].get("kind"), each["type"]) != ("Node", "Normal")]
         return [event["reason"] for event in sorted(events, key=lambda e: e["metadata"]["creationTimestamp"])]
 
 

@@ -12,7 +12,7 @@ from kajitori.apiserver.admission.metrics import AdmissionMetrics, CallLabels
 from kajitori.apiserver.admission.plugin import Chain, Plugin
 from kajitori.apiserver.admission.pod_security import PodSecurity
 from kajitori.apiserver.admission.step_metrics import StepMetrics
-from kajitori.apiserver.admission.webhook_configurations import WebhookConfigurations
+from kajitori.apiserver.admission.webhook_configurations import WebhookSource
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, AdmissionRequest, Operation
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.exposition import exposition
@@ -142,7 +142,7 @@ def test_plugins_are_timed_again_after_a_pause() -> None:
 )
 def test_series_of_a_webhook_end_with_it(resource, kept):
     objects, metrics = FakeObjects(), AdmissionMetrics(VirtualClock().monotonic)
-    WebhookConfigurations(Mock(objects=objects, metrics=metrics), resource)
+    WebhookSource(Mock(objects=objects, metrics=metrics), resource, None)
     hook = {"clientConfig": {}, "sideEffects": "None", "admissionReviewVersions": ["v1"], "timeoutSeconds": 1}
     objects.put(resource, {"metadata": {"name": "c"}, "webhooks": [hook | {"name": name} for name in "ab"]})
     for name in "ab":

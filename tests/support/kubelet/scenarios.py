@@ -27,9 +27,9 @@ def use_silent_wire(node):
 
 
 async def events_of(node, kind="Warning"):
-    """Each event of this type as `reason: message`, after the container's field path if it has one."""
+    """Each pod's event of this type as `reason: message`, after the container's field path if it has one."""
     await node.reasons()
-    events = (await node.client.list(EVENT, "default")).items
+    events = (await node.client.list(EVENT, "default", field_selector="involvedObject.kind=Pod")).items
     return {
         f"{each['involvedObject'].get('fieldPath', '')} {each['reason']}: {each['message']}".strip()
         for each in events
