@@ -29,6 +29,7 @@ WORKLOADS = {
     "default-selectors": "services",
     "dns-responses": "queries",
     "forks": "start",
+    "label-index": "label_lists",
     "node-states": "trace",
     "pod-slots": "gangs",
     "protobuf-messages": "protobuf_lists",

@@ -290,6 +290,7 @@ class ApiServer:
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self.backend.idle_encoder.close()
         await self.cache.close()
         if self.journal is not None:
             await self.journal.stop()

@@ -103,9 +103,9 @@ async def _delete_collection(backend: Backend, context: RequestContext) -> Respo
     chosen = list_options(context.query)
     selection = reading.selection_of(resource, context, chosen)
     options = _delete_options(context)
-    bodies, metadata = await reading.shown_bodies(backend, resource, selection, chosen)
-    await deleting.delete_collection(backend, context, bodies, options)
-    return await reading.respond_with_list(backend, context, bodies, metadata, accept, "")
+    page = await reading.shown_page(backend, resource, selection, chosen)
+    await deleting.delete_collection(backend, context, [entry.body for entry in page.entries], options)
+    return await reading.respond_with_list(backend, context, page, accept, "")
 
 
 _VERBS: dict[str, Verb] = {

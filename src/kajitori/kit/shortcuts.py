@@ -17,6 +17,7 @@ NAMES = (
     "default-selectors",
     "dns-responses",
     "forks",
+    "label-index",
     "node-states",
     "pod-slots",
     "protobuf-messages",

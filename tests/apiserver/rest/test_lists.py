@@ -9,7 +9,7 @@ import pytest
 from kajitori.api.errors import BadRequest, Expired, StatusError
 from kajitori.api.kinds import core, events
 from kajitori.api.kinds.core import CONFIG_MAP
-from kajitori.apiserver.rest import list_stream, reading
+from kajitori.apiserver.rest import list_pages, list_stream, reading
 from kajitori.apiserver.rest.continuation import decode_token
 
 
@@ -336,7 +336,7 @@ async def test_pages_show_their_revision_without_a_scan_of_the_store(plane, monk
     await plane.client.patch(CONFIG_MAP, "c06", {"data": {"new": "yes"}}, "default")
     await plane.client.delete(CONFIG_MAP, "c00", "kube-system")
     monkeypatch.setattr(plane.storage, "scan", None)
-    monkeypatch.setattr(reading, "LISTED_A_TURN", 3)
+    monkeypatch.setattr(list_pages, "LISTED_A_TURN", 3)
     seen = page["items"]
     while token := page["metadata"].get("continue"):
         assert page["metadata"]["remainingItemCount"] == len(whole) - len(seen)
@@ -347,7 +347,7 @@ async def test_pages_show_their_revision_without_a_scan_of_the_store(plane, monk
 
 async def test_a_long_list_lets_a_write_through_and_does_not_show_it(plane, monkeypatch):
     await fill(plane, 60)
-    monkeypatch.setattr(reading, "LISTED_A_TURN", 1)
+    monkeypatch.setattr(list_pages, "LISTED_A_TURN", 1)
     listing = asyncio.ensure_future(plane.client.list(CONFIG_MAP, "default"))
     await asyncio.sleep(0)
     await plane.client.delete(CONFIG_MAP, "c59", "default")

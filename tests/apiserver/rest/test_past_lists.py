@@ -8,7 +8,7 @@ import orjson
 from kajitori.api.kinds.core import CONFIG_MAP, SECRET
 from kajitori.apiserver.extension import Extension
 from kajitori.apiserver.local_client import LocalClient
-from kajitori.apiserver.rest import reading
+from kajitori.apiserver.rest import list_pages
 from kajitori.apiserver.rest.continuation import Position, encode_token
 from kajitori.apiserver.server import ApiServer
 from kajitori.testing.cluster import ControlPlane
@@ -29,8 +29,8 @@ async def read_pages(client, revision, namespace, selector, limit):
 
 
 async def test_server_without_the_history_serves_the_same_pages(monkeypatch):
-    monkeypatch.setattr(reading, "_SCAN_PAGE", 2)
-    monkeypatch.setattr(reading, "_from_store", from_store := AsyncMock(wraps=reading._from_store))
+    monkeypatch.setattr(list_pages, "_SCAN_PAGE", 2)
+    monkeypatch.setattr(list_pages, "_from_store", from_store := AsyncMock(wraps=list_pages._from_store))
     async with ControlPlane() as plane:
         for namespace, length in product(("team", "team2"), range(1, 6)):
             metadata = {"name": "a" * length, "labels": {"odd": str(length % 2)}}

@@ -1,6 +1,7 @@
 """Responses in protobuf have the same content as those in JSON."""
 
 import asyncio
+from string import ascii_lowercase
 from unittest.mock import Mock
 
 import orjson
@@ -12,8 +13,8 @@ from kajitori.api.protobuf.encoding import encode_protobuf
 from kajitori.apiserver.requests.negotiation import PROTOBUF, ProtobufWish, protobuf_wish
 from kajitori.apiserver.requests.protobuf_only import in_protobuf
 from kajitori.apiserver.requests.response import JSON, Response
-from kajitori.apiserver.rest import message_cache, protobuf_objects
-from kajitori.apiserver.rest.message_cache import MessageCache
+from kajitori.apiserver.rest import protobuf_messages
+from kajitori.apiserver.rest.idle_encoder import IN_USE_S, PAUSE_S
 from tests.support.caches import without_caches
 from tools.harness.protobuf import decode_events
 from tools.harness.typed_objects import without_nothing
@@ -49,7 +50,7 @@ async def create(plane, names, text="v"):
 
 @pytest.fixture
 def encode(monkeypatch):
-    monkeypatch.setattr(protobuf_objects, "_encode", spy := Mock(wraps=protobuf_objects._encode))
+    monkeypatch.setattr(protobuf_messages, "message_encoder", spy := Mock(wraps=protobuf_messages.message_encoder))
     return spy
 
 
@@ -137,18 +138,59 @@ async def test_other_requests_run_while_a_list_is_encoded(plane, encode):
     assert progress == set(range(7))
 
 
-async def test_a_list_beyond_the_cache_is_json_if_the_client_accepts_that(plane, monkeypatch):
-    monkeypatch.setattr(message_cache, "BYTES_MIN", 1000)
-    await create(plane, "abc", "v" * 200_000)
-    assert await read(plane, MAPS, GO) == (JSON, await read_both(plane, MAPS, PROTOBUF))
+async def test_a_list_of_everything_stored_stays_encoded(plane, encode):
+    await create(plane, ascii_lowercase, "v" * 1_000_000)
+    assert [(await read(plane, MAPS, GO))[0] for _ in range(2)] == [PROTOBUF, PROTOBUF]
+    assert encode.call_count == 26
 
 
-def test_the_cache_drops_the_least_recently_used_message():
-    cache, third = MessageCache(lambda: 0), bytes(message_cache.BYTES_MIN // 3)
-    for body in (b"a", b"a", b"b", b"c"):
-        cache.add(CONFIG_MAP, body, third)
-        cache.get(CONFIG_MAP, b"a")
-    assert [body for body in (b"a", b"b", b"c") if cache.get(CONFIG_MAP, body)] == [b"a", b"c"]
+async def test_a_deletion_is_encoded_once_for_all_watchers(plane, encode):
+    await create(plane, "a")
+    paths = (WATCH, f"{WATCH}&labelSelector=app")
+    watches = asyncio.gather(*(plane.client.raw("GET", path, headers={"accept": GO}) for path in paths))
+    await plane.clock.advance(1)
+    await plane.client.delete(CONFIG_MAP, "a", "default")
+    await plane.clock.advance(10)
+    assert [decode_events(body)[-1]["type"] for _, _, body in await watches] == ["DELETED", "DELETED"]
+    assert encode.call_count == 2
+
+
+async def test_a_kind_in_use_is_encoded_ahead_until_nobody_reads_it(plane, encode):
+    await create(plane, "a")
+    await read(plane, f"{MAPS}?labelSelector=absent", GO)
+    await plane.clock.advance(1)
+    assert encode.call_count > 0
+    encode.reset_mock()
+    await create(plane, "bcd")
+    await plane.client.delete(CONFIG_MAP, "d", "default")
+    await plane.clock.advance(1)
+    assert encode.call_count == 2
+    await read_both(plane, MAPS)
+    await plane.clock.advance(IN_USE_S + 1)
+    await create(plane, "ef")
+    await plane.clock.advance(1)
+    assert encode.call_count == 2
+    await read(plane, f"{MAPS}?limit=1", GO)
+    await plane.clock.advance(1)
+    assert encode.call_count == 4
+
+
+@pytest.mark.parametrize(("path", "accept"), [(WATCH, JSON), (f"{WATCH}&fieldSelector=metadata.name=absent", GO)])
+async def test_other_reads_cause_no_encoding(plane, encode, path, accept):
+    await create(plane, "a")
+    await read(plane, path, accept)
+    assert encode.call_count == 0
+
+
+async def test_a_busy_server_encodes_nothing_ahead(plane, encode):
+    await create(plane, "a")
+    await read(plane, f"{MAPS}?labelSelector=absent", GO)
+    for _ in range(20):  # each turn of the event loop takes time
+        plane.clock.jump_to(plane.clock.monotonic() + PAUSE_S)
+        await asyncio.sleep(0)
+    assert encode.call_count == 0
+    await plane.clock.advance(1)
+    assert encode.call_count > 0
 
 
 @pytest.mark.parametrize("path", [f"{MAPS}/a", f"{MAPS}/missing", "/apis", "/apis/apps/v1"])

@@ -19,7 +19,7 @@ from kajitori.lab.inputs.experiment import Experiment
 from kajitori.network.envoy.xds.route_encoding import RouteEncoder
 from kajitori.testing.pool import ClusterPool
 from tools.benchmarks.apiserver import everyday
-from tools.benchmarks.apiserver.load import Load
+from tools.benchmarks.apiserver.load import NAMESPACE, Load
 from tools.benchmarks.controlplane import deployments, drain
 from tools.benchmarks.controlplane.workloads import deployment
 from tools.benchmarks.lib.swf_traces import replay_of, write_trace
@@ -68,6 +68,21 @@ def protobuf_lists(readers: int = 10) -> Costs:
         began_s = cpu_s(pid)
         await _send(target, [request] * readers)
         return {"apiserver, µs per list": (cpu_s(pid) - began_s) / readers * 1e6}
+
+    with control_planes.own_server() as plane:
+        return uvloop.run(measure(plane.target, plane.pids["apiserver"]))
+
+
+def label_lists(count: int = 10_000, applications: int = 500) -> Costs:
+    """Each application lists its own ConfigMaps by label."""
+    path = f"{NAMESPACE}/configmaps"
+    objects = ({"metadata": {"name": f"o{i}", "labels": {"app": f"a{i % applications}"}}} for i in range(count))
+
+    async def measure(target: Target, pid: int) -> Costs:
+        await _send(target, (target.request("POST", path, orjson.dumps(each)) for each in objects))
+        began_s = cpu_s(pid)
+        await _send(target, (target.request("GET", f"{path}?labelSelector=app=a{i}") for i in range(applications)))
+        return {"apiserver, µs per list": (cpu_s(pid) - began_s) / applications * 1e6}
 
     with control_planes.own_server() as plane:
         return uvloop.run(measure(plane.target, plane.pids["apiserver"]))

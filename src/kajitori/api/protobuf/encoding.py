@@ -59,17 +59,18 @@ def event_frame(type: str, envelope: bytes) -> bytes:
 
 def in_envelope(api_version: str, kind: str, message: bytes) -> bytes:
     """Wraps a message in runtime.Unknown, which names its kind."""
-    return _envelope_head(api_version, kind) + bytes_field(2, message)
+    return envelope_head(api_version, kind) + bytes_field(2, message)
 
 
 def list_head(api_version: str, kind: str, metadata: Object, items_bytes: int) -> bytes:
     """The bytes of a list before its items, which take `items_bytes` as fields with the number `LIST_ITEMS`."""
     start = bytes_field(LIST_METADATA, message_encoder(f"{META}ListMeta")(metadata))
-    return _envelope_head(api_version, kind) + field_head(2, len(start) + items_bytes) + start
+    return envelope_head(api_version, kind) + field_head(2, len(start) + items_bytes) + start
 
 
 @lru_cache(maxsize=256)
-def _envelope_head(api_version: str, kind: str) -> bytes:
+def envelope_head(api_version: str, kind: str) -> bytes:
+    """The bytes of an envelope before field 2, which holds the message."""
     return MAGIC + bytes_field(1, bytes_field(1, api_version.encode()) + bytes_field(2, kind.encode()))
 
 

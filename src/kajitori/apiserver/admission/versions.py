@@ -9,8 +9,7 @@ from kajitori.api.meta import Object
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
 from kajitori.apiserver.requests.interfaces import AdmissionRequest
-from kajitori.apiserver.rest.backend import in_version
-from kajitori.apiserver.store.documents import stored_resource
+from kajitori.apiserver.store.documents import in_version, stored_resource
 
 
 class Versions:

@@ -17,8 +17,8 @@ from kajitori.apiserver.requests.hooks import RestHooks
 from kajitori.apiserver.requests.interfaces import AdmissionPlugin, Authorizer
 from kajitori.apiserver.requests.origin import Notes, Origin
 from kajitori.apiserver.rest.copies import Copies
-from kajitori.apiserver.rest.message_cache import MessageCache
-from kajitori.apiserver.store.documents import encode, key_in_store, stored_resource, with_revision
+from kajitori.apiserver.rest.idle_encoder import IdleEncoder
+from kajitori.apiserver.store.documents import encode, in_version, key_in_store, stored_resource, with_revision
 from kajitori.apiserver.watch_cache.cache import WatchCache
 from kajitori.kit.clock import Clock, SystemClock
 from kajitori.kit.randomness import BlockRandom
@@ -55,10 +55,10 @@ class Backend:
     notes: Notes | None = None
     """Encodes the origin of each write for the change journal. None if no journal is kept."""
     budget: MemoryBudget = field(default_factory=lambda: MemoryBudget(SystemClock()))
-    messages: MessageCache = field(init=False)
+    idle_encoder: IdleEncoder = field(init=False)
 
     def __post_init__(self) -> None:
-        self.messages = MessageCache(lambda: sum(kind.size_bytes for kind in self.cache.kinds()))
+        self.idle_encoder = IdleEncoder(self.cache, self.clock, self.offloader)
 
     def hooks_of(self, resource: Resource) -> Sequence[RestHooks]:
         stored = stored_resource(resource)
@@ -86,14 +86,6 @@ class Current:
             converted: Object = orjson.loads(resource.shown(self.body))
             return converted
         return in_version(resource, orjson.loads(self.shown or self.body))
-
-
-def in_version(resource: Resource, stored: Object) -> Object:
-    """Convert a decoded stored object to the API version of `resource`. This may modify `stored` in place."""
-    if resource.from_stored is not None:
-        stored = resource.from_stored(stored)
-    stored["kind"], stored["apiVersion"] = resource.kind, resource.api_version
-    return stored
 
 
 def stored_bytes(resource: Resource, obj: Object) -> bytes:

@@ -19,7 +19,6 @@ from kajitori.apiserver.rest.backend import (
     Current,
     cached,
     confirm,
-    in_version,
     newest,
     not_found,
     put,
@@ -30,7 +29,7 @@ from kajitori.apiserver.rest.backend import (
 from kajitori.apiserver.rest.deletion_options import DeleteOptions
 from kajitori.apiserver.rest.graceful_deletion import mark
 from kajitori.apiserver.rest.identity import precondition_failed
-from kajitori.apiserver.store.documents import key_in_store, stored_resource, with_revision
+from kajitori.apiserver.store.documents import in_version, key_in_store, stored_resource, with_revision
 from kajitori.storage import interface as stores
 
 PARALLEL_DELETES = 16

@@ -13,10 +13,10 @@ from kajitori.apiserver.requests.interfaces import Change, User, Watcher
 from kajitori.apiserver.requests.origin import Origin
 from kajitori.apiserver.rest import creating, deleting, updating
 from kajitori.apiserver.rest import metadata as object_meta
-from kajitori.apiserver.rest.backend import Backend, Current, cached, in_version, newest, not_found
+from kajitori.apiserver.rest.backend import Backend, Current, cached, newest, not_found
 from kajitori.apiserver.rest.deletion_options import DeleteOptions
 from kajitori.apiserver.rest.generations import content_of
-from kajitori.apiserver.store.documents import with_revision
+from kajitori.apiserver.store.documents import in_version, with_revision
 from kajitori.storage.interface import Conflict
 
 SERVER = User("system:apiserver", ("system:masters",))

@@ -1,15 +1,12 @@
 """Get, list and watch: from memory, at least as new as the request wants it."""
 
-import asyncio
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from dataclasses import replace
-from itertools import islice
 
 import orjson
 
 from kajitori.api import selectable
-from kajitori.api.errors import BadRequest, Expired, Timeout, TooManyRequests
+from kajitori.api.errors import BadRequest, Timeout, TooManyRequests
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import parse_field_selector, parse_label_selector
@@ -19,9 +16,9 @@ from kajitori.apiserver.requests.response import Response, Source
 from kajitori.apiserver.requests.responses import stored_response
 from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.rest import conversion, protobuf_watch
-from kajitori.apiserver.rest.backend import Backend, in_version, not_found
-from kajitori.apiserver.rest.continuation import Position, decode_token, encode_token
+from kajitori.apiserver.rest.backend import Backend, not_found
 from kajitori.apiserver.rest.conversion_watch import ConvertingWatch, framed
+from kajitori.apiserver.rest.list_pages import ListPage, as_new_as, is_exact_by_limit, parse_revision, read_page
 from kajitori.apiserver.rest.list_stream import STREAMED_FROM_BYTES, can_stream, streamed_list
 from kajitori.apiserver.rest.options import ListOptions, list_options
 from kajitori.apiserver.rest.protobuf_objects import (
@@ -41,61 +38,18 @@ from kajitori.apiserver.rest.rendering import (
     object_response,
 )
 from kajitori.apiserver.rest.working_memory import DECODED, is_budgeted, reserved
-from kajitori.apiserver.store.documents import prefix_of, stored_resource
+from kajitori.apiserver.store.documents import in_version, stored_resource
 from kajitori.apiserver.watch_cache.broadcast import Line, plain_line
 from kajitori.apiserver.watch_cache.entry import CachedEvent, Entry, event_line
 from kajitori.apiserver.watch_cache.kind_cache import KindCache, TooOld
 from kajitori.apiserver.watch_cache.selection import Selection
-from kajitori.apiserver.watch_cache.snapshot import Snapshot, key_of
 from kajitori.apiserver.watch_cache.stream import WatchStream
-from kajitori.kit.numbers import parse_unsigned
-from kajitori.storage.interface import Compacted, FutureRevision, Record
 
-LISTED_A_TURN = 10_000
-"""How many objects a list examines before it lets other requests run. That takes about 10 ms."""
-_SCAN_PAGE = 500
 _YAML_MEMORY_FACTOR = 40
 """Bytes in memory for each stored byte while it is rendered as YAML."""
-_EXPIRED_TOKEN = (
-    "The provided continue parameter is too old to display a consistent list result. You can start a new list without "
-    "the continue parameter, or use the continue token in this response to retrieve the remainder of the results. "
-    "Continuing with the provided token results in an inconsistent list - objects that were created, modified, or "
-    "deleted between the time the first chunk was returned and now may show up in the list."
-)
-
-
-class ExpiredToken(Expired):
-    """The continue token is too old. The Status has a new one that goes on with the present state."""
-
-    def __init__(self, token: str) -> None:
-        super().__init__(_EXPIRED_TOKEN)
-        self._token = token
-
-    def status(self) -> Object:
-        return {**super().status(), "metadata": {"continue": self._token}}
-
-
 _REJECTION = "field label not supported: {}"
 REJECTION_BY_NAME = '"{}" is not a known field selector: only "metadata.name", "metadata.namespace"'
 """The rejection by built-in kinds without selectable fields of their own."""
-
-
-def parse_revision(text: str) -> int:
-    try:
-        return parse_unsigned(text)
-    except ValueError as error:
-        raise BadRequest(f'resourceVersion: Invalid value: "{text}": {error}') from None
-
-
-async def as_new_as(backend: Backend, resource_version: str) -> None:
-    """Wait until the watch cache is recent enough for a read with this `resourceVersion` parameter.
-
-    "" requires the store's newest revision, "0" accepts any state, and a number requires at least that revision.
-    """
-    if resource_version == "":
-        await backend.cache.caught_up()
-    elif resource_version != "0":
-        await backend.cache.reached(parse_revision(resource_version))
 
 
 async def get(backend: Backend, context: RequestContext) -> Response:
@@ -183,13 +137,11 @@ async def list_objects(backend: Backend, context: RequestContext) -> Response:
     options = list_options(context.query)
     selection = selection_of(resource, context, options)
     async with reserved(backend, context, _bytes_to_copy(backend, resource, options)):
-        bodies, metadata = await shown_bodies(backend, resource, selection, options)
+        page = await shown_page(backend, resource, selection, options)
     include = context.query.get("includeObject", "Metadata")
-    return await respond_with_list(backend, context, bodies, metadata, accept, include)
-
-
-class _UncachedBodies(list[bytes]):
-    """Bodies that the watch cache does not hold: they were converted, or read from the datastore."""
+    if wish_for_objects(context) is not ProtobufWish.NONE:
+        backend.idle_encoder.note_read(resource, selection)
+    return await respond_with_list(backend, context, page, accept, include)
 
 
 def _bytes_to_copy(backend: Backend, resource: Resource, options: ListOptions) -> int:
@@ -198,7 +150,7 @@ def _bytes_to_copy(backend: Backend, resource: Resource, options: ListOptions) -
     Those are objects that a webhook converts, or that are read from the datastore at an exact revision. The estimate
     uses the average size of the kind's current objects.
     """
-    is_exact = options.resource_version_match == "Exact" or options.continue_token or _exact_by_limit(options)
+    is_exact = options.resource_version_match == "Exact" or options.continue_token or is_exact_by_limit(options)
     if resource.conversion is None and not is_exact:
         return 0
     kind = backend.cache.kind(resource)
@@ -207,7 +159,7 @@ def _bytes_to_copy(backend: Backend, resource: Resource, options: ListOptions) -
 
 
 async def respond_with_list(
-    backend: Backend, context: RequestContext, bodies: list[bytes], metadata: Object, accept: Accepted, include: str
+    backend: Backend, context: RequestContext, page: ListPage, accept: Accepted, include: str
 ) -> Response:
     """The response with these objects as a list, which is streamed if it is large.
 
@@ -217,17 +169,17 @@ async def respond_with_list(
     resource = context.resource
     assert resource is not None
     now_s = backend.clock.now()
+    bodies, metadata = [entry.body for entry in page.entries], page.metadata
     size = sum(map(len, bodies))
     is_read = context.attributes.verb == "list"
-    if _is_list_in_protobuf(backend, context, size):
-        async with reserved(backend, context, size if is_read else 0):
-            return await protobuf_list(backend, resource, bodies, metadata)
+    if _is_list_in_protobuf(context, size):
+        return await protobuf_list(backend, context, page, size)
     if size > STREAMED_FROM_BYTES and can_stream(resource, accept) and not _is_needed_whole(context, size):
         if is_read and is_budgeted(context):
             backend.budget.admit()
         response = streamed_list(backend.offloader, resource, bodies, metadata, accept, now_s, include)
         # Objects that the watch cache holds too cost no extra memory until it replaces them. Others count in full.
-        if isinstance(bodies, _UncachedBodies) or not is_read:
+        if not (page.is_cached and is_read):
             response.held_bytes = size
         else:
             response.retains = backend.cache.kind(resource).retention(size, len(bodies))
@@ -240,15 +192,12 @@ async def respond_with_list(
         return await backend.offloader.run(work, list_response, resource, bodies, metadata, accept, now_s, include)
 
 
-def _is_list_in_protobuf(backend: Backend, context: RequestContext, size: int) -> bool:
+def _is_list_in_protobuf(context: RequestContext, size: int) -> bool:
     """Whether a list of `size` stored bytes is sent as whole objects in protobuf."""
-    if (wish := wish_for_objects(context)) is ProtobufWish.NONE:
-        return False
     trail = context.request.trail
     if trail is not None and trail.shows_bodies and size <= INDENTED_BYTES_MAX:
         return False  # the audit log needs JSON, which the pipeline converts afterwards if it must
-    # A list that the cache cannot hold would be encoded anew for every reader, and be in memory as a whole.
-    return wish is ProtobufWish.ONLY or backend.messages.can_hold(size)
+    return wish_for_objects(context) is not ProtobufWish.NONE
 
 
 def _is_needed_whole(context: RequestContext, size: int) -> bool:
@@ -261,192 +210,21 @@ def _is_needed_whole(context: RequestContext, size: int) -> bool:
     return size <= INDENTED_BYTES_MAX and (is_logged or read_by_people(request))
 
 
-async def shown_bodies(
-    backend: Backend, resource: Resource, selection: Selection, options: ListOptions
-) -> tuple[list[bytes], Object]:
-    """Return the listed objects for `list_response`, and the list's metadata.
+async def shown_page(backend: Backend, resource: Resource, selection: Selection, options: ListOptions) -> ListPage:
+    """Return the listed objects for `respond_with_list`.
 
     For a kind with a conversion webhook, the objects are converted. If the field selector can only be checked after
     that, `limit` is ignored, because it would count objects that are then filtered out.
     """
     if resource.conversion is None:
-        return await list_bodies(backend, resource, selection, options)
+        return await read_page(backend, resource, selection, options)
     fields = conversion.own_fields(selection)
     if not fields.empty:
         options = replace(options, limit=0)
-    bodies, metadata = await list_bodies(backend, resource, conversion.by_index(selection), options)
-    shown = await conversion.in_version(resource, bodies)
-    return _UncachedBodies(body for body in shown if conversion.matches(resource, fields, body)), metadata
-
-
-async def list_bodies(
-    backend: Backend, resource: Resource, selection: Selection, options: ListOptions
-) -> tuple[list[bytes], Object]:
-    """Return one page of the selected objects as stored, and the list's metadata (resourceVersion, continue)."""
-    kind = backend.cache.kind(resource)
-    # A list with resourceVersion "0" ignores the limit, as it does upstream.
-    limit = 0 if options.resource_version == "0" else options.limit
-    if options.continue_token:
-        position = decode_token(options.continue_token)
-        if options.resource_version not in ("", "0"):
-            raise BadRequest("specifying resource version is not allowed when using continue")
-        revision = position.revision
-        await backend.cache.caught_up()
-        # The token that replaces an expired one has the revision -1, and continues at the newest.
-        if revision < 0:
-            revision = backend.cache.revision
-        return await _page(backend, resource, selection, limit, Position(revision, position.start), paging=True)
-    if options.resource_version:
-        try:
-            parse_revision(options.resource_version)
-        except BadRequest as error:
-            raise BadRequest(f"invalid resource version: {error.message}") from None
-    # A selector for one name is served by a lookup of that key, without a scan.
-    key = _single_key(resource, selection)
-    is_exact = options.resource_version_match == "Exact" or (not key and _exact_by_limit(options))
-    if is_exact:
-        revision = parse_revision(options.resource_version)
-        await backend.cache.reached(revision)
-        if revision != backend.cache.revision:
-            return await _from_store(backend, resource, selection, limit, Position(revision, ""))
-    else:
-        await as_new_as(backend, options.resource_version)
-    if key:
-        entry = kind.get(key)
-        bodies = [entry.body] if entry is not None and selection.matches(entry) else []
-        return bodies, {"resourceVersion": str(backend.cache.revision)}
-    return await _page(backend, resource, selection, limit, Position(backend.cache.revision, ""))
-
-
-def _single_key(resource: Resource, selection: Selection) -> str:
-    """The key of the only object that the selection can match; "" when there may be several."""
-    name = selection.fields.required("metadata.name")
-    if not name:
-        return ""
-    if not resource.namespaced:
-        return name
-    # Without a namespace, the name may match one object in each.
-    return f"{selection.namespace}/{name}" if selection.namespace else ""
-
-
-def _exact_by_limit(options: ListOptions) -> bool:
-    """Whether a list implicitly asks for an exact revision.
-
-    By the API's legacy rule, it does if it has a limit and a resourceVersion other than "0", but no
-    resourceVersionMatch.
-    """
-    return options.limit > 0 and options.resource_version not in ("", "0") and not options.resource_version_match
-
-
-def _token(selection: Selection, revision: int, namespace: str, name: str) -> str:
-    """The continue token for the page that begins after this object."""
-    # The key in a token is relative to the list, so only a list across all namespaces needs the namespace in it.
-    spans_namespaces = namespace and not selection.namespace
-    key = f"{namespace}/{name}" if spans_namespaces else name
-    return encode_token(Position.behind(key, revision))
-
-
-async def _page(
-    backend: Backend, resource: Resource, selection: Selection, limit: int, position: Position, *, paging: bool = False
-) -> tuple[list[bytes], Object]:
-    """Read one page of a list at `position`: from the watch cache if it has that revision, or else from the store.
-
-    `paging` is true if the position comes from a continue token. Raises Expired.
-    """
-    kind = backend.cache.kind(resource)
-    with suppress(TooOld, Compacted, FutureRevision):
-        if position.revision != backend.cache.revision:
-            # This raises Compacted, so that a token expires with the store's history, even if the cache has more.
-            await backend.storage.read(kind.prefix, at=position.revision)
-        if position.revision <= backend.cache.revision:
-            return await _from_cache(kind, selection, limit, position)
-    return await _from_store(backend, resource, selection, limit, position, paging=paging)
-
-
-async def _from_cache(
-    kind: KindCache, selection: Selection, limit: int, position: Position
-) -> tuple[list[bytes], Object]:
-    """Read one page of a list from the watch cache, and return it with the list's metadata. Raises TooOld.
-
-    A full page gets a continue token if any objects follow, even if none of them matches the selector.
-    """
-    revision, namespace = position.revision, selection.namespace
-    metadata: Object = {"resourceVersion": str(revision)}
-    bodies: list[bytes] = []
-    # In a list of one namespace, the position has only a name, whereas the cache's keys include the namespace.
-    start = f"{namespace}/{position.start}" if position.start and namespace else position.start
-    selects_all = not selection.has_selector
-    label, values = selection.required_label()
-    while True:
-        snapshot = Snapshot(kind, revision, namespace, start)
-        entries = iter(snapshot)
-        for number, entry in enumerate(islice(entries, LISTED_A_TURN), 1):
-            if label and entry.labels.get(label) not in values:
-                continue  # one lookup excludes most objects, at a tenth of the cost of the whole selector
-            if selects_all or selection.matches(entry):
-                bodies.append(entry.body)
-                if limit and len(bodies) >= limit:
-                    if next(entries, None) is not None:
-                        metadata["continue"] = _token(selection, revision, entry.namespace, entry.name)
-                        if selects_all:
-                            metadata["remainingItemCount"] = snapshot.count() - number
-                    return bodies, metadata
-        if (following := next(entries, None)) is None:
-            return bodies, metadata
-        # Let other requests run. The cache may change meanwhile, so the next round needs a new snapshot.
-        start = key_of(following)
-        await asyncio.sleep(0)
-
-
-async def _from_store(
-    backend: Backend, resource: Resource, selection: Selection, limit: int, position: Position, *, paging: bool = False
-) -> tuple[list[bytes], Object]:
-    """Read one page of a list from the store, and return it with the list's metadata.
-
-    Raises Expired if the revision has been compacted. If the position comes from a continue token (`paging`), that
-    error carries a new token, which continues at the newest revision.
-    """
-    root = prefix_of(resource)
-    prefix = f"{root}{selection.namespace}/" if selection.namespace else root
-    revision, start = position.revision, prefix + position.start
-    metadata: Object = {"resourceVersion": str(revision)}
-    bodies = _UncachedBodies()
-    stored = stored_resource(resource)
-    try:
-        while True:
-            # With a selector, it is unknown how many records must be read to fill the page.
-            scan_limit = limit - len(bodies) + 1 if limit and not selection.has_selector else _SCAN_PAGE
-            page = await backend.storage.scan(prefix, start=start, limit=scan_limit, at=revision)
-            for index, record in enumerate(page.records, start=1):
-                entry = _entry_of(stored, root, record)
-                if selection.has_selector and not selection.matches(entry):
-                    continue
-                bodies.append(entry.body)
-                if limit and len(bodies) >= limit:
-                    remaining = len(page.records) - index + page.remaining
-                    if remaining:
-                        metadata["continue"] = _token(selection, revision, entry.namespace, entry.name)
-                        if not selection.has_selector:
-                            metadata["remainingItemCount"] = remaining
-                    return bodies, metadata
-            if not page.more:
-                return bodies, metadata
-            # Appending a NUL gives the smallest key after the last one.
-            start = page.records[-1].key + "\0"
-    except Compacted:
-        if paging:
-            raise ExpiredToken(encode_token(Position(-1, position.start))) from None
-        raise Expired("The resourceVersion for the provided list is too old.") from None
-    except FutureRevision:
-        raise Timeout.too_large(revision, backend.cache.revision) from None
-
-
-def _entry_of(stored: Resource, root: str, record: Record) -> Entry:
-    """Turn a record of the store into a cache entry that selectors can match. `root` is the kind's key prefix."""
-    namespace, _, name = record.key[len(root) :].rpartition("/")
-    entry = Entry(namespace, name, record.value, record.modified)
-    entry.index(stored)
-    return entry
+    page = await read_page(backend, resource, conversion.by_index(selection), options)
+    shown = zip(page.entries, await conversion.in_version(resource, [each.body for each in page.entries]), strict=True)
+    entries = [entry.with_body(body) for entry, body in shown if conversion.matches(resource, fields, body)]
+    return ListPage(entries, page.metadata, is_cached=False)
 
 
 async def watch(backend: Backend, context: RequestContext) -> Response:
@@ -466,7 +244,8 @@ async def watch(backend: Backend, context: RequestContext) -> Response:
         return _stream(backend, context, accept, inner, converted.over(inner))
     # A WebSocket carries the events as text.
     if wish_for_objects(context) is not ProtobufWish.NONE and "upgrade" not in context.headers:
-        frames = ObjectFrames(resource, backend.messages)
+        backend.idle_encoder.note_read(resource, selection)
+        frames = ObjectFrames(resource)
         stream = await open_watch(backend, resource, selection, options, frames, notice_line=notice_frame)
         response = _stream(backend, context, Accepted(), stream, stream)
         return replace(response, content_type=protobuf_watch.CONTENT_TYPE, bytes_per_turn=FRAME_BYTES_PER_TURN)
@@ -551,7 +330,7 @@ async def open_watch(
 
 
 def _existing(kind: KindCache, selection: Selection) -> list[Entry]:
-    return [entry for entry in kind.range(selection.namespace) if selection.matches(entry)]
+    return list(selection.among(kind.range(selection.namespace, labels=selection.labels)))
 
 
 def _missed(kind: KindCache, selection: Selection, after: int) -> list[tuple[CachedEvent, str]]:

@@ -12,9 +12,8 @@ from kajitori.api.resource import Resource
 from kajitori.apiserver.requests.negotiation import Accepted, Form, compact_json, encode_document
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.responses import stored_response
-from kajitori.apiserver.rest.backend import in_version
 from kajitori.apiserver.rest.table import check_included, table_of
-from kajitori.apiserver.store.documents import head_of, stored_resource
+from kajitori.apiserver.store.documents import head_of, in_version, stored_resource
 from kajitori.apiserver.watch_cache.broadcast import Line
 from kajitori.apiserver.watch_cache.entry import CachedEvent, event_line
 

@@ -32,6 +32,14 @@ def stored_resource(resource: Resource) -> Resource:
     return resource.stored_as or resource
 
 
+def in_version(resource: Resource, stored: Object) -> Object:
+    """Convert a decoded stored object to the API version of `resource`. This may modify `stored` in place."""
+    if resource.from_stored is not None:
+        stored = resource.from_stored(stored)
+    stored["kind"], stored["apiVersion"] = resource.kind, resource.api_version
+    return stored
+
+
 @lru_cache(maxsize=_KINDS_MAX)
 def prefix_of(resource: Resource) -> str:
     stored = resource.stored_as or resource

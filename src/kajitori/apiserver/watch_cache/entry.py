@@ -1,7 +1,8 @@
 """An object and a change of an object, as the cache keeps them."""
 
 import sys
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from copy import copy
 from functools import lru_cache
 
 import orjson
@@ -34,7 +35,7 @@ class Entry:
     `body` is the stored document with its resourceVersion; `labels` and `fields` are for selectors.
     """
 
-    __slots__ = ("_object", "_paths", "_values", "body", "labels", "name", "namespace", "revision")
+    __slots__ = ("_object", "_paths", "_values", "body", "labels", "messages", "name", "namespace", "revision")
 
     def __init__(self, namespace: str, name: str, value: bytes, revision: int) -> None:
         self.namespace = sys.intern(namespace)
@@ -45,6 +46,14 @@ class Entry:
         self._paths = _NO_PATHS
         self._values: tuple[str, ...] = ()
         self._object: Object | None = None
+        self.messages: dict[str, bytes] | None = None
+        """The object in protobuf, by the definition of each API version, once it has been encoded."""
+
+    def with_body(self, body: bytes) -> "Entry":
+        """A copy that shows the object differently, such as in another API version."""
+        shown = copy(self)
+        shown.body, shown._object, shown.messages = body, None, None
+        return shown
 
     def index(self, resource: Resource | None) -> Object | None:
         """Extract the labels and selectable fields from the body, for matching selectors.
@@ -137,6 +146,14 @@ class CachedEvent:
         if line is None:
             line = self._lines[type] = event_line(type, self.body(type))
         return line
+
+    def shared_line(self, form: str, encode: Callable[[], bytes]) -> bytes:
+        """The watch event in another form, which is encoded once for all watchers that name that form."""
+        if self._lines is None:
+            self._lines = {}
+        if form not in self._lines:
+            self._lines[form] = encode()
+        return self._lines[form]
 
     def forget_lines(self) -> None:
         """Drops the encoded events when all watchers have them: the history keeps only the objects."""

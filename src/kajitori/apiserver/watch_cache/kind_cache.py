@@ -3,21 +3,26 @@
 import logging
 from bisect import bisect_left
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Protocol
 
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
+from kajitori.api.selectors import EVERYTHING, LabelSelector
 from kajitori.apiserver.memory_budget import MemoryBudget
 from kajitori.apiserver.watch_cache.broadcast import Line, Outboxes, WatchGroup
 from kajitori.apiserver.watch_cache.entry import ADDED, CachedEvent, Entry
 from kajitori.apiserver.watch_cache.key_order import KeyOrder
+from kajitori.apiserver.watch_cache.keys_by_label import KeysByLabel
 from kajitori.apiserver.watch_cache.selection import TRIGGER_FIELDS, Selection, Trigger
+from kajitori.kit import shortcuts
 from kajitori.storage.interface import Record
 
 HISTORY_EVENTS = 8192
 HISTORY_S = 300.0
 """How far back a watch may begin: as long as the store itself keeps old revisions."""
+_SORTED_KEYS_MAX = 10_000
+"""The most keys that one read takes from the label index. Sorting them takes about 5 ms."""
 
 log = logging.getLogger(__name__)
 
@@ -86,6 +91,7 @@ class KindCache:
         self.resource: Resource | None = None
         self._entries: dict[str, Entry] = {}
         self._order = KeyOrder()
+        self._by_label = KeysByLabel()
         self._history: deque[CachedEvent] = deque()
         self.history_bytes = 0
         self._oldest = revision
@@ -105,6 +111,8 @@ class KindCache:
         self.revision = 0
         """The revision of the last change."""
         self.sent = WatchEvents()
+        self.on_change: list[Callable[[str], None]] = []
+        """Each is called with the key of a changed or deleted object, and must not raise."""
 
     def __len__(self) -> int:
         return len(self._entries)
@@ -129,9 +137,19 @@ class KindCache:
     def get(self, key: str) -> Entry | None:
         return self._entries.get(key)
 
-    def range(self, namespace: str = "", start: str = "") -> Iterator[Entry]:
-        """Entries in key order, of one namespace or all, from a key on. Do not change the cache while iterating."""
-        return map(self._entries.__getitem__, self._order.between(*_bounds(namespace, start)))
+    def range(self, namespace: str = "", start: str = "", labels: LabelSelector = EVERYTHING) -> Iterator[Entry]:
+        """Entries in key order, of one namespace or all, from a key on. Do not change the cache while iterating.
+
+        Entries that do not match `labels` may be left out.
+        """
+        first, end = _bounds(namespace, start)
+        keys: Iterable[str] = self._order.between(first, end)
+        if not labels.empty and shortcuts.is_on("label-index"):
+            # Sorting a key costs about twice as much as examining an entry.
+            count_max = min(self._order.count(first, end) // 2, _SORTED_KEYS_MAX)
+            if (candidates := self._by_label.candidates(labels, count_max)) is not None:
+                keys = sorted(key for key in candidates if first <= key and (end is None or key < end))
+        return map(self._entries.__getitem__, keys)
 
     def count(self, namespace: str = "", start: str = "") -> int:
         """The number of entries in `range`."""
@@ -189,6 +207,7 @@ class KindCache:
         self._entries[key] = entry
         self.size_bytes += len(entry.body)
         self._order.add(key)
+        self._by_label.add(key, entry.labels)
 
     def _entry(self, key: str, record: Record) -> tuple[Entry, Object | None]:
         """A new entry for a record, and the decoded object if indexing had to decode it."""
@@ -218,6 +237,8 @@ class KindCache:
         if previous is not None:
             self.size_bytes -= len(previous.body)
             self._replaced_bytes += len(previous.body)
+            previous.messages = None  # the history is rarely read
+        self._index_labels(key, previous, entry)
         self.received += 1
         self.revision = revision
         event = CachedEvent(revision, entry, previous, now_s)
@@ -226,7 +247,15 @@ class KindCache:
             self._call_subscribers(event, document)
         for changed in self._key_subscribers.get(key, ()):
             changed()
+        for note_change in self.on_change:
+            note_change(key)
         return event
+
+    def _index_labels(self, key: str, previous: Entry | None, entry: Entry | None) -> None:
+        before, after = previous.labels if previous else {}, entry.labels if entry else {}
+        if before != after:
+            self._by_label.remove(key, before)
+            self._by_label.add(key, after)
 
     def deliver(self, event: CachedEvent) -> None:
         """Sends an event to every watcher that it concerns."""

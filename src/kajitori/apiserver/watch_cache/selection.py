@@ -1,5 +1,6 @@
 """Selects the objects for a list or a watch."""
 
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from kajitori.api.selectors import EVERYTHING, FieldSelector, LabelSelector
@@ -47,15 +48,13 @@ class Selection:
             return has_value if term.equal else not has_value
         return not terms or self.fields.matches(entry.fields)
 
-    def required_label(self) -> tuple[str, frozenset[str]]:
-        """Return a label key and a set of values, such that every selected object has that label with one of them.
-
-        For `app in (a, b)`, that is `("app", {"a", "b"})`. The key is empty if the selector has no such requirement.
-        """
-        for requirement in self.labels.requirements:
-            if requirement.operator == IN:
-                return requirement.key, frozenset(requirement.values)
-        return "", frozenset()
+    def among(self, entries: Iterable[Entry]) -> Iterable[Entry]:
+        """Those that match, of entries that are all in the selected namespace."""
+        if required := next((each for each in self.labels.requirements if each.operator == IN), None):
+            # One lookup excludes most objects, at a tenth of the cost of the whole selector.
+            key, values = required.key, frozenset(required.values)
+            entries = (entry for entry in entries if entry.labels.get(key) in values)
+        return filter(self.matches, entries) if self.has_selector else entries
 
     def classify(self, event: CachedEvent) -> str | None:
         """The event's type for this selection: ADDED if the object enters it, DELETED if it leaves; None if the event

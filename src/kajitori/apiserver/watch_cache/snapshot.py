@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from heapq import merge
 
+from kajitori.api.selectors import EVERYTHING, LabelSelector
 from kajitori.apiserver.watch_cache.entry import Entry
 from kajitori.apiserver.watch_cache.kind_cache import KindCache
 
@@ -18,8 +19,11 @@ class Snapshot:
     one for the same revision. Raises TooOld.
     """
 
-    def __init__(self, kind: KindCache, revision: int, namespace: str, start: str) -> None:
-        self._kind, self._namespace, self._start = kind, namespace, start
+    def __init__(
+        self, kind: KindCache, revision: int, namespace: str, start: str, labels: LabelSelector = EVERYTHING
+    ) -> None:
+        """The iteration may skip entries that do not match `labels`."""
+        self._kind, self._namespace, self._start, self._labels = kind, namespace, start, labels
         self._before: dict[str, Entry | None] = {}
         """The keys that have changed since, and their entries at the revision."""
         for event in kind.since(revision):
@@ -29,7 +33,7 @@ class Snapshot:
                 self._before.setdefault(key, event.previous)  # the first change has the state at the revision
 
     def __iter__(self) -> Iterator[Entry]:
-        present = self._kind.range(self._namespace, self._start)
+        present = self._kind.range(self._namespace, self._start, self._labels)
         if not self._before:
             return present
         unchanged = (entry for entry in present if key_of(entry) not in self._before)
