@@ -242,3 +242,12 @@ async def test_namespace_gets_default_content_and_is_emptied_on_deletion(cluster
 
 async def test_node_gets_its_pod_cidr(cluster) -> None:
     assert (await cluster.client.get(NODE, "node-1"))["spec"]["podCIDR"] == "10.244.0.0/24"
+
+
+async def test_a_revision_has_the_bytes_that_kubectl_would_write(cluster) -> None:
+    template = {**TEMPLATE, "spec": {"containers": [{"name": "a", "image": "a", "command": ["a && b"]}]}}
+    await cluster.create(DAEMON_SET, "web", spec={"selector": SELECTOR, "template": template})
+    await cluster.settle()
+    headers = {"accept": "application/vnd.kubernetes.protobuf"}
+    _, _, body = await cluster.plane.client.raw("GET", "/apis/apps/v1/controllerrevisions", headers=headers)
+    assert rb"a \u0026\u0026 b" in body

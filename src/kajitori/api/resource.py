@@ -122,9 +122,11 @@ class Resource:
     adapt_version: "Callable[[Resource], Resource] | None" = None
     """Adjusts a copy of this declaration for the API version of another release, where its fields differ."""
     shown: Callable[[bytes], bytes] | None = None
-    """Turns a whole stored document into the served one: `from_stored` with a memory, or another spelling."""
+    """Turns a whole stored document into the served one: `from_stored` with a memory."""
     shown_after_write: Callable[[bytes], bytes] | None = None
     """The same with less work, for a document that was just written through this declaration."""
+    has_raw_extensions: bool = False
+    """Whether its schema has a field whose bytes are kept (`raw_extensions`)."""
     conversion: Conversion | None = None
     """Where given, it does what `from_stored` and `to_stored` would do: they cannot wait."""
     admits_empty: str = ""
@@ -161,7 +163,9 @@ class Resource:
     @property
     def shown_as_stored(self) -> bool:
         """Whether the stored document can be returned without conversion."""
-        return self.stored_as is None and self.from_stored is None and self.shown is None
+        return (
+            self.stored_as is None and self.from_stored is None and self.shown is None and not self.has_raw_extensions
+        )
 
     def has_subresource(self, name: str) -> bool:
         """Whether the kind has this subresource."""

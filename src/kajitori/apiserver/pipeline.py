@@ -134,7 +134,8 @@ class Pipeline:
             response = trail.ended(response, info)
         if response is CONNECTION_TAKEN:
             return response
-        if protobuf_wish(request.headers.get("accept", "")) is ProtobufWish.ONLY and info.subresource != "proxy":
+        needs_protobuf = response.protobuf or protobuf_wish(request.headers.get("accept", "")) is ProtobufWish.ONLY
+        if needs_protobuf and info.subresource != "proxy":
             response = await self._offloader.run(len(response.body), in_protobuf, response)
         response.lines = request.response_lines + self.header_lines
         if trail is None and user is None:

@@ -20,6 +20,7 @@ from kajitori.apiserver.rest.backend import Backend
 from kajitori.apiserver.rest.copied_creates import create_or_copy
 from kajitori.apiserver.rest.deletion_options import DeleteOptions, delete_options
 from kajitori.apiserver.rest.options import list_options
+from kajitori.apiserver.rest.raw_bytes import response_with_raw_bytes
 from kajitori.apiserver.rest.rendering import bytes_to_render, object_response
 from kajitori.apiserver.rest.scopes import scope_of
 
@@ -30,6 +31,9 @@ async def _shown(backend: Backend, context: RequestContext, body: bytes, status:
     assert context.resource is not None
     accept = accepted(context.headers.get("accept", ""))
     include = context.query.get("includeObject", "Metadata")
+    if context.resource.has_raw_extensions and accept.plain:
+        header = context.headers.get("accept", "")
+        return await backend.offloader.run(len(body), response_with_raw_bytes, context.resource, body, header, status)
     if accept.plain:
         return stored_response(body, status)
     resource, now_s, run = context.resource, backend.clock.now(), backend.offloader.run

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 import orjson
 
 from kajitori.api.errors import AlreadyExists
+from kajitori.api.go_json import with_go_escapes
 from kajitori.api.kinds.apps import CONTROLLER_REVISION
 from kajitori.api.meta import (
     Object,
@@ -131,7 +132,9 @@ class History:
         while True:
             revision = make_revision(owner, number, collisions, self.hash_label)
             try:
-                return await self.writes.create(CONTROLLER_REVISION, revision), collisions
+                # `kubectl rollout undo` compares these bytes with those that Go writes.
+                data = orjson.Fragment(with_go_escapes(orjson.dumps(revision["data"])))
+                return await self.writes.create(CONTROLLER_REVISION, {**revision, "data": data}), collisions
             except AlreadyExists:
                 meta = revision["metadata"]
                 present = await self.client.get(CONTROLLER_REVISION, meta["name"], meta["namespace"])

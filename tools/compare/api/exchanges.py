@@ -13,15 +13,16 @@ from typing import Any
 import yaml
 
 from kajitori.api.errors import BadRequest
-from kajitori.api.protobuf.decoding import decode_protobuf
+from kajitori.api.protobuf.decoding import decode_protobuf, embedded_documents
 from kajitori.api.protobuf.encoding import encode_protobuf
 from kajitori.api.protobuf.numbers import message_of
+from kajitori.api.raw_extensions import spellings_in
 from kajitori.api.registry import BUILT_IN_GROUPS
 from kajitori.api.schema import conform_definition
 from kajitori.apiserver.requests.negotiation import PROTOBUF
 from kajitori.apiserver.requests.response import JSON
 from kajitori.kit.lenient_json import readable_text
-from tools.compare.api.requests import NOT_UTF_8, SETUP, UNUSUAL, Request
+from tools.compare.api.requests import NOT_UTF_8, SETUP, SPELLED, UNUSUAL, Request
 from tools.harness.connection import Target
 from tools.harness.protobuf import decode_events
 
@@ -42,7 +43,7 @@ class Response:
     body: Any
     warnings: list[str]
     effects: Any = None
-    """In a sequence, what the request did to the stored object."""
+    """In a sequence, what the request did to the stored object. For unusual values, the raw extensions' bytes."""
 
 
 Exchange = tuple[Request, Response]
@@ -95,7 +96,11 @@ def exchange(connection: http.client.HTTPSConnection, target: Target, request: R
         document = (
             json.loads(readable_text(content)) if "json" in media else {"message": content.decode(errors="replace")}
         )
-    return Response(response.status, document, sorted(response.headers.get_all("Warning", [])))
+    spellings = None
+    if request.subject == UNUSUAL:
+        embedded = embedded_documents(content) if accept == PROTOBUF else spellings_in(content)
+        spellings = [each.decode() for each in embedded if SPELLED.encode() in each] or None
+    return Response(response.status, document, sorted(response.headers.get_all("Warning", [])), spellings)
 
 
 def send(target: Target, requests: Iterable[Request]) -> Iterator[Exchange]:

@@ -18,9 +18,11 @@ from tools.harness.mutator import SCALARS, Mutator
 SETUP, UNUSUAL = "set-up", "unusual values"
 NOT_UTF_8 = "~~"
 """Stands in a body for the first two bytes of a character that has three."""
+SPELLED = "spelled"
+"""A key of the raw extensions whose bytes are compared."""
 _UNUSUAL_SCALARS = SCALARS | {
     "string": ("a", f"a{NOT_UTF_8}", "a && b > c", "\u2028"),
-    "RawExtension": ({"b": "a && b > c", "a": NOT_UTF_8},),
+    "RawExtension": ({"b": "a && b > c", "a": NOT_UTF_8}, {SPELLED: "é && b", "a": 1e21}),
     "Time": ("0001-01-01T09:00:01+09:00", "0001-01-01T00:00:00-09:00", "9999-12-31T23:59:59+09:00"),
     "MicroTime": ("0001-01-01T00:00:00.000000-09:00", "9999-12-31T23:59:59.999999Z"),
 }

@@ -3,7 +3,6 @@
 from kajitori.api.columns import workloads as workloads_columns
 from kajitori.api.defaults import workloads
 from kajitori.api.defaults.status import begin_with, keep_status
-from kajitori.api.go_json import with_go_escapes
 from kajitori.api.resource import Resource, ScalePaths
 from kajitori.api.subresource import scale, status
 from kajitori.api.validation import immutability, names, statuses
@@ -20,7 +19,7 @@ CONTROLLER_REVISION = Resource(
     columns=workloads_columns.CONTROLLER_REVISION,
     validate=workloads_validation.validate_controller_revision,
     revalidate=workloads_validation.revalidate_controller_revision,
-    shown=with_go_escapes,  # controllers recognize a revision by the bytes of its data
+    has_raw_extensions=True,
     writes=Writes(checks_as_new=1),
 )
 

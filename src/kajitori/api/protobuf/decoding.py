@@ -45,10 +45,12 @@ _SCHEMA_OR_LIST = declare([Declared("schema", 1), Declared("items", 2, is_repeat
 class _Cost:
     """What the decoding of one body has taken so far."""
 
-    __slots__ = ("list_objects", "parsed_bytes")
+    __slots__ = ("embedded", "list_objects", "parsed_bytes")
 
     def __init__(self) -> None:
         self.list_objects = self.parsed_bytes = 0
+        self.embedded: list[bytes] = []
+        """The JSON documents that it has parsed."""
 
 
 _Convert = Callable[[Any, _Cost], Any]
@@ -57,6 +59,16 @@ _Convert = Callable[[Any, _Cost], Any]
 
 def decode_protobuf(body: bytes) -> Object:
     """Decodes an object in upstream's envelope (runtime.Unknown). Raises BadRequest, RequestEntityTooLarge."""
+    return _decode(body, _Cost())
+
+
+def embedded_documents(body: bytes) -> list[bytes]:
+    """The bytes of the JSON documents in an object, such as its raw extensions. Raises as `decode_protobuf` does."""
+    _decode(body, cost := _Cost())
+    return cost.embedded
+
+
+def _decode(body: bytes, cost: _Cost) -> Object:
     if not body.startswith(MAGIC):
         raise BadRequest(_NO_PREFIX)
     try:
@@ -64,7 +76,7 @@ def decode_protobuf(body: bytes) -> Object:
         named = parse(_TYPE, envelope.type)
         api_version, kind = readable_text(named.api_version), readable_text(named.kind)
         if definition := message_of(api_version, kind):
-            return {"kind": kind, "apiVersion": api_version, **_struct(definition).decode(envelope.raw, _Cost())}
+            return {"kind": kind, "apiVersion": api_version, **_struct(definition).decode(envelope.raw, cost)}
     except (DecodeError, ValueError) as error:  # also for the JSON, quantities and times inside
         raise BadRequest(f"the body is not valid protobuf: {error}") from None
     except RecursionError:
@@ -217,9 +229,10 @@ def _int_or_string(data: bytes, _cost: _Cost) -> Any:
     return readable_text(choice.text) if choice.type else choice.number
 
 
-def _embedded_json(data: bytes, _cost: _Cost) -> Any:
+def _embedded_json(data: bytes, cost: _Cost) -> Any:
     """Decodes RawExtension, JSON and FieldsV1."""
     raw = parse(_RAW, data).raw
+    cost.embedded.append(raw)
     return json_document(raw) if raw else None
 
 

@@ -195,7 +195,7 @@ def _content(node: Node) -> Encode:
     if node.kind == nodes.STRUCT:
         return message_encoder(node.definition)
     if node.definition == nodes.RAW_EXTENSION:
-        return lambda value: bytes_field(1, with_go_escapes(orjson.dumps(value)))
+        return lambda value: bytes_field(1, value if type(value) is bytes else with_go_escapes(orjson.dumps(value)))
     if node.kind in _SCALARS:
         return _SCALARS[node.kind]
     assert node.element is not None, "all other types contain another"

@@ -22,6 +22,8 @@ class WriteContext:
     """The address from which the client of a create is connected; "" within this process."""
     origin: Origin | None = None
     """The request that the journal names for this write; None for the server's own writes."""
+    sent: bytes = b""
+    """The request's body, if that is the whole object."""
     replaces: int = 0
     """`before_create` may set this to the revision of a built-in object that gives way to the new one."""
 

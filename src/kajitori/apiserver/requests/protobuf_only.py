@@ -12,6 +12,8 @@ from kajitori.apiserver.requests.response import JSON, Response
 
 def in_protobuf(response: Response) -> Response:
     """A copy in protobuf. A document without such a form stays JSON: Go clients read what Content-Type says."""
+    if response.protobuf:
+        return replace(response, body=response.protobuf, content_type=PROTOBUF, end=b"")
     if response.content_type != JSON or not response.body:
         return response
     try:

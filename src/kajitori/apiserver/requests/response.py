@@ -56,6 +56,8 @@ class Response:
     """The memory that a streamed body holds of its own until it ends."""
     retains: Callable[[], int] | None = None
     """Estimates the bytes of replaced or deleted objects that a streamed body has yet to send."""
+    protobuf: bytes = b""
+    """The object in protobuf, if the client must get that. It replaces `body`, which the audit log needs first."""
     bytes_per_turn: int = 0
     """How much `source` may push before other requests run, if its bytes cost more than copying."""
 

@@ -18,6 +18,7 @@ from kajitori.apiserver.requests.interfaces import AdmissionPlugin, Authorizer
 from kajitori.apiserver.requests.origin import Notes, Origin
 from kajitori.apiserver.rest.copies import Copies
 from kajitori.apiserver.rest.idle_encoder import IdleEncoder
+from kajitori.apiserver.rest.raw_bytes import keep_raw_bytes
 from kajitori.apiserver.store.documents import encode, in_version, key_in_store, stored_resource, with_revision
 from kajitori.apiserver.watch_cache.cache import WatchCache
 from kajitori.kit.clock import Clock, SystemClock
@@ -88,8 +89,13 @@ class Current:
         return in_version(resource, orjson.loads(self.shown or self.body))
 
 
-def stored_bytes(resource: Resource, obj: Object) -> bytes:
-    """Encode an object in the version in which its kind is stored. This removes the resourceVersion from `obj`."""
+async def stored_bytes(
+    backend: Backend, resource: Resource, obj: Object, sent: bytes = b"", stored: bytes = b""
+) -> bytes:
+    """Encode an object in the version in which its kind is stored. This removes the resourceVersion from `obj`.
+
+    Its raw extensions keep the bytes that they have in `sent`, the request's body, or in the `stored` object.
+    """
     if resource.stored_as is not None:
         # `encode` would remove it only from the converted object.
         obj["metadata"].pop("resourceVersion", None)
@@ -97,7 +103,10 @@ def stored_bytes(resource: Resource, obj: Object) -> bytes:
         stored = resource.stored_as
         converted["kind"], converted["apiVersion"] = stored.kind, stored.api_version
         return encode(stored, converted)
-    return encode(resource, obj)
+    value = encode(resource, obj)
+    if resource.has_raw_extensions:
+        return await backend.offloader.run(len(sent) + len(stored), keep_raw_bytes, resource, value, sent, stored)
+    return value
 
 
 async def put(backend: Backend, key: Key, value: bytes, expect: Revision, origin: Origin | None) -> Revision:

@@ -103,10 +103,16 @@ class Copies:
         """Remember the result of a create (`request.object`), if later identical requests can safely get a copy of it.
 
         That requires every admission plugin to name the kinds that its decision depends on. Custom resources are never
-        remembered, because their CRDs change; nor are kinds that are stored in another version.
+        remembered, because their CRDs change; nor are kinds that are stored in another version or have raw
+        extensions.
         """
         created, resource = request.object, request.resource
-        if created is None or resource.schema is not None or resource.stored_as is not None:
+        if (
+            created is None
+            or resource.schema is not None
+            or resource.stored_as is not None
+            or resource.has_raw_extensions
+        ):
             return
         # A copy is always stored and gets no warnings, so a dry run or a request with warnings must not be copied.
         if request.dry_run or context.warnings or (key := _key(context)) is None:

@@ -170,6 +170,7 @@ async def store_admitted(backend: Backend, request: AdmissionRequest, context: R
     assert obj is not None, "a create has an object"
     origin = context.origin(request.rounds)
     write = WriteContext(context.user, request.dry_run, name=context.name, peer=context.peer, origin=origin)
+    write.sent = context.body if context.method != "PATCH" else b""
     return await store(backend, request.resource, obj, write)
 
 
@@ -301,7 +302,10 @@ async def store(backend: Backend, resource: Resource, obj: Object, write: WriteC
             hooks_begun += 1
             await hook.before_create(obj, write)
         converts = resource.conversion is not None
-        value = await conversion.value_to_store(resource, obj) if converts else stored_bytes(resource, obj)
+        if converts:
+            value = await conversion.value_to_store(resource, obj)
+        else:
+            value = await stored_bytes(backend, resource, obj, write.sent)
         namespace = metadata.get("namespace", "")
         if write.dry_run:
             # A dry run makes no commit that could find the name taken, so check that here.

@@ -164,7 +164,7 @@ async def _attempt(backend: Backend, deletion: Deletion, current: Current) -> De
         marked["metadata"] = {**marked["metadata"]}
         value = await conversion.value_to_store(resource, marked)
     else:
-        value = stored_bytes(resource, marked)
+        value = await stored_bytes(backend, resource, marked, stored=current.body)
 
     async def shown(revision: int) -> Deleted:
         if converts:
@@ -193,7 +193,7 @@ async def _remove(backend: Backend, deletion: Deletion, old: Object, marked: Obj
     was_deleting = old["metadata"].get("deletionTimestamp")
     sets_deletion_timestamp = marked["metadata"].get("deletionTimestamp") and not was_deleting
     if sets_deletion_timestamp:
-        revision = await put(backend, key, stored_bytes(resource, marked), revision, origin)
+        revision = await put(backend, key, await stored_bytes(backend, resource, marked), revision, origin)
         for hook in hooks:
             hook.after_update(marked, old)
     try:

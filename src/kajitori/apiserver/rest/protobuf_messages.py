@@ -8,6 +8,7 @@ import orjson
 from kajitori.api.protobuf.encoding import message_encoder
 from kajitori.api.protobuf.numbers import LIST_ITEMS
 from kajitori.api.protobuf.wire import bytes_field
+from kajitori.api.raw_extensions import decode_with_originals, has_originals
 from kajitori.api.resource import Resource
 from kajitori.apiserver.rest.rendering import body_in_version
 from kajitori.apiserver.watch_cache.entry import Entry
@@ -25,7 +26,11 @@ def are_messages_kept() -> bool:
 
 def encode_message(resource: Resource, body: bytes) -> bytes:
     """Encodes a stored object in the version of `resource`."""
-    return bytes_field(LIST_ITEMS, message_encoder(resource.definition)(orjson.loads(body_in_version(resource, body))))
+    if resource.has_raw_extensions and has_originals(body):
+        document = decode_with_originals(resource.definition, body)
+    else:
+        document = orjson.loads(body_in_version(resource, body))
+    return bytes_field(LIST_ITEMS, message_encoder(resource.definition)(document))
 
 
 def kept_message(resource: Resource, entry: Entry) -> bytes | None:

@@ -29,6 +29,7 @@ from kajitori.apiserver.rest.protobuf_objects import (
     wish_for_objects,
 )
 from kajitori.apiserver.rest.protobuf_watch import ProtobufWatch
+from kajitori.apiserver.rest.raw_bytes import response_with_raw_bytes
 from kajitori.apiserver.rest.rendering import (
     body_in_version,
     bytes_to_render,
@@ -69,6 +70,9 @@ async def get(backend: Backend, context: RequestContext) -> Response:
     entry = backend.cache.kind(resource).get(key)
     if entry is None:
         raise not_found(resource, name)
+    if resource.has_raw_extensions and accept.plain:
+        header = context.headers.get("accept", "")
+        return await backend.offloader.run(len(entry.body), response_with_raw_bytes, resource, entry.body, header)
     if resource.conversion is not None:
         (body,) = await conversion.in_version(resource, [entry.body])
     else:

@@ -8,6 +8,7 @@ import orjson
 
 from kajitori.api.errors import NotAcceptable
 from kajitori.api.meta import Object
+from kajitori.api.raw_extensions import as_served
 from kajitori.api.resource import Resource
 from kajitori.apiserver.requests.negotiation import Accepted, Form, compact_json, encode_document
 from kajitori.apiserver.requests.response import Response
@@ -22,6 +23,8 @@ def body_in_version(resource: Resource, body: bytes) -> bytes:
     """Convert an object's stored JSON to the API version of `resource`. Usually it is returned unchanged."""
     if resource.shown_as_stored and body.startswith(head_of(resource)):
         return body
+    if resource.has_raw_extensions:
+        return as_served(body)
     if resource.shown is not None:
         return resource.shown(body)
     return orjson.dumps(in_version(resource, orjson.loads(body)))

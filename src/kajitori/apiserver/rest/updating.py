@@ -221,6 +221,7 @@ async def _attempt(  # noqa: C901
     if is_apply:
         check_applied_size(resource, new, size)
     write.origin = context.origin(request.rounds)
+    write.sent = context.body if context.method != "PATCH" else b""
     return await commit(backend, resource, new, old, current, write)
 
 
@@ -296,7 +297,7 @@ async def commit(
                 await confirm(backend, resource, metadata.get("namespace", ""), metadata["name"], current.revision)
                 return await conversion.shown_value(resource, value, current.revision)
         else:
-            value = stored_bytes(resource, new)
+            value = await stored_bytes(backend, resource, new, write.sent, current.body)
             # A key in `stale` is stored in an outdated form, and is rewritten even if the object is the same.
             is_unchanged = _is_unchanged(value, new, old, current) and key not in backend.stale
             if is_unchanged or write.dry_run:
