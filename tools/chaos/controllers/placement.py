@@ -32,7 +32,7 @@ def binding_fits(world: World, write: Write) -> Iterator[str]:
     uid = uid_of(write.obj)
     waited_s = min(_VOLUME_WAIT_S, world.age_s(uid)) if any(claims_of(write.obj)) else 0.0
     rules = fit.RULES
-    if _may_be_out_of_order(world, uid, world.staleness_s + waited_s):
+    if _may_be_out_of_order(world, uid, world.staleness_s + waited_s) or _has_overtaken(world, uid):
         rules = tuple(each for each in rules if each not in fit.RULES_OF_ORDER)
     yield from world.unjustified(
         uid, partial(fit.misfits, node=node_name(write.obj), rules=rules), _is_binding, waited_s
@@ -48,6 +48,16 @@ def _may_be_out_of_order(world: World, uid: str, within_s: float) -> bool:
     unbound = [pod for pod in pods if pod and not node_name(pod)]
     has_delays = world.staleness_s > PROMPT_S or world.is_admission_disturbed or any(map(_has_claims, unbound))
     return has_delays and any(uid_of(pod) != uid for pod in unbound)
+
+
+def _has_overtaken(world: World, uid: str) -> bool:
+    """Whether an older pod that fits is still unbound. Bindings are concurrent requests, so its own is on the way."""
+
+    def created(each: str) -> int:
+        return int(world.history[each][0].obj["metadata"]["resourceVersion"])
+
+    older = (pod for pod in world.everywhere("Pod") if created(uid_of(pod)) < created(uid))
+    return any(any(free_nodes(world, pod)) for pod in older)
 
 
 def _waits_for_scheduler(state: State, pod: Object) -> bool:

@@ -22,10 +22,12 @@ from kajitori.api.meta import (
 from kajitori.api.times import timestamp
 from kajitori.api.values.cron import InvalidSchedule, Schedule, parse_cron
 from kajitori.controllers.context import BY_CONTROLLER, Context
-from kajitori.controllers.controller import Controller, Source, is_namespace_terminating, own, owned
+from kajitori.controllers.controller import Controller, Source, is_namespace_terminating, mapped, own, owned
 from kajitori.controllers.cronjob.plan import make_job, plan, surplus_history
 from kajitori.controllers.cronjob.schedule import UnknownTimeZone, zone_of
 from kajitori.controllers.job.plan import is_finished
+
+_BY_ACTIVE_JOB = "uid of an active Job"
 
 
 class CronJobController(Controller):
@@ -34,13 +36,18 @@ class CronJobController(Controller):
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self.cronjobs = context.informer(CRON_JOB)
+        self.cronjobs.add_index(_BY_ACTIVE_JOB, lambda cronjob: sorted(_active_uids(cronjob)))
         self.jobs = context.index_by_controller(JOB)
         self.events = context.recorder(self.name)
         self._schedules: dict[ObjectKey, tuple[str, str, str]] = {}
         """Uid, schedule and time zone as last seen."""
 
     def sources(self) -> Iterable[Source]:
-        return (own(CRON_JOB), owned(JOB, "CronJob"))
+        return (own(CRON_JOB), owned(JOB, "CronJob"), mapped(JOB, self._listing))
+
+    def _listing(self, job: Object) -> list[ObjectKey]:
+        """The CronJobs that list a Job as active, which they still do after it has lost its owner reference."""
+        return [key_of(each) for each in self.cronjobs.by_index(_BY_ACTIVE_JOB, uid_of(job))]
 
     async def reconcile(self, key: ObjectKey) -> float | None:
         cronjob = self.cronjobs.get(key)
