@@ -7,6 +7,9 @@ from kajitori.api.errors import StatusError
 from kajitori.api.kinds import admissionregistration, apps, core, storage
 from kajitori.api.meta import condition_of
 from kajitori.api.objects.pods import qos_class
+from kajitori.apiserver.extension import ADMIN
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.types import Request
 from kajitori.testing.simulated import simulated_cluster
 from tests.support.devices import DRIVER, device, device_class, request, resource_claim, resource_slice, uses
 from tests.support.why import pod, workload
@@ -168,7 +171,19 @@ async def configuration_of_devices(cluster):
     return [each.get("requests") for each in status["allocation"]["devices"]["config"]]
 
 
+async def compressed_watches(cluster):
+    initial = "sendInitialEvents=true&allowWatchBookmarks=true&resourceVersionMatch=NotOlderThan"
+    found = []
+    for query, encoding in ((initial, "gzip"), (initial, ""), ("", "gzip")):
+        watch = Request("GET", PODS, Query(f"watch=true&{query}"), {"accept-encoding": encoding})
+        response = await cluster._server.respond(watch, ADMIN)
+        response.source.stop()
+        found.append(response.compresses_source)
+    return found
+
+
 RESULTS = {
+    compressed_watches: ([False, False, False], [True, False, False]),
     pod_level_resources: (
         (("BestEffort", None), ("Burstable", None), ("Burstable", None), False),
         (("Guaranteed", None), ("Guaranteed", AMOUNTS), ("Guaranteed", AMOUNTS | {"cpu": "1"}), True),

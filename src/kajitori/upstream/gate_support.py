@@ -38,7 +38,7 @@ _IMPLEMENTED = """
     StrictCostEnforcementForVAP StrictCostEnforcementForWebhooks StrictIPCIDRValidation
     StructuredAuthenticationConfiguration StructuredAuthorizationConfiguration SupplementalGroupsPolicy
     TokenRequestServiceAccountUIDValidation TopologyAwareHints TranslateStreamCloseWebsocketRequests
-    UserNamespacesSupport VolumeAttributesClass VolumeLimitScaling WatchList"""
+    UserNamespacesSupport VolumeAttributesClass VolumeLimitScaling WatchList WatchListCompression"""
 _INTERNAL = """
     AtomicFIFO BtreeWatchCache ClientsAllowCARotation ClientsAllowTLSCacheGC ConcurrentWatchObjectDecode
     ConsistentListFromCache ContextualLogging DeclarativeValidation DeclarativeValidationBeta
@@ -80,7 +80,6 @@ _MISSING = {
     "SystemdWatchdog": "Kajitori's own watchdog restarts a stalled kubelet",
     "TopologyManagerPolicyBetaOptions TopologyManagerPolicyOptions": "`topologyManagerPolicyOptions` is rejected",
     "UnknownVersionInteroperabilityProxy": "`--peer-ca-file` is rejected",
-    "WatchListCompression": "clients get the same events uncompressed",
     "WinDSR WinOverlay WindowsGracefulNodeShutdown": "`up` rejects real nodes on Windows",
 }
 

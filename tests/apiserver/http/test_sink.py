@@ -1,6 +1,7 @@
 """Everything that is pushed in one turn of the event loop is written to the connection at once."""
 
 import asyncio
+import gzip
 
 from kajitori.apiserver.http.sink import PENDING_BYTES_MAX, ResponseSink, SharedChunk
 from kajitori.apiserver.requests.response import Response
@@ -111,3 +112,17 @@ async def test_failed_write_closes_only_its_own_connection() -> None:
         to.write(b"news\n")
     await turn()
     assert broken.written == [b"BROKEN OFF"] and len(whole.written) == 1
+
+
+async def test_each_write_is_compressed_by_itself_and_only_for_a_client_that_asked() -> None:
+    shared, lines, connection = SharedChunk(), [b"one\n", b"two\n"], Connection()
+    plain, _, to_plain = sink(shared)
+    to = ResponseSink(connection, Response(source=Source(), compresses_source=True), True, shared)
+    for each in (to, to_plain):
+        each.write_all(lines)
+    to.write(b"three\n")
+    await turn()
+    members = [chunk.partition(b"\r\n")[2][:-2] for chunk in connection.written]
+    assert list(map(gzip.decompress, members)) == [b"one\ntwo\n", b"three\n"]
+    assert all(b"\0\0\xff\xff" in each for each in members)  # the flush that Go waits for
+    assert plain.written == [b"8\r\none\ntwo\n\r\n"]

@@ -16,6 +16,7 @@ from kajitori.apiserver.requests.response import Response
 GZIP_MIN_BYTES = 128 * 1024
 """Smaller bodies are not compressed: sending them takes less time than compressing them (upstream's threshold)."""
 GZIP_LEVEL = 1
+GZIP_HEADERS = (("Content-Encoding", "gzip"), ("Vary", "Accept-Encoding"))
 _GZIP_FORMAT = 16 + zlib.MAX_WBITS
 
 _STATUS_LINES = {status.value: f"HTTP/1.1 {status.value} {status.phrase}\r\n".encode() for status in HTTPStatus}
@@ -86,9 +87,16 @@ def _names(response: Response, header: str) -> bool:
     return any(name.lower() == header for name, _ in response.headers)
 
 
+def gzip_member(data: bytes) -> bytes:
+    """Compresses one write of a long stream by itself, so that an idle stream holds no compressor."""
+    packer = zlib.compressobj(GZIP_LEVEL, wbits=_GZIP_FORMAT)
+    # Without the first flush, Go would withhold the end of the data until the next member begins.
+    return packer.compress(data) + packer.flush(zlib.Z_SYNC_FLUSH) + packer.flush()
+
+
 def gzipped(response: Response) -> Response:
     """Slow for large bodies, so call it in a thread. A stream is compressed as it is read."""
-    headers = (*response.headers, ("Content-Encoding", "gzip"), ("Vary", "Accept-Encoding"))
+    headers = (*response.headers, *GZIP_HEADERS)
     packer = zlib.compressobj(GZIP_LEVEL, wbits=_GZIP_FORMAT)
     if (stream := response.stream) is not None:
 

@@ -4,6 +4,7 @@ import asyncio
 import logging
 from collections import deque
 from collections.abc import Awaitable, Callable, Coroutine
+from dataclasses import replace
 from functools import partial
 from typing import Any, Protocol, cast
 
@@ -331,6 +332,8 @@ class HttpConnection(RequestReader, asyncio.Protocol):
     def _start_stream(self, response: Response, incoming: Incoming) -> None:
         chunked = incoming.version == "1.1"
         framing = b"Transfer-Encoding: chunked\r\n" if chunked else b""
+        if response.compresses_source:
+            response = replace(response, headers=(*response.headers, *encoding.GZIP_HEADERS))
         self._out.write(
             encoding.head(response, self._server.date.line(), framing, close=not chunked or not incoming.keep_alive)
         )

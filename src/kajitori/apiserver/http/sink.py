@@ -5,7 +5,7 @@ import logging
 from collections.abc import Sequence
 from typing import Protocol
 
-from kajitori.apiserver.http.encoding import chunk_parts
+from kajitori.apiserver.http.encoding import chunk_parts, gzip_member
 from kajitori.apiserver.requests.response import Response, Sink
 
 log = logging.getLogger(__name__)
@@ -29,12 +29,20 @@ class SharedChunk:
 
     def __init__(self) -> None:
         self._pieces: Sequence[bytes] = ()
-        self._framed: Sequence[bytes] = ()
+        self._framed: dict[bool, Sequence[bytes]] = {}
+        """The chunk, by whether it is compressed."""
 
-    def of(self, pieces: Sequence[bytes]) -> Sequence[bytes]:
+    def of(self, pieces: Sequence[bytes], compresses: bool = False) -> Sequence[bytes]:
         if pieces is not self._pieces:
-            self._pieces, self._framed = pieces, chunk_parts(b"".join(pieces))
-        return self._framed
+            self._pieces, self._framed = pieces, {}
+        if compresses not in self._framed:
+            self._framed[compresses] = chunk_parts(_joined(pieces, compresses))
+        return self._framed[compresses]
+
+
+def _joined(pieces: Sequence[bytes], compresses: bool) -> bytes:
+    data = b"".join(pieces)
+    return gzip_member(data) if compresses and data else data
 
 
 class ResponseSink(Sink):
@@ -47,6 +55,7 @@ class ResponseSink(Sink):
         self._shared = shared
         self._source = response.source
         self._chunked = chunked
+        self._compresses = response.compresses_source
         self._bytes_per_turn = response.bytes_per_turn or PENDING_BYTES_MAX
         self._turn_end = self._bytes_per_turn
         """The number of pending bytes at which this turn ends."""
@@ -77,7 +86,9 @@ class ResponseSink(Sink):
             for piece in chunks:
                 self.write(piece)
         elif not self._ended:
-            self._carry(self._shared.of(chunks) if self._chunked else (b"".join(chunks),))
+            self._carry(
+                self._shared.of(chunks, self._compresses) if self._chunked else (_joined(chunks, self._compresses),)
+            )
 
     def _carry(self, parts: Sequence[bytes]) -> None:
         """Writes to the connection. If that fails, closes it: the client would miss a piece."""
@@ -90,7 +101,7 @@ class ResponseSink(Sink):
             self._connection.stream_ended(chunked=self._chunked, whole=False)
 
     def _send(self) -> None:
-        pieces = b"".join(self._pending)
+        pieces = _joined(self._pending, self._compresses)
         self._pending, self._pending_bytes, self._turn_end = [], 0, self._bytes_per_turn
         if pieces:
             self._carry(chunk_parts(pieces) if self._chunked else (pieces,))

@@ -58,6 +58,8 @@ class Response:
     """Estimates the bytes of replaced or deleted objects that a streamed body has yet to send."""
     protobuf: bytes = b""
     """The object in protobuf, if the client must get that. It replaces `body`, which the audit log needs first."""
+    compresses_source: bool = False
+    """Whether each write of `source` is compressed with gzip, which the client must have asked for."""
     bytes_per_turn: int = 0
     """How much `source` may push before other requests run, if its bytes cost more than copying."""
 

@@ -45,6 +45,7 @@ from kajitori.apiserver.watch_cache.entry import CachedEvent, Entry, event_line
 from kajitori.apiserver.watch_cache.kind_cache import KindCache, TooOld
 from kajitori.apiserver.watch_cache.selection import Selection
 from kajitori.apiserver.watch_cache.stream import WatchStream
+from kajitori.upstream.features import enabled
 
 _YAML_MEMORY_FACTOR = 40
 """Bytes in memory for each stored byte while it is rendered as YAML."""
@@ -269,9 +270,15 @@ def _stream(
         except TooManyRequests:
             watch.stop()
             raise
-    if accept.protobuf:
-        return Response(content_type=protobuf_watch.CONTENT_TYPE, source=ProtobufWatch(source), retains=watch.retained)
-    return Response(content_type=accept.content_type, source=source, retains=watch.retained)
+    compresses = (
+        watch.is_watch_list and "gzip" in context.headers.get("accept-encoding", "") and enabled("WatchListCompression")
+    )
+    return Response(
+        content_type=protobuf_watch.CONTENT_TYPE if accept.protobuf else accept.content_type,
+        source=ProtobufWatch(source) if accept.protobuf else source,
+        retains=watch.retained,
+        compresses_source=compresses,
+    )
 
 
 async def open_watch(

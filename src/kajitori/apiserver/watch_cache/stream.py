@@ -57,6 +57,7 @@ class WatchStream:
     ) -> None:
         self.at = 0
         self.is_live = False
+        self.is_watch_list = initial_end
         self._cache = cache
         self._resource = resource
         self._clock = clock
