@@ -63,17 +63,25 @@ def main() -> None:  # noqa: C901
         "--client-go",
         type=Path,
         metavar="PROGRAM",
-        help="with `api`: measure with client-go-bench of tools/go/ instead",
+        help="with `api` or `servers`: measure with client-go-bench of tools/go/ instead",
     )
     parser.add_argument("--full", action="store_true", help="with `node`: measure only a node full of probed pods")
     parser.add_argument("--rootless", action="store_true", help="with `node`: measure clusters of an ordinary user")
     parser.add_argument("--rounds", type=int, default=3, help="starts, failures or loads to measure (default 3)")
-    parser.add_argument("--pods", type=int, help=f"pods to time (default {_TIMED_PODS}; {full.PODS} with --full)")
+    parser.add_argument(
+        "--pods",
+        type=int,
+        help=f"pods to time (default {_TIMED_PODS}; {full.PODS} with --full; {client_go.PODS} with --client-go)",
+    )
     parser.add_argument("--idle", type=float, default=180.0, help="idle seconds before memory is read (default 180)")
     parser.add_argument("--connections", type=int, default=32, help="clients at a time (default 32)")
     parser.add_argument("--seconds", type=float, default=5.0, help="how long each kind of load lasts (default 5)")
     arguments = parser.parse_args()
     is_full_node = arguments.only == "node" and (arguments.full or arguments.upstream)
+    if arguments.client_go:
+        arguments.pods = arguments.pods or client_go.PODS
+        if arguments.pods < 0 or arguments.pods % 100:
+            parser.error("with --client-go, --pods must be a positive multiple of 100")
     arguments.pods = arguments.pods or (full.PODS if is_full_node else _TIMED_PODS)
     if arguments.server:
         if not arguments.token:
@@ -103,10 +111,11 @@ def main() -> None:  # noqa: C901
     if "servers" in parts:
         if os.geteuid() != 0:
             sys.exit("bench: machines need root")
-        for line in measure_servers(arguments.upstream, arguments.rounds, arguments.connections, arguments.seconds):
+        load = {name: getattr(arguments, name) for name in ("rounds", "connections", "seconds", "pods")}
+        for line in measure_servers(arguments.upstream, arguments.client_go, load):
             print(line, flush=True)
     if "api" in parts and arguments.client_go:
-        client_go.show(arguments.client_go, arguments.upstream, arguments.rounds)
+        client_go.show(arguments.client_go, arguments.upstream, arguments.rounds, arguments.pods)
     elif "api" in parts:
         comparison.measure_api(arguments.upstream, arguments.connections, arguments.seconds)
         flat_cost.show(flat_cost.SHORT_SIZES)

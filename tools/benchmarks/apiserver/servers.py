@@ -27,12 +27,23 @@ if TYPE_CHECKING:
     from tools.harness.machines import Machine
 
 UPSTREAM_PORT = 6500
+_FOR_JOINING = (
+    "node-ipam-controller",
+    "bootstrap-signer-controller",
+    "certificatesigningrequest-approving-controller",
+    "certificatesigningrequest-signing-controller",
+)
 _PKI = "/var/lib/kajitori/pki"
 
 
-def measure_servers(upstream: Path | None, rounds: int, connections: int, seconds: float) -> Iterator[str]:
-    """Lines of a table, with medians of some rounds. `upstream` is the folder of kube-apiserver."""
-    with several_servers() as lab, ExitStack() as programs:
+def measure_servers(upstream: Path | None, client_go: Path | None, load: Mapping[str, float]) -> Iterator[str]:
+    """Lines of a table, with medians of some rounds. `upstream` is the folder of kube-apiserver.
+
+    `load` has the options `rounds`, `connections`, `seconds` and `pods`.
+    """
+    # Nothing may act on the pods that client-go creates, because nothing does on upstream's side.
+    options = ("--disable=scheduler", f"--controllers={','.join(_FOR_JOINING)}") if client_go else ()
+    with several_servers(options=options) as lab, ExitStack() as programs:
         machines = list(lab.machines.values())
         urls = [f"https://{machine.address}:6443" for machine in machines]
         token = administrator_token(machines[0].kubectl)
@@ -43,9 +54,8 @@ def measure_servers(upstream: Path | None, rounds: int, connections: int, second
         task = {
             "sides": [asdict(side) for side in sides],
             "etcd": etcd,
-            "rounds": rounds,
-            "connections": connections,
-            "seconds": seconds,
+            "client_go": str(client_go.resolve()) if client_go else "",
+            **load,
         }
         client = (
             "nsenter",

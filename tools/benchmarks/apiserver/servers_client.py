@@ -5,12 +5,15 @@ import json
 import statistics
 import sys
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import closing
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any
 
 import orjson
 import uvloop
 
+from tools.benchmarks.apiserver.client_go import run_workloads
 from tools.benchmarks.apiserver.load import NAMESPACE, configmap
 from tools.harness.connection import Clients, Target, fetch
 from tools.harness.measured_cluster import cpu_s
@@ -57,8 +60,7 @@ async def _measure(task: Mapping[str, Any]) -> None:
         a_second, p99_ms, server_us, etcd_us = (
             statistics.median(getattr(result, field) for result in results) for field in Result.__slots__
         )
-        rate = f"{name:20} 3 x {servers:10} {a_second:8,.0f} /s  p99 {p99_ms:6.1f} ms"
-        print(f"{rate}  CPU per request: servers {server_us:6.0f} us, etcd {etcd_us:6.0f} us", flush=True)
+        _print_row(name, servers, a_second, server_us, etcd_us, f"  p99 {p99_ms:6.1f} ms")
 
 
 async def _load(
@@ -99,5 +101,30 @@ async def _load(
     return Result(done / took_s, p99_ms, server_s * 1e6 / done, etcd_s * 1e6 / done)
 
 
+def _create_pods(task: Mapping[str, Any], side: Side) -> tuple[float, float, float]:
+    """Runs client-go's first workload. Returns its rate, and the CPU time per pod of the servers and of etcd in us."""
+    began_s = sum(map(cpu_s, task["etcd"]))
+    with closing(run_workloads(Path(task["client_go"]), side.urls, side.token, side.pids, task["pods"])) as timings:
+        timing = next(timings)
+    etcd_s = sum(map(cpu_s, task["etcd"])) - began_s
+    return 1000 / timing.wall_ms, timing.server_ms * 1000, etcd_s * 1e6 / task["pods"]
+
+
+def _measure_with_client_go(task: Mapping[str, Any]) -> None:
+    sides = [Side(**side) for side in task["sides"]]
+    rounds = [[_create_pods(task, side) for side in sides] for _ in range(task["rounds"])]
+    for side, results in zip(sides, zip(*rounds, strict=True), strict=True):
+        a_second, server_us, etcd_us = map(statistics.median, zip(*results, strict=True))
+        _print_row("create pods", side.name, a_second, server_us, etcd_us)
+
+
+def _print_row(name: str, servers: str, a_second: float, server_us: float, etcd_us: float, more: str = "") -> None:
+    rate = f"{name:20} 3 x {servers:10} {a_second:8,.0f} /s{more}"
+    print(f"{rate}  CPU per request: servers {server_us:6.0f} us, etcd {etcd_us:6.0f} us", flush=True)
+
+
 if __name__ == "__main__":
-    uvloop.run(_measure(json.load(sys.stdin)))
+    if (given := json.load(sys.stdin))["client_go"]:
+        _measure_with_client_go(given)
+    else:
+        uvloop.run(_measure(given))

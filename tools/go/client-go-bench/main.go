@@ -1,4 +1,5 @@
-// Times client-go with its default settings, without a rate limit: client-go-bench URL PODS [MEDIA_TYPE].
+// Times client-go with its default settings, without a rate limit: client-go-bench URL[,URL...] PODS [MEDIA_TYPE].
+// The creation of pods is spread over all URLs, which must be servers of one cluster.
 // The token is in KAJITORI_BENCH_TOKEN. Use only a temporary API server: its certificate is not verified.
 //
 // It runs one workload for each line of its input, and prints the name, the count, the seconds and its CPU seconds.
@@ -10,6 +11,7 @@ import (
 	"fmt"
 	"os"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -28,6 +30,9 @@ import (
 )
 
 const applications, writers = 100, 16
+
+// The most objects that are read or updated one by one.
+const sampleMax = 3000
 
 var (
 	ctx   = context.Background()
@@ -140,37 +145,52 @@ func syncInformer(client coreclient.PodInterface, count int) {
 
 func main() {
 	count := must(strconv.Atoi(os.Args[2]))
-	config := &rest.Config{Host: os.Args[1], BearerToken: os.Getenv("KAJITORI_BENCH_TOKEN"), QPS: -1, WarningHandler: rest.NoWarnings{}}
+	config := &rest.Config{BearerToken: os.Getenv("KAJITORI_BENCH_TOKEN"), QPS: -1, WarningHandler: rest.NoWarnings{}}
 	config.Insecure = true
 	if len(os.Args) > 3 {
 		config.ContentType, config.AcceptContentTypes = os.Args[3], os.Args[3]
 	}
-	core := coreclient.NewForConfigOrDie(config)
+	// A new namespace, so that the program can run again on the same servers.
+	namespace := fmt.Sprint("bench-", os.Getpid())
+	var core *coreclient.CoreV1Client
+	var clients []coreclient.PodInterface
+	for _, config.Host = range strings.Split(os.Args[1], ",") {
+		core = coreclient.NewForConfigOrDie(config)
+		clients = append(clients, core.Pods(namespace))
+	}
+	must(core.Namespaces().Create(ctx, &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, metav1.CreateOptions{}))
 	account := &v1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
-	must(core.ServiceAccounts("default").Create(ctx, account, metav1.CreateOptions{}))
-	client, pods := core.Pods("default"), make([]*v1.Pod, count)
+	must(core.ServiceAccounts(namespace).Create(ctx, account, metav1.CreateOptions{}))
+	client, sample := clients[0], min(count, sampleMax)
+	pods := make([]*v1.Pod, sample)
 	get := func(i int) { must(client.Get(ctx, pods[i].Name, metav1.GetOptions{})) }
 	listAll := func(int) { expectCount(len(must(client.List(ctx, metav1.ListOptions{})).Items), count) }
 	startInformer := func(int) { syncInformer(client, count) }
-
-	measure("create a pod", count, writers, func(i int) {
-		pods[i] = must(client.Create(ctx, &v1.Pod{ObjectMeta: metadata(i), Spec: podSpec(i)}, metav1.CreateOptions{}))
-	})
-	measure("get a pod", count, writers, get)
-	measure("list all pods, first time", 1, 1, listAll)
-	measure("list all pods", 3, 1, listAll)
-	measure("list pods by label", 200, 4, func(i int) {
+	listByLabel := func(i int) {
 		options := metav1.ListOptions{LabelSelector: "app=" + metadata(i).Labels["app"]}
 		expectCount(len(must(client.List(ctx, options)).Items), count/applications)
+	}
+
+	measure("create a pod", count, writers*len(clients), func(i int) {
+		pod := must(clients[i%len(clients)].Create(ctx, &v1.Pod{ObjectMeta: metadata(i), Spec: podSpec(i)}, metav1.CreateOptions{}))
+		if i < sample {
+			pods[i] = pod
+		}
 	})
-	// Every pod gets a new revision, so the first informer finds none that a list has encoded.
-	measure("update a pod's status", count, writers, func(i int) {
+	measure("get a pod", sample, writers, get)
+	// No client has listed pods before. Each of 20 labels is listed twice.
+	measure("list by label, as the kind's first reader", 40, 4, func(i int) { listByLabel(i % 20) })
+	measure("list by label, half of them first reads", 80, 4, func(i int) { listByLabel(20 + i%40) })
+	measure("list all pods, first time", 1, 1, listAll)
+	measure("list all pods", 3, 1, listAll)
+	// The first informer then meets revisions that no client has read.
+	measure("update a pod's status", sample, writers, func(i int) {
 		pods[i].Status.Conditions = []v1.PodCondition{{Type: "example.org/gate", Status: "True", LastTransitionTime: metav1.Now()}}
 		must(client.UpdateStatus(ctx, pods[i], metav1.UpdateOptions{}))
 	})
 	measure("start an informer, first time", 1, 1, startInformer)
 	measure("start an informer", 3, 1, startInformer)
-	measureDeployments(appsclient.NewForConfigOrDie(config).Deployments("default"), count/3)
+	measureDeployments(appsclient.NewForConfigOrDie(config).Deployments(namespace), sample/3)
 	measure("a burst of 100 gets", 20, 1, func(int) { inParallel(100, 100, get) })
 	turns.Scan()
 }
