@@ -182,7 +182,23 @@ async def compressed_watches(cluster):
     return found
 
 
+async def unchanged_rejections(cluster):
+    """1.37 marks a flow schema condition's type as required, which gives it no default."""
+    schema = {"apiVersion": "flowcontrol.apiserver.k8s.io/v1", "kind": "FlowSchema", "status": {"conditions": [{}]}}
+    path = f"/apis/{schema['apiVersion']}/flowschemas/exempt/status?fieldManager=a"
+    applied = await cluster.client.raw(
+        "PATCH", path, orjson.dumps(schema), {"content-type": "application/apply-patch+yaml"}
+    )
+    target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "a"}
+    spec = {"scaleTargetRef": target, "maxReplicas": 3, "behavior": {"scaleUp": {"tolerance": "-1"}}}
+    path = "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers"
+    return b"omits all key fields" in applied[2], await code_of(
+        cluster, "POST", path, {"metadata": {"name": "a"}, "spec": spec}
+    )
+
+
 RESULTS = {
+    unchanged_rejections: ((True, 422), (True, 422)),
     compressed_watches: ([False, False, False], [True, False, False]),
     pod_level_resources: (
         (("BestEffort", None), ("Burstable", None), ("Burstable", None), False),

@@ -60,11 +60,9 @@ _KEY_DEFAULTS = {
 """Defaults of fields that are keys of a list. Upstream's OpenAPI has them; the packaged definitions lack them."""
 
 
-def _key_defaults(name: str, schema: Object) -> dict[str, Any]:
-    """The defaults of fields that may be list keys. A required string defaults to ""."""
-    properties = schema.get("properties", {})
-    required = {key: "" for key in schema.get("required", ()) if properties.get(key, {}).get("type") == "string"}
-    return {**required, **_KEY_DEFAULTS.get(name, {})}
+def _key_defaults(name: str, always: Object) -> dict[str, Any]:
+    """The defaults of fields that may be list keys. A string that Go always writes defaults to ""."""
+    return {**{key: value for key, value in always.items() if value == ""}, **_KEY_DEFAULTS.get(name, {})}
 
 
 @dataclass(slots=True, eq=False)
@@ -131,7 +129,7 @@ class _Compiler:
         shape = go_shapes().get(name, {})
         kept = {*shape.get("keep", ()), *shape.get("always", ())}
         node.atomic = schema.get("x-kubernetes-map-type") == "atomic"
-        node.key_defaults = _key_defaults(name, schema)
+        node.key_defaults = _key_defaults(name, shape.get("always", {}))
         for key, child in schema.get("properties", {}).items():
             compiled = self.schema(child)
             strategies = tuple(s for s in child.get("x-kubernetes-patch-strategy", "").split(",") if s)

@@ -19,7 +19,7 @@ from kajitori.api.validation.checks import (
     same_as_before,
 )
 from kajitori.api.validation.placement import tolerations
-from kajitori.api.validation.resources import container_resource_name, requirements
+from kajitori.api.validation.resources import amount_not_negative, container_resource_name, requirements
 from kajitori.api.values.quantity import parse
 from kajitori.upstream.features import enabled
 
@@ -203,6 +203,8 @@ def _rules(path: str, rules: Object) -> Errors:
             yield invalid(f"{at}.periodSeconds", period, "must be greater than zero")
         if period > _PERIOD_SECONDS_MAX:
             yield invalid(f"{at}.periodSeconds", period, f"must be less than or equal to {_PERIOD_SECONDS_MAX}")
+    if "tolerance" in rules:
+        yield from amount_not_negative(f"{path}.tolerance", rules["tolerance"])
 
 
 def validate_disruption_budget(budget: Object) -> list[FieldError]:
