@@ -165,7 +165,7 @@ def one_by_one(server: ApiServer, resource: Resource, body: bytes, count: int, s
         metadata = obj["metadata"]
         stages("validation", creating.check, resource, obj)
         stages("admission, validating", lambda request: at_once(admit_validating(backend, request)), asked)
-        value = stages("encode", stored_bytes, resource, obj)
+        value = stages("encode", lambda new: at_once(stored_bytes(backend, resource, new)), obj)
         key = key_in_store(resource, NAMESPACE, metadata["name"])
         stages("watch cache", cache.apply, key, Record(key, value, number, number), number, 0.0)
         stages("the answer's bytes", shown_bytes, resource, value, number, obj)

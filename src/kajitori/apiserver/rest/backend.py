@@ -100,9 +100,9 @@ async def stored_bytes(
         # `encode` would remove it only from the converted object.
         obj["metadata"].pop("resourceVersion", None)
         converted = resource.to_stored(obj) if resource.to_stored is not None else {**obj}
-        stored = resource.stored_as
-        converted["kind"], converted["apiVersion"] = stored.kind, stored.api_version
-        return encode(stored, converted)
+        version = resource.stored_as
+        converted["kind"], converted["apiVersion"] = version.kind, version.api_version
+        return encode(version, converted)
     value = encode(resource, obj)
     if resource.has_raw_extensions:
         return await backend.offloader.run(len(sent) + len(stored), keep_raw_bytes, resource, value, sent, stored)
