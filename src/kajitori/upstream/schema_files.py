@@ -64,9 +64,11 @@ def write(directory: Path = DIRECTORY) -> None:
 
 
 def _write(directory: Path, minor: int) -> None:
-    from importlib.metadata import distribution
+    from importlib.metadata import DistributionFinder, MetadataPathFinder
 
-    content, package = original(minor).read_bytes(), distribution(_PACKAGE)
+    content = original(minor).read_bytes()
+    # `distribution` would first ask pip's finder, which returns an earlier build's `kajitori.egg-info` for any name.
+    package = next(iter(MetadataPathFinder().find_distributions(DistributionFinder.Context(name=_PACKAGE))))
     notice = _NOTICE.format(
         documented=DOCUMENTED,
         brief=BRIEF,

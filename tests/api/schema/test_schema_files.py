@@ -1,7 +1,10 @@
 """The copy of upstream's OpenAPI definitions that the build makes."""
 
 import importlib.util
+import sys
 import tomllib
+from importlib.metadata import distribution
+from types import SimpleNamespace
 
 import pytest
 
@@ -49,3 +52,11 @@ def test_missing_schemas_are_reported_with_the_fix(tmp_path, monkeypatch):
 def test_a_build_without_isolation_finds_its_requirements_in_the_dev_extra():
     settings = tomllib.loads((ROOT / "pyproject.toml").read_text())
     assert set(settings["build-system"]["requires"]) <= set(settings["project"]["optional-dependencies"]["dev"])
+
+
+def test_a_second_build_with_pip_credits_the_right_package(tmp_path, monkeypatch):
+    own = distribution("kajitori")
+    of_pip = SimpleNamespace(find_spec=lambda *_: None, find_distributions=lambda _: [own])
+    monkeypatch.setattr(sys, "meta_path", [of_pip, *sys.meta_path])
+    schema_files._write(tmp_path, 36)
+    assert "from kubernetes-validate 1." in (tmp_path / "NOTICE").read_text()
