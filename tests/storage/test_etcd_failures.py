@@ -287,3 +287,10 @@ async def test_read_is_repeated_until_a_member_responds(etcd):
     etcd.responses["Range"] = [LOST, LOST, LOST, pb.RangeResponse()]
     assert await etcd.finish(etcd.store.offset()) == 0
     assert [each.timeout_s for each in etcd.requests[:4]] == [1.5, 3, 6, 12]
+
+
+@pytest.mark.parametrize("code", [grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.FAILED_PRECONDITION], ids=["3.4", "3.6"])
+async def test_a_learner_is_left_for_another_member(etcd, code):
+    etcd.responses["Range"] = [build_error("etcdserver: rpc not supported for learner", code), pb.RangeResponse()]
+    await etcd.finish(etcd.store.read("/a"))
+    assert [each.member for each in etcd.list_requests("Range")[:2]] == ["one:1", "two:1"]

@@ -49,9 +49,11 @@ _REJECTED = (
 )
 # The limit of etcd itself, and the slightly higher one of its gRPC server.
 _TOO_LARGE = ("request is too large", "larger than max")
+_IS_LEARNER = "not supported for learner"
+"""Its code is UNAVAILABLE in etcd 3.4, and FAILED_PRECONDITION in 3.6."""
 _NOT_SENT = (
     *("failed to connect to all addresses", "Connection refused", "no leader"),
-    *("not supported for learner", "too many requests"),
+    *(_IS_LEARNER, "too many requests"),
 )
 
 
@@ -155,7 +157,7 @@ class Calls:
         except grpc.aio.AioRpcError as error:
             if self.closed is not None:
                 raise self.closed from None
-            if error.code() in UNREACHABLE:
+            if error.code() in UNREACHABLE or _IS_LEARNER in (error.details() or ""):
                 self.leave(member)
             raise await self._storage_error(error, member, at) from error
         # `close` cancels the running calls. Their callers must get an error, and not a cancellation.
