@@ -104,9 +104,9 @@ class OwnedPods(Generic[S]):
         self.selectors = self._summaries.selectors
         self._pods.subscribe(self._on_pod, existing=False, only=controlled_by(resource.kind))
 
-    def orphans(self) -> Source:
-        """The watch of pods without a controller, which wakes the owners that may adopt them."""
-        return mapped(POD, lambda pod: adopters(self.selectors, pod), only=ORPHANS)
+    def orphans(self, resource: Resource = POD) -> Source:
+        """The watch of objects without a controller, which wakes the owners that may adopt them."""
+        return mapped(resource, lambda obj: adopters(self.selectors, obj), only=ORPHANS)
 
     def of(self, owner: Object) -> S:
         """The summary of the owner's pods as they are in the cache now."""

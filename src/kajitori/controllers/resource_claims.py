@@ -29,6 +29,7 @@ from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, has
 OF_POD = "resource.kubernetes.io/pod-claim-name"
 BY_TEMPLATE = "templates of claims of pods"
 BY_CLAIM = "resource claims of pod"
+_BY_CONSUMER = "uid for which a claim is reserved"
 _BASE_LENGTH_MAX = 57
 """The maximum length of a name before its random suffix; the whole name may have 63 characters."""
 
@@ -152,9 +153,14 @@ class ClaimReleaseController(Controller):
         self.pods = context.informer(POD)
         self.pods.add_index(BY_CLAIM, lambda pod: list(map(str, claims_of(pod))), only=has_claims)
         self.claims = context.informer(RESOURCE_CLAIM)
+        self.claims.add_index(_BY_CONSUMER, _consumer_uids)
 
     def sources(self) -> Iterable[Source]:
-        return (own(RESOURCE_CLAIM), mapped(POD, claims_of, only=WITH_CLAIMS))
+        return (own(RESOURCE_CLAIM), mapped(POD, self._concerned, only=WITH_CLAIMS))
+
+    def _concerned(self, pod: Object) -> list[ObjectKey]:
+        """The pod's claims, and those that are still reserved for it although it has got a replacement."""
+        return [*claims_of(pod), *map(key_of, self.claims.by_index(_BY_CONSUMER, uid_of(pod)))]
 
     async def reconcile(self, key: ObjectKey) -> float | None:
         claim = self.claims.get(key)
@@ -224,6 +230,10 @@ class ClaimReleaseController(Controller):
             return False
         pod = self.pods.get(ObjectKey(namespace_of(claim), owner["name"]))
         return pod is not None and (uid_of(pod) != owner["uid"] or is_done(pod))
+
+
+def _consumer_uids(claim: Object) -> list[str]:
+    return [each["uid"] for each in status_of(claim).get("reservedFor") or ()]
 
 
 def _templates(pod: Object) -> list[str]:

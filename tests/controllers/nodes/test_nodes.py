@@ -398,6 +398,14 @@ async def test_pods_of_a_node_that_is_gone_are_removed_after_the_quarantine(loop
     assert loops.api.list_disruptions() == {"DeletionByPodGC"}
 
 
+async def test_a_new_pod_on_a_missing_node_has_its_own_quarantine(loops: Any) -> None:
+    async with loops.started([PodGarbageCollector]):
+        for name in ("first", "second"):
+            loops.api.put(POD, make_pod(name))
+            await loops.settle(30)
+        assert [pod["metadata"]["name"] for pod in loops.api.all(POD)] == ["second"]
+
+
 async def test_terminated_pods_above_the_threshold_are_deleted_evicted_first_then_oldest(loops: Any) -> None:
     async with loops.started([PodGarbageCollector], Settings(terminated_pods_max=2)):
         loops.api.put(NODE, make_node("n1"))

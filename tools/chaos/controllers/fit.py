@@ -23,11 +23,16 @@ Rule = Callable[[State, Object, Object], Iterator[str]]
 _CORDON = {"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"}
 
 
+def _placed(state: State, pod: Object) -> list[Object]:
+    """The other pods that have a node and have not ended."""
+    placed = (each for each in state.everywhere("Pod") if node_name(each) and not is_terminal(each))
+    return [each for each in placed if uid_of(each) != uid_of(pod)]
+
+
 def _others(state: State, pod: Object, nodes: Iterable[Object]) -> list[Object]:
     """The other pods that take up room on these nodes."""
     names = set(map(name_of, nodes))
-    placed = [each for each in state.everywhere("Pod") if node_name(each) in names and not is_terminal(each)]
-    return [each for each in placed if uid_of(each) != uid_of(pod)]
+    return [each for each in _placed(state, pod) if node_name(each) in names]
 
 
 def _domain(nodes: list[Object], node: Object, key: str) -> list[Object]:
@@ -128,7 +133,7 @@ def volumes(state: State, pod: Object, node: Object) -> Iterator[str]:
         elif not selects_node(at(volume, "spec", "nodeAffinity", "required"), node):
             yield f"the node cannot reach the volume of claim {name}"
         if "ReadWriteOncePod" in at(claim, "spec", "accessModes"):
-            for other in _others(state, pod, state.everywhere("Node")):
+            for other in _placed(state, pod):  # also on a deleted Node, whose machine may still run
                 if any(name == used for _, used in claims_of(other)):
                     yield f"{name_of(other)} uses claim {name}, which is ReadWriteOncePod"
 

@@ -17,8 +17,8 @@ from tools.chaos.controllers.machines import Machines
 from tools.chaos.controllers.world import World, Write
 
 REQUESTS_PER_MINUTE_MAX = 2500
-_LOST_RACES = (b"metadata.uid", b"status.reservedFor: Forbidden")
-"""Validation serves as a patch's precondition: the object was replaced, or the claim deallocated, meanwhile."""
+_LOST_RACES = (b"may not be set on pods that are already bound", b"metadata.uid", b"status.reservedFor: Forbidden")
+"""Validation serves as a patch's precondition: the object was bound, replaced or deallocated meanwhile."""
 _CHECKS = (
     *storage_safety.CHECKS,
     *workload_safety.CHECKS,

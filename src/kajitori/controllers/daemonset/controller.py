@@ -61,6 +61,7 @@ class DaemonSetController(Controller):
             owned(POD, "DaemonSet"),
             owned(CONTROLLER_REVISION, "DaemonSet"),
             mapped(CONTROLLER_REVISION, named_owner, only=ORPHANS),
+            self.pods.orphans(CONTROLLER_REVISION),
             self.pods.orphans(),
             mapped(NODE, self._note_node, changed=_placement_changed),
         )

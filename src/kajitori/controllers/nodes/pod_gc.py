@@ -4,7 +4,17 @@ from collections.abc import Iterable
 
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds.core import NAMESPACE, NODE, POD
-from kajitori.api.meta import Object, ObjectKey, condition_is, is_deleting, key_of, name_of, namespace_of, status_of
+from kajitori.api.meta import (
+    Object,
+    ObjectKey,
+    condition_is,
+    is_deleting,
+    key_of,
+    name_of,
+    namespace_of,
+    status_of,
+    uid_of,
+)
 from kajitori.api.objects.node_fit import taints_of
 from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.api.well_known import TAINT_OUT_OF_SERVICE
@@ -34,6 +44,7 @@ class PodGarbageCollector(Controller):
         self.pods.add_index(BY_NODE, pod_node)
         self.pods.add_index(BY_END, _ended)
         self._missing_since_s: dict[str, float] = {}
+        """By the pod's uid. A time for the whole node would delete replacements at once, in an endless loop."""
         self._deleted = Counter(
             "pod_gc_collector_force_delete_pods_total", "Deleted pods by reason.", "namespace reason"
         )
@@ -45,16 +56,11 @@ class PodGarbageCollector(Controller):
         super().attach()
 
     def _on_pod(self, kind: WatchEventType, pod: Object, _old: Object | None) -> None:
-        """Handle a pod's event: forget a missing node after its last pod, and schedule a count when a pod has ended."""
+        """Handle a pod's event: forget a deleted one, and schedule a count when one has ended."""
         if kind is WatchEventType.DELETED:
-            self._forget_node(node_name(pod))
+            self._missing_since_s.pop(uid_of(pod), None)
         if self.context.settings.terminated_pods_max > 0 and kind is not WatchEventType.DELETED and is_terminal(pod):
             self.queue.add_after(ENDED, COUNT_EVERY_S)
-
-    def _forget_node(self, node: str) -> None:
-        """Forget since when a node has been missing, once no pod is bound to it any more."""
-        if node in self._missing_since_s and not self.pods.by_index(BY_NODE, node):
-            del self._missing_since_s[node]
 
     def _forget_namespace(self, kind: WatchEventType, namespace: Object, _old: Object | None) -> None:
         """Remove a deleted namespace's series from the metric of deleted pods."""
@@ -106,7 +112,7 @@ class PodGarbageCollector(Controller):
             return await self._remove_orphan(pod, node)
         else:
             # The node exists, so a later absence starts a new quarantine.
-            self._missing_since_s.pop(node, None)
+            self._missing_since_s.pop(uid_of(pod), None)
             if is_deleting(pod) and self._is_out_of_service(node):
                 await self._remove(pod, "out-of-service")
         return None
@@ -114,7 +120,7 @@ class PodGarbageCollector(Controller):
     async def _remove_orphan(self, pod: Object, node: str) -> float | None:
         """Delete a pod whose node has been missing for QUARANTINE_S. Until then, returns the seconds left."""
         now_s = self.clock.monotonic()
-        left_s = self._missing_since_s.setdefault(node, now_s) + QUARANTINE_S - now_s
+        left_s = self._missing_since_s.setdefault(uid_of(pod), now_s) + QUARANTINE_S - now_s
         if left_s > 0:
             return left_s
         # The cache may be stale, so only the server's NotFound permits the deletion.

@@ -36,6 +36,7 @@ class StatefulSetController(Controller):
             owned(POD, "StatefulSet"),
             owned(CONTROLLER_REVISION, "StatefulSet"),
             mapped(CONTROLLER_REVISION, named_owner, only=ORPHANS),
+            self.pods.orphans(CONTROLLER_REVISION),
             self.pods.orphans(),
             # A pod whose claim was being deleted can be created once that claim is gone.
             mapped(PERSISTENT_VOLUME_CLAIM, self._claiming, changed=_owners_changed),
