@@ -205,6 +205,7 @@ WORKLOADS: dict[str, Callable[[], Costs]] = {
     for each in (
         requests,
         protobuf_lists,
+        label_lists,
         watches,
         creation,
         rollout,
