@@ -122,7 +122,7 @@ class FakeClient:
     ) -> Object:
         await asyncio.sleep(0)
         self._called("create", resource, obj, obj["metadata"].get("name", ""))
-        obj = {"apiVersion": resource.api_version, "kind": resource.kind, **copy.deepcopy(obj)}
+        obj = {"apiVersion": resource.api_version, "kind": resource.kind, **orjson.loads(orjson.dumps(obj))}
         meta = obj["metadata"]
         if namespace:
             meta["namespace"] = namespace
