@@ -19,7 +19,16 @@ _STRING = re.compile(r'"[^"\\]*(?:\\.[^"\\]*)*"?', re.DOTALL)
 _BRACKET = re.compile(r"[][{}]")
 
 
+@dataclasses.dataclass(frozen=True)
+class Fragment:
+    """Encoded JSON. Unlike in orjson, only its value is written, which is the last one if it repeats its key."""
+
+    contents: bytes
+
+
 def _plain(value: Any) -> Any:
+    if isinstance(value, Fragment):
+        return loads(b'{"":%b}' % value.contents).popitem()[1]
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         return {each.name: getattr(value, each.name) for each in dataclasses.fields(value) if each.name[0] != "_"}
     if isinstance(value, enum.Enum):
