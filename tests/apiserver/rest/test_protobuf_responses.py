@@ -175,6 +175,18 @@ async def test_a_kind_in_use_is_encoded_ahead_until_nobody_reads_it(plane, encod
     assert encode.call_count == 4
 
 
+async def test_a_new_read_resumes_the_encoding_that_had_expired_with_work_left(plane, encode):
+    await read(plane, f"{MAPS}?labelSelector=absent", GO)
+    await plane.clock.advance(IN_USE_S - PAUSE_S / 2)
+    encode.reset_mock()
+    await create(plane, "ab")
+    await plane.clock.advance(1)
+    assert encode.call_count == 0
+    await read(plane, f"{MAPS}?labelSelector=absent", GO)
+    await plane.clock.advance(1)
+    assert encode.call_count == 2
+
+
 @pytest.mark.parametrize(("path", "accept"), [(WATCH, JSON), (f"{WATCH}&fieldSelector=metadata.name=absent", GO)])
 async def test_other_reads_cause_no_encoding(plane, encode, path, accept):
     await create(plane, "a")

@@ -61,8 +61,9 @@ class IdleEncoder:
             while self._is_in_use(resource):
                 await self._clock.sleep(PAUSE_S)
                 await self._encode_while_idle(resource, keys)
-                changed.clear()
-                await changed.wait()
+                if not keys:
+                    changed.clear()
+                    await changed.wait()
         finally:
             kind.on_change.remove(note_change)
 
