@@ -82,6 +82,8 @@ def main() -> None:  # noqa: C901
         arguments.pods = arguments.pods or client_go.PODS
         if arguments.pods < 0 or arguments.pods % 100:
             parser.error("with --client-go, --pods must be a positive multiple of 100")
+        if any(getattr(arguments, name) != parser.get_default(name) for name in ("connections", "seconds")):
+            parser.error("--client-go runs fixed workloads: remove --connections and --seconds")
     arguments.pods = arguments.pods or (full.PODS if is_full_node else _TIMED_PODS)
     if arguments.server:
         if not arguments.token:
