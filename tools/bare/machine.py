@@ -70,6 +70,8 @@ def bare_machine(folder: Path) -> Iterator[BareMachine]:
         machine.root.mkdir(parents=True)
         subprocess.run(("tar", "-C", machine.root, "--xattrs", "-xf", _root_archive()), check=True)
         _copy_network_settings(machine)
+        # The machine is thrown away, and dpkg would otherwise flush each file to the disk.
+        (machine.root / "etc/dpkg/dpkg.cfg.d/unsafe-io").write_text("force-unsafe-io\n")
         machine.boot()
         yield machine
     finally:
