@@ -5,15 +5,22 @@ once.
 """
 
 import asyncio
+import logging
 import random
 from collections.abc import Callable, Hashable, Iterable
 
 from kajitori.api.resource import Resource
 from kajitori.client.informer import Informer, Trim
 from kajitori.client.interface import Client
-from kajitori.kit.clock import Clock
+from kajitori.kit.clock import Clock, within
 
 _Identity = tuple[str, str, str, str | None, str, str, Hashable]
+
+FRESH_S = 1.0
+"""For this long after the initial lists, `catch_up` does not repeat them."""
+CATCH_UP_S = 30.0
+
+logger = logging.getLogger(__name__)
 
 
 class Cache:
@@ -30,6 +37,9 @@ class Cache:
         self._informers: dict[_Identity, Informer] = {}
         self._tasks: dict[_Identity, asyncio.Task[None]] = {}
         self._group: asyncio.TaskGroup | None = None
+        self._initial: list[_Identity] = []
+        """The informers that were declared before `run`, and whose first list has arrived."""
+        self._initial_listed_at_s = 0.0
         self.on_drop: list[Callable[[Informer], None]] = []
 
     def informer(
@@ -80,15 +90,44 @@ class Cache:
                 self._group = group
                 for identity, informer in self._informers.items():
                     self._start(group, identity, informer)
+                    group.create_task(self._note_initial_list(identity, informer))
                 await asyncio.get_running_loop().create_future()  # never done: informers may be added later
         finally:
             self._group = None
             self._tasks.clear()
+            self._initial.clear()
 
     async def synced(self) -> None:
         """Wait until every informer declared so far has listed once."""
         for informer in list(self._informers.values()):
             await informer.synced()
+
+    async def catch_up(self) -> None:
+        """List again, so that a new leader sees all writes of the previous one, however much its watches lag.
+
+        Informers that were added during `run` are left out: a user's broken custom resource must not delay a failover.
+        After `CATCH_UP_S`, it logs the lists that are still missing, and returns.
+
+        :meta private:
+        """
+        if self._group is None or self._clock.monotonic() - self._initial_listed_at_s < FRESH_S:
+            return
+        listed: dict[Informer, asyncio.Event] = {}
+        for identity in self._initial:
+            if informer := self._informers.get(identity):
+                self._tasks[identity].cancel()
+                listed[informer] = informer.require_list()
+                self._start(self._group, identity, informer)
+        try:
+            await within(self._clock, CATCH_UP_S, asyncio.gather(*(event.wait() for event in listed.values())))
+        except TimeoutError:
+            late = ", ".join(each.resource.qualified_name for each, event in listed.items() if not event.is_set())
+            logger.warning("%s could not be listed within %g s; starting with the cached objects", late, CATCH_UP_S)
+
+    async def _note_initial_list(self, identity: _Identity, informer: Informer) -> None:
+        await informer.synced()
+        self._initial.append(identity)
+        self._initial_listed_at_s = self._clock.monotonic()
 
     def _start(self, group: asyncio.TaskGroup, identity: _Identity, informer: Informer) -> None:
         self._tasks[identity] = group.create_task(informer.run(), name=f"informer {informer.resource.qualified_name}")

@@ -101,6 +101,8 @@ class Informer:
         """True from a failure until the next list or event."""
         self._synced = asyncio.Event()
         """Set after the first complete list, and never cleared."""
+        self._listed = asyncio.Event()
+        """Set after each complete list, and cleared by `require_list`."""
 
     @property
     def has_synced(self) -> bool:
@@ -115,6 +117,15 @@ class Informer:
     async def synced(self) -> None:
         """Wait until the initial list is in the cache."""
         await self._synced.wait()
+
+    def require_list(self) -> asyncio.Event:
+        """Make the next `run` begin with a list. Returns an event that is set when that list is in the cache.
+
+        :meta private:
+        """
+        self._resource_version = ""
+        self._listed.clear()
+        return self._listed
 
     def get(self, key: ObjectKey) -> Object | None:
         """The cached object, or None."""
@@ -211,6 +222,7 @@ class Informer:
         else:
             self._resource_version = await self._relist()
         self._synced.set()
+        self._listed.set()
 
     async def _relist(self) -> str:
         """Read all objects, then replace the cache's content with them. Returns the list's resourceVersion."""

@@ -36,8 +36,8 @@ class ControllerManager:
     """Attaches controllers to shared informers, and runs them until cancelled.
 
     Controllers are independent: one that fails is restarted with backoff, and one whose kinds cannot be listed waits
-    for them. `lead` runs leader election; None disables it. The election starts once the caches are synced, so that a
-    new leader can act immediately. Leadership can be lost and regained. `trim` reduces each object before it is cached.
+    for them. `lead` runs leader election; None disables it. The election starts once the caches are synced, and a
+    standby lists again when it wins. Leadership can be lost and regained. `trim` reduces each cached object.
     """
 
     def __init__(
@@ -101,7 +101,11 @@ class ControllerManager:
         if self._lead is None:
             await self._run_loops()
         else:
-            await self._lead(self._run_loops)
+            await self._lead(self._take_over)
+
+    async def _take_over(self) -> None:
+        await self.cache.catch_up()
+        await self._run_loops()
 
     async def _run_loops(self) -> None:
         """Run all controllers until cancelled. This is called again each time the leadership is regained."""

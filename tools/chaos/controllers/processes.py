@@ -101,6 +101,7 @@ class _Process:
                     task.cancel()
 
     async def _schedule(self) -> None:
+        await self._manager.cache.catch_up()
         profiles = configuration_of({}, active().enabled_gates()).profiles
         events = EventRecorder(self._client, self._clock, NAME)
         scheduler = Scheduler(self._client, self._manager.cache, self._clock, events, profiles=profiles)

@@ -91,6 +91,7 @@ class Scheduling:
         return made
 
     async def _act(self) -> None:
+        await self._cache.catch_up()
         scheduler = self._scheduler = self._scheduler or self._make()
         try:
             await scheduler.run()
