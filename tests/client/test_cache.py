@@ -9,7 +9,7 @@ import pytest
 from kajitori.api.errors import Forbidden, Timeout
 from kajitori.api.kinds.core import CONFIG_MAP, NODE, POD
 from kajitori.api.meta import ObjectKey
-from kajitori.client.cache import Cache
+from kajitori.client.cache import CATCH_UP_S, FRESH_S, Cache
 from kajitori.client.compaction import Compactor
 from kajitori.client.informer import without_managers
 from kajitori.client.interface import Disconnected, WatchEventType
@@ -355,3 +355,43 @@ async def test_counts_and_indexes_follow_the_watch_also_for_compacted_objects(se
         assert neighbours == ["a", "b", "c"]
         has_neighbour, wanted = informer.beside()
         assert has_neighbour(pod("d", "other")) != wanted
+
+
+async def test_catch_up_finds_what_a_stalled_watch_has_not_delivered(server, monkeypatch):
+    clock = VirtualClock()
+    cache = Cache(server, clock)
+    informer = cache.informer(POD)
+    async with running(cache, clock):
+        await cache.catch_up()
+        assert server.calls == ["list", "watch"]
+        cache.informer(CONFIG_MAP)
+        await clock.advance(FRESH_S)
+        with monkeypatch.context() as patch:
+            patch.setattr(server, "send", lambda *_: None)
+            server.put(pod("a"))
+        server.calls.clear()
+
+        await asyncio.gather(cache.catch_up(), cache.catch_up())
+
+        assert informer.get(A)
+        server.put(pod("b"))
+        await clock.settle()
+        assert informer.get(B)
+        assert server.calls == ["list", "watch"]
+
+
+async def test_catch_up_gives_up_on_a_kind_that_cannot_be_listed(server, caplog):
+    clock = VirtualClock()
+    cache = Cache(server, clock)
+    informer = cache.informer(POD)
+    server.put(pod("a"))
+    async with running(cache, clock):
+        await clock.advance(FRESH_S)
+        server.fail += [Forbidden("no")] * 100
+        waiting = asyncio.ensure_future(cache.catch_up())
+        await clock.advance(CATCH_UP_S - 1)
+        assert not waiting.done()
+        await clock.advance(1)
+        waiting.result()
+        assert informer.get(A)
+        assert "pods could not be listed within 30 s" in caplog.text

@@ -117,3 +117,17 @@ async def test_extended_resource_devices_are_released_when_the_pod_ends(loops: A
         loops.api.edit(POD, "p", lambda p: p["status"].update(phase="Succeeded"))
         await loops.settle()
         assert "allocation" not in loops.api.one(RESOURCE_CLAIM, "made")["status"]
+
+
+async def test_a_replaced_claim_is_released_when_its_pod_is_gone(loops: Any) -> None:
+    async with loops.started([ClaimReleaseController]):
+        pod = loops.api.put(POD, make_pod(resourceClaimStatuses=[{"name": "card", "resourceClaimName": "new"}]))
+        consumer = {"resource": "pods", "name": "train", "uid": pod["metadata"]["uid"]}
+        claim = make("old", spec={}, status={"allocation": {"devices": {}}, "reservedFor": [consumer]})
+        claim["metadata"]["finalizers"] = [FINALIZER]
+        loops.api.put(RESOURCE_CLAIM, claim)
+        await loops.settle()
+        assert "allocation" in loops.api.one(RESOURCE_CLAIM, "old")["status"]
+        loops.api.remove(POD, "train")
+        await loops.settle()
+        assert loops.api.one(RESOURCE_CLAIM, "old")["status"] == {}
