@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from zoneinfo import ZoneInfo
 
-from kajitori.api.errors import AlreadyExists, NotFound, StatusError
+from kajitori.api.errors import AlreadyExists, Conflict, NotFound, StatusError
 from kajitori.api.kinds.batch import CRON_JOB, JOB
 from kajitori.api.meta import (
     Object,
@@ -159,6 +159,11 @@ class CronJobController(Controller):
         listed = _active_uids(cronjob)
         running = [job for job in jobs if uid_of(job) in listed and not is_finished(job)]
         todo = plan(cronjob, running, schedule, zone, self.clock.now())
+        if todo.start_s is not None and cronjob["spec"].get("concurrencyPolicy") in ("Forbid", "Replace"):
+            # Each run has another name, so the server would not reject a Job that was planned from a stale status.
+            newest = await self.client.get(CRON_JOB, name_of(cronjob), namespace_of(cronjob))
+            if _active_uids(newest) != listed:
+                raise Conflict("the cache does not show the active Jobs yet")
         for kind, reason, message in todo.events:
             self.events.event(cronjob, kind, reason, message)
         for job in todo.stop:
