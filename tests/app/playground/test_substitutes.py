@@ -74,3 +74,9 @@ def test_an_absent_library_can_be_named_but_not_called():
             absent.x509.load_pem_x509_certificate(b"")
         except absent.InvalidSignature:
             pytest.fail("an absent error was raised")
+
+
+@pytest.mark.parametrize("text", [b'{"b": 1, "a": "\\u0026"}', b"[]", b'"spelling","data":{"a":1}'])
+def test_a_fragment_has_the_same_value(text):
+    ours, original = (each.dumps({"data": each.Fragment(text)}) for each in (substitute, orjson))
+    assert orjson.loads(ours) == orjson.loads(original)
