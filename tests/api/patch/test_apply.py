@@ -514,3 +514,15 @@ def test_repeated_null_for_a_list_removes_the_items_that_nobody_owns() -> None:
     live = applied(None, config, "m1")
     live["spec"]["template"]["spec"]["containers"][0]["env"] = [{"name": "INJECTED"}]
     assert "env" not in applied(live, config, "m1")["spec"]["template"]["spec"]["containers"][0]
+
+
+@pytest.mark.parametrize("spelling", [r'k:{"name":"a\u0026b"}', 'k:{ "name": "a&b" }'])
+def test_a_restored_manager_owns_its_items_however_their_keys_are_spelled(spelling: str) -> None:
+    restored = applied(None, deployment([{"name": "a&b", "image": "1"}]), "m1")
+    restored = orjson.loads(orjson.dumps(restored))
+    items = fields(restored, "m1")["f:spec"]["f:template"]["f:spec"]["f:containers"]
+    items[spelling] = items.pop('k:{"name":"a&b"}')
+    items['v:"\\ud800"'] = {}
+    update(DEPLOYMENT, restored, applied(None, deployment([{"name": "a&b", "image": "1"}]), "restore"), "restore", T2)
+    with pytest.raises(Conflict, match="m1"):
+        applied(restored, deployment([{"name": "a&b", "image": "2"}]), "m2")

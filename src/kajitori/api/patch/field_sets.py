@@ -138,6 +138,25 @@ def value_of(item: Any) -> str:
     return f"v:{_text_of(_number(item))}"
 
 
+def respelled(document: Object) -> Object:
+    """A client's set with its list items spelled as `key_of` and `value_of` do. Go, for example, escapes `&`."""
+    result: Object = {}
+    for given, below in document.items():
+        element, fields = _respelled_element(given), respelled(below)
+        result[element] = (
+            united({element: result[element]}, {element: fields})[element] if element in result else fields
+        )
+    return result
+
+
+def _respelled_element(element: str) -> str:
+    spell = {"k:": key_of, "v:": value_of}.get(element[:2])
+    try:
+        return spell(orjson.loads(element[2:])) if spell else element
+    except (orjson.JSONDecodeError, orjson.JSONEncodeError):
+        return element  # no stored item has such a value
+
+
 def _number(value: Any) -> Any:
     """Normalises 1.0 to 1, so that an item has one name however its number is written."""
     return int(value) if isinstance(value, float) and value.is_integer() else value

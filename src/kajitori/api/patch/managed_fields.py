@@ -15,6 +15,7 @@ from kajitori.api.patch.field_sets import (
     from_fields_v1,
     holds,
     overlap,
+    respelled,
     to_fields_v1,
     united,
 )
@@ -268,7 +269,7 @@ def _starting_point(resource: Resource, new: Object, old: Object | None, subreso
         return read_managers(stored)
     if not all(is_version(entry["apiVersion"]) for entry in given):
         return None
-    return read_managers([{**entry, "fieldsV1": entry.get("fieldsV1") or {}} for entry in given])
+    return read_managers([{**entry, "fieldsV1": respelled(entry.get("fieldsV1") or {})} for entry in given])
 
 
 def _take(managers: Managers, owner: Owner, written: FieldSet, gone: FieldSet, now: str) -> None:
