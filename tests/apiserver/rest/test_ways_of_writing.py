@@ -166,3 +166,23 @@ async def test_a_policy_may_test_for_a_field_of_missing_parameters(send):
     await send("POST", f"{group}/validatingadmissionpolicybindings", binding, status=201)
     await send("POST", f"{TEAM}/secrets", {"metadata": {"name": "a"}, "stringData": {"a": "b"}}, status=422)
     await send("POST", f"{TEAM}/secrets", {"metadata": {"name": "a"}}, status=201)
+
+
+@pytest.mark.parametrize(
+    ("method", "plural", "part", "fields"),
+    [
+        ("PUT", "replicationcontrollers", "scale", {"spec": {"replicas": 5}}),
+        ("PATCH", "replicationcontrollers", "scale", {"spec": {"replicas": 5}}),
+        ("POST", "pods", "binding", {"target": {"name": "n"}}),
+        ("POST", "pods", "eviction", {"apiVersion": "policy/v1", "kind": "Eviction"}),
+    ],
+)
+async def test_a_subresource_that_responds_with_406_has_changed_nothing(send, method, plural, part, fields):
+    named = {"metadata": {"name": "new", "labels": {"a": "b"}}}
+    pod = named | {"spec": {"containers": [{"name": "c", "image": "i"}]}}
+    before = await send(
+        "POST", f"{TEAM}/{plural}", pod if plural == "pods" else named | {"spec": {"template": pod}}, status=201
+    )
+    media = MERGE if method == "PATCH" else "application/json"
+    await send(method, f"{TEAM}/{plural}/new/{part}", named | fields, media, accept="text/html", status=406)
+    assert await send("GET", f"{TEAM}/{plural}/new") == before

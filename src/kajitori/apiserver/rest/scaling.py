@@ -204,7 +204,7 @@ async def _write(
 
     `wanted` turns the present Scale, with its managedFields, into the new one.
     """
-
+    accepted(context.headers.get("accept", ""))  # a 406 must come before the write
     sent: Object = {}  # the Scale of the latest attempt, for admission
 
     def before(current: Object) -> Object:

@@ -24,8 +24,9 @@ from kajitori.kit.clock import Clock
 async def read_part(context: RequestContext, resource: Resource, objects: Objects) -> Object:
     """Decode a document that is posted to a subresource, such as a Binding or an Eviction.
 
-    Raises BadRequest, and NotFound if the request's namespace does not exist.
+    Raises BadRequest, NotAcceptable, and NotFound if the request's namespace does not exist.
     """
+    accepted_as_object(context.headers.get("accept", ""))  # a 406 must come before the write
     document = decode_object(resource, context, write_options(context.query).field_validation)
     check_namespace(resource, document["metadata"], context.namespace)
     if objects.cached(core.NAMESPACE, context.namespace) is None:  # the cache may not have a new namespace yet
