@@ -158,7 +158,9 @@ class Steps:
 
     async def delay_watch(self, kind: str, seconds: float) -> None:
         self.world.staleness_s = max(self.world.staleness_s, _LAGGING_STALENESS_S)
-        self.processes.observed.delayed_until_s[RESOURCES[kind].plural] = self.clock.monotonic() + seconds
+        until_s, plural = self.processes.observed.delayed_until_s, RESOURCES[kind].plural
+        # An event that is already held back keeps its longer delay.
+        until_s[plural] = max(until_s.get(plural, 0.0), self.clock.monotonic() + seconds)
 
     async def restart(self, after_turns: int = 0) -> None:
         await _take_turns(after_turns)
