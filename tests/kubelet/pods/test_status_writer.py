@@ -58,11 +58,11 @@ WEB = {"metadata": {"name": "web", "namespace": "default", "uid": "1", "resource
 
 
 async def write_running(*errors, stored=WEB):
-    client = Mock(patch=AsyncMock(side_effect=[*errors, WEB]), get=AsyncMock(side_effect=[stored]))
+    client = Mock(patch=AsyncMock(side_effect=[*errors, WEB, WEB]), get=AsyncMock(side_effect=[stored]))
     writer = StatusWriter(client, SkippingClock(), {})
     writer.write(WEB, {"phase": "Running"})
     await writer.drained()
-    return writer, client.patch.await_count
+    return writer, client.patch
 
 
 @pytest.mark.parametrize(
@@ -77,7 +77,7 @@ async def write_running(*errors, stored=WEB):
     ],
 )
 async def test_only_an_invalid_status_or_a_pod_that_is_gone_ends_the_attempts(error, stored, attempts):
-    assert (await write_running(error, stored=stored))[1] == attempts
+    assert (await write_running(error, stored=stored))[1].await_count == attempts
 
 
 @pytest.mark.parametrize(("failures", "warnings"), [(2, 0), (3, 1), (9, 1)])
@@ -97,5 +97,7 @@ async def test_a_lasting_failure_is_logged_once(failures, warnings, caplog):
     ],
 )
 async def test_only_later_changes_to_the_kubelets_fields_need_a_repair(version, status, overwritten):
-    writer, _ = await write_running()
-    assert writer.is_overwritten({"metadata": {"resourceVersion": version}, "status": status}) is overwritten
+    writer, patch = await write_running()
+    writer.seen({"metadata": WEB["metadata"] | {"resourceVersion": version}, "status": status})
+    await writer.drained()
+    assert patch.await_count == 1 + overwritten

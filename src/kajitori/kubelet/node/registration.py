@@ -68,6 +68,8 @@ class NodeRegistration:
         self._machine = machine
         self._clock = clock
         self._node: Object = {}
+        self._watched: Object = {}
+        """The newest version of the Node that the watch has shown since the last status write began."""
         self._lease: Object | None = None
         self._changed = asyncio.Event()
         self._reported: Object = {}
@@ -85,6 +87,7 @@ class NodeRegistration:
     def seen(self, node: Object) -> None:
         """Take in the Node as the API has it. After a long silence its conditions are set to Unknown there, and others
         may add resources."""
+        self._watched = node
         if not self._reported or _revision(node) <= _revision(self._node):
             return
         if _verdicts(node) == _verdicts(self._node) and extended_resources(node) == extended_resources(self._node):
@@ -181,11 +184,14 @@ class NodeRegistration:
             return is_ready and self._responses
         # A strategic merge would take two addresses of one type for the same.
         change = {"status": {**status, "addresses": [*status["addresses"], {"$patch": "replace"}]}}
+        self._watched = {}
         try:
             self._node = await self._client.patch(
                 NODE, self._config.node_name, change, patch_type=PatchType.STRATEGIC, subresource="status"
             )
             self._reported, self._reported_at_s = status, self._clock.monotonic()
+            # The watch may have shown a later change before this response arrived.
+            self.seen(self._watched)
         except NotFound:
             await self._register()
         except (StatusError, Disconnected) as error:

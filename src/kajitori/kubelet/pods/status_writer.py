@@ -23,25 +23,33 @@ class StatusWriter:
         self._client = client
         self._clock = clock
         self._reported = reported
+        self._newest = reported
+        """The status that was last asked for. The API may have rejected it."""
         self._wanted: tuple[Object, Object] | None = None
         self._task: asyncio.Task[None] | None = None
         self._revision = 0
         """The resource version of the object after the last write."""
+        self._unchecked: Object | None = None
+        """The newest version of the pod that the watch has shown during a write."""
 
-    def is_overwritten(self, pod: Object) -> bool:
-        """Whether someone else has changed the phase or this agent's conditions since the last write.
+    def seen(self, pod: Object) -> None:
+        """Take in a version of the pod, and write the status again if someone else has changed this agent's part.
 
-        The node lifecycle controller does so when it marks an unreachable node's pods as unready. The result is False
-        while a write is pending, and for a version of the pod that is not newer than the last write.
+        The node lifecycle controller does so when it marks an unreachable node's pods as unready. During a write, the
+        check waits for the response, which tells whether this version is the newer one.
         """
-        is_write_pending, has_written = self._wanted is not None, self._revision != 0
-        if is_write_pending or not has_written or int(pod["metadata"]["resourceVersion"]) <= self._revision:
-            return False
-        return _own_part(status_of(pod)) != _own_part(self._reported)
+        if self._wanted is not None:
+            self._unchecked = pod
+            return
+        has_written = self._revision != 0
+        if not has_written or int(pod["metadata"]["resourceVersion"]) <= self._revision:
+            return
+        if _own_part(status_of(pod)) != _own_part(self._reported):
+            self.write(pod, self._newest)
 
     def write(self, pod: Object, status: Object) -> None:
         """Send the pod's status in the background. It replaces an earlier one that has not been sent yet."""
-        self._wanted = (pod, status)
+        self._wanted, self._newest = (pod, status), status
         if self._task is None or self._task.done():
             self._task = asyncio.get_running_loop().create_task(self._send(), name=f"status of {name_of(pod)}")
 
@@ -86,6 +94,9 @@ class StatusWriter:
             # A newer status that has arrived during the request stays, for the next round.
             if self._wanted is not None and self._wanted[1] is status:
                 self._wanted = None
+            if unchecked := self._unchecked:
+                self._unchecked = None
+                self.seen(unchecked)
 
     async def _is_gone(self, pod: Object) -> bool:
         """Whether the pod has been deleted, or replaced by another of the same name.

@@ -111,8 +111,7 @@ class PodWorker:
         if old["spec"] != pod["spec"]:
             # The cause of a failure, such as an image that does not exist, may have been corrected.
             self.state.retry_at_s.clear()
-        if self._status.is_overwritten(pod):
-            self._status.write(pod, self.state.reported)
+        self._status.seen(pod)
         self._wakeup.set()
 
     def mirrored(self, mirror: Object) -> None:
@@ -126,8 +125,7 @@ class PodWorker:
                 self._status.write(mirror, self.state.reported)
             return
         self._mirror = mirror
-        if self._status.is_overwritten(mirror):
-            self._status.write(mirror, self.state.reported)
+        self._status.seen(mirror)
 
     def _status_target(self) -> Object | None:
         """The object that shows the pod's status; None while there is none."""
