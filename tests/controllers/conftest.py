@@ -9,9 +9,10 @@ from typing import Any
 import orjson
 import pytest
 
-from kajitori.api.errors import AlreadyExists, Conflict, NotFound
+from kajitori.api.errors import AlreadyExists, Conflict, Invalid, NotFound
 from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object
+from kajitori.api.patch import strategic
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import parse_label_selector
 from kajitori.api.times import timestamp
@@ -163,13 +164,19 @@ class FakeClient:
     ) -> Object:
         await asyncio.sleep(0)
         self._called("patch", resource, patch, name)
-        assert patch_type is PatchType.MERGE, "the fake knows merge patches only"
+        assert patch_type in (PatchType.MERGE, PatchType.STRATEGIC), "the fake knows merge patches only"
         old = self._find(resource, name, namespace or "")
         version = patch.get("metadata", {}).get("resourceVersion")
         if version not in (None, old["metadata"]["resourceVersion"]):
             raise Conflict.modified(resource.group, resource.plural, name)
         key = self._key(resource, namespace or "", name)
-        return self._write(resource, key, old, _merged(copy.deepcopy(old), patch), subresource)
+        if patch_type is PatchType.MERGE:
+            new = _merged(copy.deepcopy(old), patch)
+        else:
+            new = strategic.apply(copy.deepcopy(old), patch, resource)
+        if new["metadata"]["uid"] != old["metadata"]["uid"]:
+            raise Invalid("metadata.uid: field is immutable")
+        return self._write(resource, key, old, new, subresource)
 
     async def delete(
         self,

@@ -124,5 +124,8 @@ def has_precondition(write, body):
     if write.verb == "deletecollection" or (write.verb == "create" and "/" not in write.resource):
         return True
     given = body.get("preconditions" if write.verb == "delete" else "metadata", {})
-    overwrites = write.verb == "update" or SHARED_FIELDS & {*given, *body.get("spec", ())}
+    fields = {*given, *body.get("spec", ())}
+    if {each.get("$patch") for each in given.get("ownerReferences") or ()} == {"delete"}:
+        fields.remove("ownerReferences")  # the other owners stay
+    overwrites = write.verb == "update" or SHARED_FIELDS & fields
     return bool(given.get("resourceVersion") or (given.get("uid") and not overwrites))

@@ -1,11 +1,13 @@
 """Runs the garbage collector: watches every kind, and deletes the objects whose owners are gone."""
 
+from contextlib import suppress
 from typing import Any
 
-from kajitori.api.errors import NotFound
+from kajitori.api.errors import Invalid, NotFound
 from kajitori.api.meta import Object, is_deleting, namespace_of, uid_of
 from kajitori.api.resource import Resource
-from kajitori.client.interface import WatchEventType
+from kajitori.client.interface import PatchType, WatchEventType
+from kajitori.controllers.batches import all_at_once
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Loop
 from kajitori.controllers.garbage.graph import (
@@ -26,6 +28,7 @@ from kajitori.kit.cache import BoundedCache
 
 # Owners known to be absent. A uid is never reused.
 ABSENT_MAX = 500
+ORPHANED_AT_ONCE = 32
 
 
 class GarbageCollector(Loop[Uid]):
@@ -103,8 +106,12 @@ class GarbageCollector(Loop[Uid]):
 
         In the other order, the owner would disappear first, and its dependents would be collected.
         """
-        for dependent in self.graph.dependents(node.uid):
-            await self._drop_owners(dependent, frozenset({node.uid}))
+        dependents, error = self.graph.dependents(node.uid), None
+        for first in range(0, len(dependents), ORPHANED_AT_ONCE):
+            batch = dependents[first : first + ORPHANED_AT_ONCE]
+            error = await all_at_once([self._drop_owners(each, frozenset({node.uid})) for each in batch]) or error
+        if error:
+            raise error
         await self._drop_finalizer(node, ORPHAN)
 
     async def _wait_for_dependents(self, node: Node) -> None:
@@ -219,6 +226,19 @@ class GarbageCollector(Loop[Uid]):
             return
 
     async def _drop_owners(self, node: Node, uids: frozenset[Uid]) -> None:
+        """Remove an object's references to these owners.
+
+        A strategic merge patch needs no resourceVersion, so it does not conflict with a kubelet that reports a pod's
+        status. Kinds that are not built in are read first, and so is an object that may be gone or replaced.
+        """
+        if node.resource.definition:
+            removals = [{"$patch": "delete", "uid": uid} for uid in sorted(uids)]
+            patch = {"metadata": {"uid": node.uid, "ownerReferences": removals}}
+            with suppress(NotFound, Invalid):
+                await self.client.patch(
+                    node.resource, node.key.name, patch, node.key.namespace or None, patch_type=PatchType.STRATEGIC
+                )
+                return
         obj = await self._live(node)
         if obj is not None:
             references = [o for o in obj["metadata"].get("ownerReferences") or () if o["uid"] not in uids]
