@@ -123,8 +123,8 @@ second:
   new: Event(Change(0),
 - name: an orphaning deletion deletes the dependents
   function: controllers.garbage.collector:GarbageCollector._orphan
-  old: in self.graph.dependents(node.uid)
-  new: in ()
+  old: self.graph.dependents(node.uid)
+  new: ()
 - name: custom resources are not collected
   function: controllers.garbage.collector:GarbageCollector._collect
   old: if self._is_held(node)
