@@ -50,5 +50,5 @@ check_commit() {
 
 take_new_commit() {
     git -C ~/origin -c user.name=test -c user.email=test@example.com commit -q --allow-empty -m "Take a new commit"
-    git pull -q
+    git pull -q origin HEAD  # the tested commit need not be on a branch
 }
