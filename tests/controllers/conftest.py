@@ -174,6 +174,8 @@ class FakeClient:
             new = _merged(copy.deepcopy(old), patch)
         else:
             new = strategic.apply(copy.deepcopy(old), patch, resource)
+            # The server stores no empty list in the metadata.
+            new["metadata"] = {field: value for field, value in new["metadata"].items() if value != []}
         if new["metadata"]["uid"] != old["metadata"]["uid"]:
             raise Invalid("metadata.uid: field is immutable")
         return self._write(resource, key, old, new, subresource)

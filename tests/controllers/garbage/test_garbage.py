@@ -169,7 +169,7 @@ async def test_orphans_lose_their_owner_and_stay(loops: Any) -> None:
         await loops.api.delete(CONFIG_MAP, "root", "default", propagation="Orphan")
         await loops.settle()
         assert (names(loops, CONFIG_MAP), names(loops, SECRET)) == ([], ["child"])
-        assert not loops.api.one(SECRET, "child")["metadata"].get("ownerReferences")
+        assert "ownerReferences" not in loops.api.one(SECRET, "child")["metadata"]
 
 
 async def test_custom_resources_are_owners_and_dependents_too(loops: Any) -> None:
