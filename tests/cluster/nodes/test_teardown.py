@@ -133,7 +133,7 @@ def test_a_bridge_is_a_leftover_unless_a_cluster_runs(host, layout, monkeypatch)
 
 @pytest.fixture
 def shut_down(host, monkeypatch):
-    """Every node has containers. Returns the function that stops those of one node."""
+    """Every node has containers. Returns the function that stops them."""
     stub(monkeypatch, pod_shutdown, "task_ids", ["task"])
     monkeypatch.setattr("kajitori.kubelet.runtime.cri_runtime.CriRuntime", lambda _: AsyncMock())
     return stub(
@@ -157,7 +157,7 @@ def test_every_stop_that_keeps_volumes_is_graceful(host, layout, shut_down, monk
     monkeypatch.setattr("kajitori.app.commands.down.is_root", lambda: True)
     write_files(layout.runtime, {"node-1/a": "", "node-2/a": ""})
     stop(layout)
-    assert [each.args[3] for each in shut_down.mock_calls] == [limit_s] * 2 * bool(limit_s)
+    assert [(len(each.args[0]), each.args[2]) for each in shut_down.mock_calls] == [(2, limit_s)] * bool(limit_s)
     assert host.release_node.call_count + host.purge_node.call_count == 2
 
 
@@ -169,7 +169,7 @@ def test_an_interrupt_or_a_closed_terminal_does_not_leave_a_node_running(host, l
 
 
 async def test_a_slow_stop_names_its_pods_and_those_that_were_killed(layout, shut_down, capsys):
-    async def slowly(_config, _runtime, clock, _limit_s, state):
+    async def slowly(_nodes, clock, _limit_s, state):
         state.stopping |= set("abcde")
         await clock.sleep(2)
         state.stopping -= set("abcd")

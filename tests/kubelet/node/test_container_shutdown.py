@@ -25,8 +25,9 @@ class Node:
         self.config = SimpleNamespace(root_dir=root, containerd=SimpleNamespace(state=root / "state"), cgroup="/own")
         self.pods, self.needs_s, self.signaled, self.exited = {}, {}, {}, {}
 
-    def add(self, name, grace_s, main, sidecars=None):
+    def add(self, name, grace_s, main, sidecars=None, priority=0):
         spec = {
+            "priority": priority,
             "terminationGracePeriodSeconds": grace_s,
             "containers": [{"name": each} for each in main],
             "initContainers": [{"name": each, "restartPolicy": "Always"} for each in sidecars or ()],
@@ -55,12 +56,16 @@ class Node:
         await self.clock.sleep(min(self.needs_s[name], grace_s))
         self.exited[name] = self.clock.monotonic() - self._began_s
 
-    async def shut_down(self, limit_s=30):
+    async def shut_down(self, limit_s=30, others=()):
         """Returns the seconds that it took."""
-        self._began_s = self.clock.monotonic()
+        for each in (self, *others):
+            each.clock = self.clock
+            each._began_s = self.clock.monotonic()
 
         async def timed():
-            await shut_down_containers(self.config, self, self.clock, limit_s, self.progress)
+            await shut_down_containers(
+                [(self.config, each) for each in (self, *others)], self.clock, limit_s, self.progress
+            )
             return self.clock.monotonic() - self._began_s
 
         async with running(timed()) as (task,):
@@ -116,11 +121,26 @@ async def test_without_containerd_the_processes_get_sigterm(node, call, hangs, t
     node.terminate.assert_called_once_with(node.config.containerd, "/own", node.clock, left_s)
 
 
-async def test_the_note_keeps_the_containers_that_an_interrupted_stop_has_ended(node, tmp_path):
-    for tasks in (["a", "b"], ["b"]):
-        node.task_ids.return_value = tasks
-        await node.shut_down()
-    assert (tmp_path / POWER_OFF).read_text() == "a b"
+@pytest.mark.parametrize("priority", [1_000_000_000, 2_000_001_000])
+@pytest.mark.parametrize(
+    ("needs_s", "critical_grace_s", "turn_s", "took_s"), [(4, 30, 4, 30), (NEVER, 30, 20, 30), (NEVER, 5, 25, 30)]
+)
+async def test_critical_pods_of_any_node_stop_last_within_the_same_limit(
+    node, tmp_path, priority, needs_s, critical_grace_s, turn_s, took_s
+):
+    other = Node(tmp_path)
+    other.add("storage", critical_grace_s, {"engine": NEVER}, priority=priority)
+    node.add("db", 30, {"postgres": needs_s}, priority=1000)
+    assert await node.shut_down(others=[other]) == took_s
+    assert node.exited["postgres"] == other.signaled["engine"] == turn_s
+
+
+async def test_the_note_keeps_the_containers_of_earlier_stops_as_long_as_they_exist(node, tmp_path):
+    (tmp_path / POWER_OFF).write_text("finished removed")
+    node.add("db", 30, {"postgres": 4})
+    node.task_ids.return_value = ["db", "postgres"]
+    await node.shut_down()
+    assert (tmp_path / POWER_OFF).read_text() == "db finished postgres"
 
 
 async def test_a_deleted_data_directory_does_not_reappear(node, tmp_path):

@@ -7,7 +7,6 @@ import pytest
 from kajitori.api.kinds.core import POD
 from kajitori.client.interface import PatchType
 from kajitori.kubelet.pods.state import PodEnd
-from kajitori.kubelet.pods.stop_notes import note_power_off
 from kajitori.testing.node import pod_object
 from tests.support.kubelet.scenarios import container
 
@@ -157,15 +156,3 @@ async def test_a_container_that_will_not_run_again_is_terminated_after_its_hook_
     await node.create(pod_object(restartPolicy="Never", containers=[hooked, container("other")]))
     await node.advance(5)
     assert (await node.container())["state"]["terminated"]["exitCode"] == 143
-
-
-async def test_an_exit_with_0_at_the_machines_shutdown_is_no_success(node):
-    for name in ("done", "web"):
-        await node.create(pod_object(name, restartPolicy="OnFailure", containers=[container(name)]))
-    await node.stop()
-    node.runtime.exit(node.runtime.running("done").id, 0)
-    note_power_off(node.config, [stopped := node.runtime.running("web").id])
-    node.runtime.exit(stopped, 0)
-    node.runtime.boxes = {key: replace(box, ready=False) for key, box in node.runtime.boxes.items()}
-    await node.start()
-    assert [(await node.pod(name))["status"]["phase"] for name in ("done", "web")] == ["Succeeded", "Running"]

@@ -35,7 +35,7 @@ def shut_down_nodes(layout: Layout, record: ClusterRecord, names: Collection[str
 
 def shut_down_pods(nodes: Collection[HostNode], limit_s: float = GRACE_S) -> None:
     """Returns when the containers of these nodes have exited, when their grace periods have expired, or at Ctrl-C.
-    `limit_s` shortens longer grace periods. The node agents must have ended."""
+    `limit_s` shortens longer grace periods. The kubelets must have ended."""
     configs = (kubelet_config(node.layout, record_of_nodes([node.name]), node.name) for node in sorted(nodes))
     if limit_s and (busy := [config for config in configs if task_ids(config.containerd)]):
         try:
@@ -50,20 +50,15 @@ async def _shut_down(configs: list[KubeletConfig], limit_s: float, clock: Clock)
     from kajitori.kubelet.runtime.cri_runtime import CriRuntime
 
     state = ShutdownProgress()
-
-    async def shut_down(config: KubeletConfig) -> None:
-        runtime = CriRuntime(str(config.containerd.socket))
-        try:
-            await shut_down_containers(config, runtime, clock, limit_s, state)
-        finally:
-            await runtime.close()
-
+    nodes = [(config, CriRuntime(str(config.containerd.socket))) for config in configs]
     _report(f"stopping pods, for up to {limit_s:g} s")
     reports = asyncio.create_task(_report_waiting(state, clock))
     try:
-        await asyncio.gather(*map(shut_down, configs))
+        await shut_down_containers(nodes, clock, limit_s, state)
     finally:
         reports.cancel()
+        for _, runtime in nodes:
+            await runtime.close()
     if state.killed:
         killed = _shortened([f"{name} ({grace_s:g} s)" for name, grace_s in sorted(state.killed.items())])
         _report(f"killed after the grace period: {killed}")

@@ -18,7 +18,7 @@ from kajitori.kit.console import progress
 from kajitori.kit.errors import CommandError
 from kajitori.kit.mounts import remove_tree
 from kajitori.kubelet.config import KubeletConfig
-from kajitori.kubelet.node.leftovers import remove_shared_leftovers
+from kajitori.kubelet.node.leftovers import remove_shared_leftovers, task_ids
 from kajitori.kubelet.node.logind import Logind
 from kajitori.kubelet.node.purge import has_processes, purge_node, release_node
 from kajitori.kubelet.plugins.paths import STANDARD_ROOT
@@ -84,10 +84,20 @@ async def stop_node(layout: Layout, record: ClusterRecord, node: str, *, purge: 
         if purge:
             await _purge(layout, kubelet, clock)
         else:
+            _note_killed(kubelet)
             await release_node(kubelet.containerd, kubelet.cgroup, clock, kubelet.root_dir)
     finally:
         await remove_pod_networks(list(read_results(pod_network_config(layout, record, node).ipam_dir)))
     release_root(kubelet.root_dir, kubelet.root_links)
+
+
+def _note_killed(kubelet: KubeletConfig) -> None:
+    """Record what still runs as interrupted. Without a grace period, nothing has done that yet."""
+    if tasks := task_ids(kubelet.containerd):
+        # Imported here, because a stop without pods needs nothing of the kubelet.
+        from kajitori.kubelet.pods.stop_notes import note_power_off
+
+        note_power_off(kubelet, tasks)
 
 
 async def _purge(layout: Layout, kubelet: KubeletConfig, clock: Clock) -> None:

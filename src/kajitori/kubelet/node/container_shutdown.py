@@ -1,11 +1,12 @@
-"""Stops a node's containers gracefully after its agent has ended, through containerd alone.
+"""Stops the containers of a machine's nodes gracefully after their kubelets have ended, through containerd alone.
 
-Each container gets its stop signal, sidecars last, and SIGKILL after its pod's grace period. No hook runs and no Pod
-object changes, so the same pods start again with the node.
+Each container gets its stop signal, sidecars and critical pods last, and SIGKILL after its pod's grace period. No Pod
+object changes. No preStop hook runs, because the same pods return, and a hook may remove a database's member for good.
 """
 
 import asyncio
 import logging
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 
@@ -15,7 +16,7 @@ from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.node.leftovers import task_ids
 from kajitori.kubelet.node.orphans import pod_of_sandbox
 from kajitori.kubelet.node.purge import terminate_containers
-from kajitori.kubelet.pods.stop_notes import note_power_off
+from kajitori.kubelet.pods.stop_notes import note_power_off, read_interrupted, write_interrupted
 from kajitori.kubelet.pods.termination import STOP_MIN_S, containers_to_stop_before, spec_grace_s
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState, Runtime, RuntimeFailure, RuntimeNotFound
 
@@ -23,11 +24,15 @@ logger = logging.getLogger(__name__)
 
 RESPONSE_S = 10.0
 """The time that containerd may take for a call, in addition to a container's grace period."""
+CRITICAL_PRIORITY = 1_000_000_000
+"""Pods from this priority on stop last: the system's classes, and the highest other one, which Longhorn uses."""
+CRITICAL_SHARE = 1 / 3
+"""The largest part of the limit that is reserved for critical pods."""
 
 
 @dataclass(slots=True)
 class ShutdownProgress:
-    """Pods by `NAMESPACE/NAME`. Several nodes may share one of these."""
+    """Pods by `NAMESPACE/NAME`."""
 
     stopping: set[str] = field(default_factory=set)
     killed: dict[str, float] = field(default_factory=dict)
@@ -35,53 +40,123 @@ class ShutdownProgress:
 
 
 async def shut_down_containers(
-    config: KubeletConfig, runtime: Runtime, clock: Clock, limit_s: float, progress: ShutdownProgress
+    nodes: Sequence[tuple[KubeletConfig, Runtime]], clock: Clock, limit_s: float, progress: ShutdownProgress
 ) -> None:
-    """Stop all pods in parallel. `limit_s` shortens longer grace periods. If containerd fails, the remaining containers
-    get SIGTERM without it, and the caller must kill those that ignore it."""
-    note_power_off(config, task_ids(config.containerd))
+    """Stop the ordinary pods of all nodes in parallel, and then the critical ones, together within `limit_s`.
+
+    If a containerd fails, its containers get SIGTERM without it, and the caller must kill those that ignore it.
+    """
     deadline_s = clock.monotonic() + limit_s
-    try:
-        sandboxes = await within(clock, RESPONSE_S, runtime.sandboxes())
-    except (RuntimeFailure, TimeoutError) as error:
-        logger.debug("cannot list the pods: %s", error)
-        has_stopped = False
-    else:
-        pods = {sandbox.uid: pod_of_sandbox(sandbox) for sandbox in sandboxes}
-        stops = (_PodStop(pod, runtime, clock, limit_s, progress).run() for pod in pods.values())
-        has_stopped = all(await asyncio.gather(*stops))
-    if not has_stopped:
-        left_s = max(deadline_s - clock.monotonic(), STOP_MIN_S)
-        await terminate_containers(config.containerd, config.cgroup, clock, left_s)
+    stops = [_NodeStop(config, runtime, clock, progress) for config, runtime in nodes]
+    await asyncio.gather(*(stop.begin() for stop in stops))
+    # A storage pod may serve the pods of another node, so all nodes take each step together.
+    critical_grace_s = max((spec_grace_s(pod) for stop in stops for pod in stop.critical), default=0.0)
+    reserved_s = min(critical_grace_s, limit_s * CRITICAL_SHARE)
+    await asyncio.gather(*(stop.stop_pods(stop.ordinary, deadline_s - reserved_s) for stop in stops))
+    await asyncio.gather(*(stop.stop_pods(stop.critical, deadline_s) for stop in stops))
+    for stop in stops:
+        stop.forget_removed()
+
+
+class _NodeStop:
+    """The stop of one node's pods. It records for the next agent which containers it has interrupted."""
+
+    def __init__(self, config: KubeletConfig, runtime: Runtime, clock: Clock, progress: ShutdownProgress) -> None:
+        self._config = config
+        self._runtime = runtime
+        self._clock = clock
+        self._progress = progress
+        self.ordinary: list[Object] = []
+        self.critical: list[Object] = []
+        self._interrupted_earlier = read_interrupted(config)
+        self._listed: set[str] = set()
+        """Ids of the sandboxes and containers that containerd has listed."""
+        self._has_runtime_failed = False
+        self._has_signaled_directly = False
+
+    async def begin(self) -> None:
+        """Record everything that runs as interrupted, and list the pods."""
+        note_power_off(self._config, task_ids(self._config.containerd))
+        try:
+            sandboxes = await within(self._clock, RESPONSE_S, self._runtime.sandboxes())
+        except (RuntimeFailure, TimeoutError) as error:
+            logger.debug("cannot list the pods: %s", error)
+            self._has_runtime_failed = True
+            return
+        self._listed.update(sandbox.id for sandbox in sandboxes)
+        newest = {sandbox.uid: sandbox for sandbox in sorted(sandboxes, key=lambda box: box.attempt)}
+        for sandbox in newest.values():
+            pod = pod_of_sandbox(sandbox)
+            if sandbox.ready and (pod["spec"].get("priority") or 0) >= CRITICAL_PRIORITY:
+                self.critical.append(pod)
+            else:
+                self.ordinary.append(pod)
+
+    async def stop_pods(self, pods: Sequence[Object], deadline_s: float) -> None:
+        """Stop these pods in parallel. If containerd fails, signal all containers of the node instead, once."""
+        if self._has_signaled_directly:
+            return
+        limit_s = round(deadline_s - self._clock.monotonic())
+        await asyncio.gather(*(self._stop_pod(pod, limit_s) for pod in pods))
+        if self._has_runtime_failed:
+            self._has_signaled_directly = True
+            left_s = max(deadline_s - self._clock.monotonic(), STOP_MIN_S)
+            await terminate_containers(self._config.containerd, self._config.cgroup, self._clock, left_s)
+
+    async def _stop_pod(self, pod: Object, limit_s: float) -> None:
+        try:
+            containers = await self._list_containers(pod)
+            running = [each for each in containers if each.state is ContainerState.RUNNING]
+            signaled_s = self._clock.now()
+            if running:
+                await _PodStop(pod, self._runtime, self._clock, limit_s, self._progress).run(running)
+                # containerd lists an exit with a delay, so only now does it show which ones came before the signal.
+                containers = await self._list_containers(pod)
+        except (RuntimeFailure, TimeoutError) as error:
+            logger.debug("cannot stop pod %s/%s: %s", namespace_of(pod), name_of(pod), error)
+            self._has_runtime_failed = True
+            return
+        exited = (each for each in containers if each.state is ContainerState.EXITED)
+        finished = {each.id for each in exited if each.finished_s < signaled_s} - self._interrupted_earlier
+        if finished:  # they keep their results
+            write_interrupted(self._config, read_interrupted(self._config) - finished)
+
+    async def _list_containers(self, pod: Object) -> Sequence[ContainerRecord]:
+        containers = await within(self._clock, RESPONSE_S, self._runtime.containers(uid_of(pod)))
+        self._listed.update(each.id for each in containers)
+        return containers
+
+    def forget_removed(self) -> None:
+        """Drop the entries of earlier stops that containerd no longer has, so that the record does not grow."""
+        if not self._has_runtime_failed:
+            removed = self._interrupted_earlier - self._listed
+            write_interrupted(self._config, read_interrupted(self._config) - removed)
 
 
 class _PodStop:
     """The stop of one pod, whose containers share its grace period."""
 
     def __init__(self, pod: Object, runtime: Runtime, clock: Clock, limit_s: float, progress: ShutdownProgress) -> None:
-        self._pod, self._runtime, self._clock, self._progress = pod, runtime, clock, progress
+        self._pod = pod
+        self._runtime = runtime
+        self._clock = clock
+        self._progress = progress
         self._name = f"{namespace_of(pod)}/{name_of(pod)}"
         self._grace_s = max(min(spec_grace_s(pod), limit_s), STOP_MIN_S)
         self._deadline_s = clock.monotonic() + self._grace_s
         self._stops: dict[str, asyncio.Task[None]] = {}
         """By the container's name."""
 
-    async def run(self) -> bool:
-        """Returns whether containerd has stopped all containers."""
+    async def run(self, running: Sequence[ContainerRecord]) -> None:
+        """Stop these containers. Raises RuntimeFailure and TimeoutError."""
+        self._progress.stopping.add(self._name)
+        self._stops = {each.name: asyncio.create_task(self._stop(each)) for each in running}
         try:
-            containers = await within(self._clock, RESPONSE_S, self._runtime.containers(uid_of(self._pod)))
-            running = [each for each in containers if each.state is ContainerState.RUNNING]
-            self._progress.stopping.add(self._name)
-            self._stops = {each.name: asyncio.create_task(self._stop(each)) for each in running}
             await within(self._clock, self._grace_s + STOP_MIN_S + RESPONSE_S, asyncio.gather(*self._stops.values()))
-        except (RuntimeFailure, TimeoutError) as error:
-            logger.debug("cannot stop pod %s: %s", self._name, error)
-            return False
         finally:
             self._progress.stopping.discard(self._name)
             for stop in self._stops.values():
                 stop.cancel()
-        return True
 
     async def _stop(self, container: ContainerRecord) -> None:
         names = containers_to_stop_before(self._pod["spec"], container.name)

@@ -5,19 +5,19 @@ The machine's login manager is asked to delay the shutdown, and announces it.
 
 import logging
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence
+from dataclasses import replace
 from typing import Protocol
 
 from kajitori.api.meta import Object
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
-from kajitori.kubelet.pods.state import PodEnd
+from kajitori.kubelet.pods.interruption import BY_SHUTDOWN
+from kajitori.kubelet.pods.lifecycle import is_over
 from kajitori.kubelet.pods.termination import spec_grace_s
 from kajitori.kubelet.pods.worker import PodWorker
 
 logger = logging.getLogger(__name__)
 
-REASON = "Terminated"
-MESSAGE = "Pod was terminated in response to imminent node shutdown."
 REJECTION = ("NodeShutdown", "Pod was rejected as the node is shutting down.")
 SHUTTING_DOWN = "node is shutting down"
 RETRY = Backoff(initial_s=1.0, max_s=300.0)
@@ -90,6 +90,7 @@ class Shutdown:
     async def _end(self, workers: list[PodWorker], grace_s: float) -> None:
         until_s = self._clock.monotonic() + grace_s
         for worker in workers:
-            worker.stop(PodEnd(REASON, MESSAGE, min(grace_s, spec_grace_s(worker.state.pod))))
+            if not is_over(worker.state):  # a pod that waits only for its sidecars keeps its result
+                worker.stop(replace(BY_SHUTDOWN, grace_s=min(grace_s, spec_grace_s(worker.state.pod))))
         while self._clock.monotonic() < until_s and any(not worker.state.torn_down for worker in workers):
             await self._clock.sleep(POLL_INTERVAL_S)

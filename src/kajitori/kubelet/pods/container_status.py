@@ -1,9 +1,12 @@
 """One entry of status.containerStatuses, from the runtime's records and the agent's memory."""
 
+from dataclasses import replace
+
 from kajitori.api.meta import Object
 from kajitori.api.objects.pod_phase import restarts_after
 from kajitori.api.objects.pods import ContainerKind
 from kajitori.api.times import timestamp
+from kajitori.kubelet.pods.interruption import BY_SHUTDOWN
 from kajitori.kubelet.pods.lifecycle import has_ended_for_good, is_interrupted, is_started
 from kajitori.kubelet.pods.resizing import applied, in_force
 from kajitori.kubelet.pods.state import PodState, Waiting, kind_of, reported_containers
@@ -113,6 +116,9 @@ def _state(state: PodState, newest: ContainerRecord | None, container: Object, *
         # The reason of a failed start or hook says nothing about a container that will not run again.
         is_main = kind_of(state.spec, name) is ContainerKind.MAIN
         is_last_run = ending or (is_main and has_ended_for_good(state, container))
+        if is_last_run and newest.id in state.shut_down and state.end == BY_SHUTDOWN:
+            # kubectl shows this reason as the pod's status, which must not be "Completed".
+            return {"terminated": terminated(replace(newest, reason=BY_SHUTDOWN.reason))}
         if is_last_run or not is_shown_as_waiting:
             return {"terminated": terminated(newest)}
     return _waiting(waiting or _default_waiting(state))

@@ -21,6 +21,7 @@ from kajitori.kubelet.pods.actions import (
     StopSandbox,
 )
 from kajitori.kubelet.pods.container_spec import has_changed
+from kajitori.kubelet.pods.interruption import BY_LOST_SANDBOX, BY_SHUTDOWN, end_after_interruption
 from kajitori.kubelet.pods.plan import Plan
 from kajitori.kubelet.pods.resize_message import resize_message
 from kajitori.kubelet.pods.resizing import applied, differs, needs_restart
@@ -46,6 +47,8 @@ def decide(state: PodState, now_s: float) -> Plan:
     plan = Plan()
     if not state.observed or state.finished:
         return plan
+    if state.end is None and not is_terminal(state.pod):
+        state.end = end_after_interruption(state)
     _check_deadline(state, now_s, plan)
     if needs_volumes(state):
         refresh_volumes(state, plan)
@@ -196,9 +199,8 @@ def _create_sandbox(state: PodState, now_s: float, plan: Plan) -> None:
         return
     old = state.sandboxes[0] if state.sandboxes else None
     if old is not None and state.containers and state.spec.get("restartPolicy") == "Never":
-        # With restartPolicy Never, containers that have run must not run again in a new sandbox. So the pod fails,
-        # without a reason of its own in the status.
-        state.end = PodEnd(reason="", message="")
+        # With restartPolicy Never, containers that have run must not run again in a new sandbox. So the pod fails.
+        state.end = BY_SHUTDOWN if old.id in state.shut_down else BY_LOST_SANDBOX
         plan.wake(now_s)
         return
     if missing_volumes(state):

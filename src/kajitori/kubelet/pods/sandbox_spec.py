@@ -34,7 +34,7 @@ def _manifest(pod: Object) -> str:
     """
     spec = pod["spec"]
     kept = ("name", "image", "lifecycle", "restartPolicy", "terminationMessagePath", "terminationMessagePolicy")
-    reduced_spec = _only_fields(spec, ("terminationGracePeriodSeconds", "restartPolicy", "hostNetwork"))
+    reduced_spec = _only_fields(spec, ("terminationGracePeriodSeconds", "restartPolicy", "hostNetwork", "priority"))
     for field in ("containers", "initContainers"):
         if spec.get(field):
             reduced_spec[field] = [_only_fields(container, kept) for container in spec[field]]

@@ -99,6 +99,8 @@ class PodState:
     """Names of containers that get their new resources by a restart."""
     stops: dict[str, StopReason] = field(default_factory=dict)
     """Why the node stops or has stopped a run although the pod stays, by the container's id."""
+    shut_down: set[str] = field(default_factory=set)
+    """Ids of the containers and sandboxes that a stop of the node has interrupted."""
     busy: set[str] = field(default_factory=set)
     """Keys of the actions in progress."""
     retry_at_s: dict[str, float] = field(default_factory=dict)
@@ -303,6 +305,7 @@ class PodState:
         # The reason for a stop is needed after the exit, to decide about the restart.
         known = {record.id for name in self.attempts for record in self.records(name)}
         self.stops = {container_id: reason for container_id, reason in self.stops.items() if container_id in known}
+        self.shut_down &= known | {box.id for box in self.sandboxes}
 
 
 def reported_containers(pod: Object) -> Iterator[Object]:

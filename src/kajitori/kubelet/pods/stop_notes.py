@@ -3,7 +3,6 @@
 import json
 import logging
 from collections.abc import Iterable
-from contextlib import suppress
 from dataclasses import asdict
 
 from kajitori.api.meta import Object
@@ -17,25 +16,35 @@ logger = logging.getLogger(__name__)
 
 
 POWER_OFF = "power-off-stops"
-"""In the agent's directory: the ids of the containers that were stopped at the machine's last shutdown."""
+"""In the agent's directory: the ids of the containers and sandboxes that stops of the node have interrupted."""
 
 
-def note_power_off(config: KubeletConfig, container_ids: Iterable[str]) -> None:
-    """Record the containers that `down` or a shutdown is about to stop. Call this before they get SIGTERM.
+def read_interrupted(config: KubeletConfig) -> set[str]:
+    """The ids that `write_interrupted` has recorded."""
+    try:
+        return set((config.root_dir / POWER_OFF).read_text().split())
+    except (OSError, ValueError):
+        return set()
 
-    After the next boot, they count as having lost their sandbox, whatever their exit codes were.
-    """
+
+def write_interrupted(config: KubeletConfig, ids: set[str]) -> None:
+    """Replace the record of what stops of the node have interrupted. A failure is logged: the node must stop."""
     if not config.root_dir.is_dir():  # the data directory was deleted, and must not reappear
         return
-    # An interrupted stop may have ended some already. This copy is deleted with the runtime's state, after a stop.
-    so_far = config.containerd.state / POWER_OFF
+    if ids == read_interrupted(config):
+        return
     try:
-        earlier = so_far.read_text().split() if so_far.exists() else []
-        note = " ".join(sorted({*earlier, *container_ids})).encode()
-        replace_file(config.root_dir / POWER_OFF, note, durable=True)
-        replace_file(so_far, note)
+        replace_file(config.root_dir / POWER_OFF, " ".join(sorted(ids)).encode(), durable=True)
     except OSError as error:
         logger.warning("cannot note the containers that the shutdown stops: %s", error)
+
+
+def note_power_off(config: KubeletConfig, ids: Iterable[str]) -> None:
+    """Record the containers and sandboxes that `down` or a shutdown is about to stop. Call this before the signal.
+
+    Earlier entries stay, because no agent may have seen them yet.
+    """
+    write_interrupted(config, {*read_interrupted(config), *ids})
 
 
 class StopNotes:
@@ -43,18 +52,16 @@ class StopNotes:
 
     def __init__(self, config: KubeletConfig, state: PodState) -> None:
         self._path = config.pod_dir(state.uid) / "stops.json"
-        self._power_off = config.root_dir / POWER_OFF
+        self._config = config
         self._state = state
         self._saved = self._document()
 
     def load(self) -> None:
         """Load the saved stop reasons into the pod's state. Without them, exit codes alone decide restarts."""
         self._load_own()
-        with suppress(OSError, ValueError):
-            # This file lists the containers of all pods that the machine's last shutdown has stopped. The state drops
-            # those of other pods at its first observation.
-            powered_off = dict.fromkeys(self._power_off.read_text().split(), StopReason.LOST_SANDBOX)
-            self._state.stops = powered_off | self._state.stops
+        # These are the ids of all pods. The state drops those of other pods at its first observation.
+        self._state.shut_down = read_interrupted(self._config)
+        self._state.stops = dict.fromkeys(self._state.shut_down, StopReason.LOST_SANDBOX) | self._state.stops
 
     def _load_own(self) -> None:
         """Load the reasons that `save` has written for this pod. A damaged file is logged and ignored."""
