@@ -45,6 +45,27 @@ class FaultyRuntime(FakeRuntime):
         self.changes = 0
         """The number of calls that begin or end something."""
         self.violations: list[str] = []
+        self._slow_callers: list[asyncio.Task[Any]] = []
+
+    async def delay(self, method: str, about: str) -> None:
+        """Make a call slow. containerd gives up a call that is cancelled, and kills a container that it starts."""
+        caller = asyncio.current_task()
+        assert caller is not None
+        self._slow_callers.append(caller)
+        try:
+            await self.clock.sleep(self.rng.uniform(0, 400 if method == "pull_image" else 5))
+        except asyncio.CancelledError:
+            if method == "start_container" and about in self.found:
+                self.report(f"the start of {about} is cancelled")
+                self.exit(about, 128, "StartError")
+            raise
+        finally:
+            self._slow_callers.remove(caller)
+
+    def disconnect(self) -> None:
+        """Cancel the calls in progress, as the end of their process does. That includes shielded ones."""
+        for caller in self._slow_callers:
+            caller.cancel()
 
     def fails(self, share: float = 1.0) -> bool:
         return self.rng.random() < self.chance * share
@@ -102,11 +123,16 @@ class FaultyRuntime(FakeRuntime):
         await super().start_container(container_id)
 
 
+def _subject(argument: object) -> str:
+    """Name what a call is about. A sandbox's whole configuration has temporary paths, which differ between runs."""
+    return argument.uid if isinstance(argument, SandboxConfig) else str(argument)
+
+
 def _faulty(method: str) -> Callable[..., Any]:
     plain = getattr(FaultyRuntime, method)
 
     async def call(self: FaultyRuntime, *arguments: Any, **options: Any) -> Any:
-        about = str(arguments[0]) if arguments else ""
+        about = _subject(arguments[0]) if arguments else ""
         self.count(method, about)
         if self.down:
             raise RuntimeUnavailable("connect: connection refused")
@@ -114,7 +140,7 @@ def _faulty(method: str) -> Callable[..., Any]:
             self.report(f"{method} {about} refused")
             raise self.rng.choice([RuntimeFailure, RuntimeDeadline])("not now")
         if self.fails():
-            await self.clock.sleep(self.rng.uniform(0, 400 if method == "pull_image" else 5))
+            await self.delay(method, about)
         if method in ("containers", "sandboxes") and self.fails(0.5):
             self.report(f"{method} {about} answered with nothing")
             return []
@@ -142,7 +168,8 @@ class FaultyClient:
         self.chance, self.away = 0.0, False
         self.writes = 0
         """The number of writes of pods' statuses."""
-        self._watching: set[asyncio.Future[Any]] = set()
+        self._watching: list[asyncio.Future[Any]] = []
+        """A list, because the order of a set of tasks differs between runs."""
 
     def leave(self) -> None:
         self.away = True
@@ -173,7 +200,7 @@ class FaultyClient:
         events = aiter(self._client.watch(*arguments, **options))
         while self._reachable():
             task = asyncio.ensure_future(anext(events))
-            self._watching.add(task)
+            self._watching.append(task)
             try:
                 event = await task
             except StopAsyncIteration:
@@ -184,6 +211,6 @@ class FaultyClient:
                     raise
                 break
             finally:
-                self._watching.discard(task)
+                self._watching.remove(task)
             yield event
         raise Disconnected("connection reset")

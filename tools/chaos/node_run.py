@@ -116,6 +116,7 @@ class Scenario(FakeNode):
     async def restart_agent(self) -> None:
         self.report("the agent restarts")
         await self.stop()
+        self.faulty.disconnect()
         await self.start()
 
     def runtime_back(self) -> None:

@@ -8,6 +8,7 @@ async with fake_node() as node:
 
 import asyncio
 import contextlib
+import random
 import tempfile
 from collections.abc import AsyncGenerator, Callable, Sequence
 from pathlib import Path
@@ -68,10 +69,11 @@ class FakeNode:
         )
         self.copy_image: Copy | None = None
         """Copies images from other nodes, from the next `start` on."""
+        self._jitter = random.Random(0)
         self._tasks: list[asyncio.Task[None]] = []
 
     async def start(self) -> None:
-        cache = Cache(self.agents_client, self.clock)
+        cache = Cache(self.agents_client, self.clock, self._jitter)
         self.kubelet = Kubelet(
             self.config, self.agents_client, cache, self.clock, self.runtime, copy_image=self.copy_image
         )
