@@ -35,6 +35,7 @@ from kajitori.kubelet.node.machine import Machine, read_machine
 from kajitori.kubelet.node.orphans import Orphans, pods_with_directory
 from kajitori.kubelet.node.pod_classes import NodeCgroups, cgroup_traits
 from kajitori.kubelet.node.preemption import MESSAGE, REASON, to_push_out
+from kajitori.kubelet.node.purge import end_survivors
 from kajitori.kubelet.node.registration import NodeRegistration
 from kajitori.kubelet.node.resizes import Resizes
 from kajitori.kubelet.node.runtime_changes import RuntimeChanges
@@ -115,6 +116,8 @@ class Kubelet:
         """Workers by the uid of their pod."""
         self.pods_known = asyncio.Event()
         self._tasks: dict[str, asyncio.Task[None]] = {}
+        self._last_actions: list[asyncio.Task[None]] = []
+        """The actions that were in progress when `run` ended."""
         self._orphans = Orphans(self._runtime, clock, self.workers, self._adopt, self._is_awaited)
         self._takeover = Takeover(self._orphans, self.workers, clock)
         self._changes = RuntimeChanges(
@@ -188,6 +191,7 @@ class Kubelet:
         try:
             async with asyncio.TaskGroup() as group:
                 if self._containerd is not None:
+                    await end_survivors(self.config.containerd, self.config.cgroup, self._clock)
                     await self._containerd.stop_if_outdated()
                     group.create_task(self._containerd.run(), name="containerd")
                     await asyncio.sleep(0)
@@ -217,11 +221,17 @@ class Kubelet:
 
                     group.create_task(NodeServer(self, self._clock).run(), name="node API")
         finally:
+            self._last_actions = [task for worker in self.workers.values() for task in worker.actions]
             for task in self._tasks.values():
                 task.cancel()
             self._certificates.close()
             end_node_events()
             await events.close()
+
+    async def wait_for_last_actions(self) -> None:
+        """After `run` was cancelled, wait for the container starts that were in progress, which are never cut off."""
+        if self._last_actions:
+            await asyncio.wait(self._last_actions)
 
     async def _report_large_volumes(self, housekeeping: Housekeeping, events: EventRecorder) -> None:
         volumes = self._cache.informer(PERSISTENT_VOLUME)

@@ -2,6 +2,7 @@
 
 import shutil
 import signal
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from unittest.mock import AsyncMock, Mock, call
@@ -11,7 +12,7 @@ import pytest
 from kajitori.kubelet.cgroups.files import cgroup_directories
 from kajitori.kubelet.node import leftovers, purge
 from kajitori.kubelet.node.leftovers import PROFILE, remove_shared_leftovers
-from kajitori.kubelet.node.purge import has_processes, purge_node, release_node, terminate_containers
+from kajitori.kubelet.node.purge import end_survivors, has_processes, purge_node, release_node, terminate_containers
 from kajitori.kubelet.runtime.cgroup_names import slice_of
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
 from kajitori.kubelet.runtime.interface import RuntimeFailure
@@ -36,7 +37,9 @@ class Host:
             30: (1, ""),
         }
         for pid, (parent, command) in processes.items():
-            write_files(root / f"proc/{pid}", {"stat": f"{pid} (a) b) S {parent} 0", "cmdline": command})
+            write_files(
+                root / f"proc/{pid}", {"stat": f"{pid} (a) b) S {parent} 0", "cmdline": command, "mountinfo": ""}
+            )
         (root / "proc/10/root").symlink_to("/")
         Path(f"{root}/proc/20/root{self.config.root}").mkdir(parents=True)
         write_files(
@@ -75,6 +78,29 @@ async def test_a_release_is_like_a_reboot_and_keeps_data_and_its_disk(host, tmp_
     assert not has_processes(host.config, "/own") and not host.stop_slice.called
     host.remove_task_files.assert_called_once_with(host.config, ["task"])
     assert host.remove_cgroup.mock_calls == [call("/own"), call(slice_of("/own"))]
+
+
+async def test_without_cgroups_containers_are_found_by_their_shim_or_their_mounts(host, tmp_path):
+    shutil.rmtree(tmp_path / "cgroup/own")
+    sandboxes = host.config.data / "io.containerd.grpc.v1.cri/sandboxes"
+    (sandboxes / ("a" * 64)).mkdir(parents=True)
+    for pid, sandbox in ((30, "a" * 64), (21, "b" * 64)):
+        (tmp_path / f"proc/{pid}/mountinfo").write_text(
+            f"9 8 8:1 {sandboxes}/{sandbox}/resolv.conf /etc/resolv.conf ro"
+        )
+    await release_node(replace(host.config, has_cgroups=False), "/own", host.clock)
+    assert host.signals == {(pid, signal.SIGKILL) for pid in (10, 11, 12, 13, 30)}
+
+
+async def test_a_start_ends_only_containers_that_containerd_would_not_find(host, monkeypatch):
+    await end_survivors(host.config, "/own", host.clock)
+    assert not host.signals
+    monkeypatch.setattr(purge, "REMOVE_TRY_S", 10)
+    shutil.rmtree(host.config.state)
+    host.immortal = {10, 12}
+    with pytest.raises(OSError, match=r"\(pid 10, 12\)"):
+        await end_survivors(host.config, "/own", host.clock)
+    assert {pid for pid, _ in host.signals} == {10, 11, 12, 13}
 
 
 async def test_a_process_that_survives_is_named_and_keeps_its_state(host, tmp_path, monkeypatch):

@@ -7,6 +7,7 @@ import asyncio
 import contextlib
 import logging
 import os
+import re
 import signal
 from collections.abc import Iterator
 from pathlib import Path
@@ -29,6 +30,9 @@ SANDBOX_STOP_TIMEOUT_S = 20.0
 REMOVE_TRIES, REMOVE_TRY_S = 50, 0.02
 EXIT_TIMEOUT_S = 30.0
 """A killed process may first have to write its files to a slow disk."""
+_SANDBOXES = "io.containerd.grpc.v1.cri/sandboxes"
+_SANDBOX_MOUNT = re.compile(re.escape(_SANDBOXES) + r"/([0-9a-f]{64})/\S+ /etc/")
+"""In a container's mountinfo: the resolv.conf or the hostname of its sandbox."""
 
 
 async def purge_node(
@@ -65,9 +69,22 @@ async def release_node(config: ContainerdConfig, cgroup: str, clock: Clock, *mou
     await unmount_below(config.state, clock)
     await _remove_cgroups(cgroup, clock)
     if survivors:
-        pids = ", ".join(map(str, sorted(survivors)))
-        raise OSError(f"container processes did not exit after SIGKILL (pid {pids}); they may wait for a disk")
+        raise _not_ended(survivors)
     await asyncio.to_thread(remove_tree, config.state)
+
+
+async def end_survivors(config: ContainerdConfig, cgroup: str, clock: Clock) -> None:
+    """Kill containers that have outlived the runtime's state. A new containerd would take them for ended, and their
+    pods would start beside them. Raises OSError if one stays."""
+    if read_running(config.pid_file) is not None or task_ids(config):
+        return  # containerd adopts or ends its tasks
+    if survivors := await _await_exits(config, cgroup, clock):
+        raise _not_ended(survivors)
+
+
+def _not_ended(survivors: set[int]) -> OSError:
+    pids = ", ".join(map(str, sorted(survivors)))
+    return OSError(f"container processes did not exit after SIGKILL (pid {pids}); they may wait for a disk")
 
 
 def has_processes(config: ContainerdConfig, cgroup: str) -> bool:
@@ -131,7 +148,24 @@ def _processes(config: ContainerdConfig, cgroup: str) -> set[int]:
     """
     inside = _cgroup_pids(cgroup)
     own, foreign = _shims(config)
+    if not config.has_cgroups:
+        return own | _processes_without_cgroup(config, own)
     return own | {pid for pid in inside if not _descends_from(pid, foreign)}
+
+
+def _processes_without_cgroup(config: ContainerdConfig, shims: set[int]) -> set[int]:
+    """The descendants of the shims, and the processes that have a file of one of this containerd's sandboxes mounted.
+
+    The mount still identifies a container after its shim was killed.
+    """
+    found = set()
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):  # it has ended
+            mount = _SANDBOX_MOUNT.search((process / "mountinfo").read_text(errors="replace"))
+            is_in_sandbox = mount is not None and (config.data / _SANDBOXES / mount[1]).is_dir()
+            if is_in_sandbox or not shims.isdisjoint(_ancestors(int(process.name))):
+                found.add(int(process.name))
+    return found
 
 
 def _descends_from(pid: int, shims: set[int]) -> bool:

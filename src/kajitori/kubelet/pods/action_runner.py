@@ -91,7 +91,7 @@ class PodActions:
                 case CreateSandbox():
                     await self._create_sandbox(action)
                 case StopSandbox():
-                    await self._context.runtime.stop_sandbox(action.sandbox_id)
+                    await self._stop_sandbox(action.sandbox_id)
                 case RemoveSandbox():
                     await self._context.runtime.remove_sandbox(action.sandbox_id)
                 case StartContainer():
@@ -121,9 +121,9 @@ class PodActions:
     async def _create_sandbox(self, action: CreateSandbox) -> None:
         """Prepare the pod's devices, logs and cgroup, and run its sandbox."""
         context = self._context
-        if self._state.sandboxes:
+        if self._state.sandboxes and self._state.holds_network(self._state.sandboxes[0]):
             # A sandbox that has died keeps its address and host ports until it is stopped.
-            await context.runtime.stop_sandbox(self._state.sandboxes[0].id)
+            await self._stop_sandbox(self._state.sandboxes[0].id)
         if context.services_ready and not self._state.spec.get("hostNetwork"):
             # A mesh's CNI plugin reads the pod through the API's Service, and may leave it unprotected if that fails.
             await context.services_ready.wait()
@@ -352,6 +352,11 @@ class PodActions:
         return exceeded(limit_and_usage)
 
     # --- ending
+
+    async def _stop_sandbox(self, sandbox_id: str) -> None:
+        """Stop a sandbox, which frees its address and host ports. The runtime's list does not show that."""
+        await self._context.runtime.stop_sandbox(sandbox_id)
+        self._state.stopped_sandboxes.add(sandbox_id)
 
     async def _pre_stop(self, action: PreStop) -> None:
         """Run the container's preStop hook, if it has one. The hook runs only once, even if it fails or times out."""

@@ -204,6 +204,8 @@ def _create_sandbox(state: PodState, now_s: float, plan: Plan) -> None:
         plan.wake(now_s)
         return
     if missing_volumes(state):
+        if old is not None and state.holds_network(old):  # a volume may be missing for long
+            plan.actions.append(StopSandbox(old.id))
         return
     # This function runs at every step, but the event is recorded only when an attempt begins.
     begins_now = CreateSandbox.key not in state.busy and state.retry_at_s.get(CreateSandbox.key, 0.0) <= now_s
@@ -260,6 +262,8 @@ def _start(state: PodState, container: Object, kind: ContainerKind, now_s: float
     record = state.latest(name)
     if state.is_starting(name):
         return True
+    if any(run.name == name for run in state.running()):
+        return False  # a surplus run is still being stopped, and two must not share the volumes
     if lacks_volumes(state, container):
         # A first start keeps its place in the order; a restart holds up no other container.
         return record is None
@@ -288,8 +292,13 @@ def _start(state: PodState, container: Object, kind: ContainerKind, now_s: float
 
 
 def _stop_unwanted_containers(state: PodState, now_s: float, plan: Plan) -> None:
-    """Plan the next step of each stop that has a reason in `state.stops`."""
+    """Plan the next step of each stop that has a reason in `state.stops`, and stop surplus runs."""
     for record in state.running():
+        if record is not state.latest(record.name):
+            # The start of an earlier agent took effect after its successor had replaced that run.
+            message = f"Stopping a surplus run of container {record.name}"
+            kill(state, record, deadline_s=now_s, message=message, plan=plan, now_s=now_s)
+            continue
         container = container_named(state.spec, record.name) or {}
         if container and has_changed(container, record) and not _is_starting_sidecar(state, container, record):
             state.request_stop(record, StopReason.NEW_DEFINITION)

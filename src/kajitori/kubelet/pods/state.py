@@ -91,6 +91,8 @@ class PodState:
     """Whether the object is gone from the API and from the node, so that the worker ends."""
     sandboxes: Sequence[SandboxRecord] = ()
     """Newest first."""
+    stopped_sandboxes: set[str] = field(default_factory=set)
+    """Ids of the sandboxes that were stopped. One that has only died still has its address and host ports."""
     containers: dict[str, list[ContainerRecord]] = field(default_factory=dict)
     """The containers' records by name, newest first."""
     lost: dict[str, ContainerRecord] = field(default_factory=dict)
@@ -251,6 +253,10 @@ class PodState:
             return None
         return self.ended_at_s.get(record.id, record.finished_s)
 
+    def holds_network(self, sandbox: SandboxRecord) -> bool:
+        """Whether the sandbox may still have its address and host ports."""
+        return sandbox.ready or sandbox.id not in self.stopped_sandboxes
+
     def alive(self) -> set[str]:
         """Ids of ready sandboxes and running containers."""
         return {box.id for box in self.sandboxes if box.ready} | {record.id for record in self.running()}
@@ -305,7 +311,9 @@ class PodState:
         # The reason for a stop is needed after the exit, to decide about the restart.
         known = {record.id for name in self.attempts for record in self.records(name)}
         self.stops = {container_id: reason for container_id, reason in self.stops.items() if container_id in known}
-        self.shut_down &= known | {box.id for box in self.sandboxes}
+        sandbox_ids = {box.id for box in self.sandboxes}
+        self.shut_down &= known | sandbox_ids
+        self.stopped_sandboxes &= sandbox_ids
 
 
 def reported_containers(pod: Object) -> Iterator[Object]:

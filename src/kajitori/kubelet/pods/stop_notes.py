@@ -69,12 +69,16 @@ class StopNotes:
             notes = json.loads(self._path.read_bytes())
             stops = {container_id: StopReason(reason) for container_id, reason in notes["containers"].items()}
             end = PodEnd(**notes["pod"]) if notes["pod"] else None
+            stopped_sandboxes = set(notes.get("sandboxes", ()))
         except FileNotFoundError:
             return
         except (OSError, ValueError, LookupError, TypeError, AttributeError) as error:
             logger.warning("cannot read %s: %s", self._path, error)
             return
-        self._state.stops, self._state.end, self._saved = stops, end, notes
+        self._state.stops = stops
+        self._state.end = end
+        self._state.stopped_sandboxes = stopped_sandboxes
+        self._saved = notes
 
     def save(self) -> None:
         """Write the stop reasons to the file if they have changed.
@@ -95,4 +99,9 @@ class StopNotes:
         state = self._state
         # A static pod that a shutdown has ended must start again after the boot.
         end = state.end if state.admitted and not is_static(state.pod) else None
-        return {"containers": dict(state.stops), "pod": asdict(end) if end else None}
+        return {
+            "containers": dict(state.stops),
+            "pod": asdict(end) if end else None,
+            # Without these, each new agent would run the CNI plugins for every finished pod.
+            "sandboxes": sorted(state.stopped_sandboxes),
+        }

@@ -58,9 +58,9 @@ def end(state: PodState, now_s: float, plan: Plan) -> None:
     if _is_setting_up(state):
         # Anything that such an action makes after the tear-down would stay for ever.
         return
-    ready = [sandbox for sandbox in state.sandboxes if sandbox.ready]
-    if ready:
-        plan.actions.append(StopSandbox(ready[0].id))
+    unstopped = [sandbox for sandbox in state.sandboxes if state.holds_network(sandbox)]
+    if unstopped:
+        plan.actions.append(StopSandbox(unstopped[0].id))
     elif holdings := left_to_free(state):
         plan.actions.append(TearDown(holdings))
     elif state.is_leaving:

@@ -192,6 +192,11 @@ class PodWorker:
         """The volumes that are set up, by their names in the pod."""
         return self._actions.volumes
 
+    @property
+    def actions(self) -> list[asyncio.Task[None]]:
+        """The tasks of the actions in progress."""
+        return list(self._tasks.values())
+
     def subscribe(self, watcher: Callable[[], None]) -> Callable[[], None]:
         """Call `watcher` after every observation of the runtime. Returns a function that ends the subscription."""
         self._watchers.append(watcher)
