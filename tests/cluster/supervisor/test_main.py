@@ -137,7 +137,9 @@ def test_an_interrupt_during_the_grace_periods_ends_them(world):
     assert signal.getsignal(signal.SIGINT) == before
 
 
-@pytest.mark.parametrize(("option", "afterwards"), [("--service", []), ("--foreground", ["kajitori"])])
+@pytest.mark.parametrize(
+    ("option", "afterwards"), [("--service", "--only=nodes"), ("--foreground", "--grace-period=0")]
+)
 def test_a_shutdown_and_ctrl_c_stop_the_pods_before_the_api(world, option, afterwards):
     async def stop():
         for _ in range(2):
@@ -150,7 +152,7 @@ def test_a_shutdown_and_ctrl_c_stop_the_pods_before_the_api(world, option, after
     world.subprocess.Popen.return_value.wait.return_value = 0
     world.supervisor.run.side_effect = stop
     assert world.run(option) == 0
-    assert [each.split()[0] for each in commands_of(world)] == ["kajitori.cluster.nodes.power_off", *afterwards]
+    assert [each.split()[-1] for each in commands_of(world)] == ["--only=pods", afterwards]
 
 
 def test_the_api_waits_for_a_down_only_while_that_holds_its_lock(world):
@@ -159,7 +161,7 @@ def test_the_api_waits_for_a_down_only_while_that_holds_its_lock(world):
             world.signals.on_signal.call_args.args[1](signal.SIGTERM)
             waiting = asyncio.ensure_future(world.supervisor.stop_api_last.call_args.args[0]())
             await asyncio.sleep(0)
-            assert not waiting.done()
+            assert not waiting.done() and world.supervisor.stop_api_last.call_args.kwargs == {"keeps_dns": True}
         await waiting
 
     world.supervisor.run.side_effect = stop

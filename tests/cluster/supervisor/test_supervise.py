@@ -270,3 +270,38 @@ async def test_pods_stop_after_the_agents_and_before_the_api(tmp_path, monkeypat
     harness.supervisor.stop_api_last(stop_pods)
     await running
     assert seen == [of_api] and not running_pids(harness.layout, harness.programs)
+
+
+@pytest.mark.parametrize(
+    ("handler", "limit_s", "keeps_dns", "serves"),
+    [
+        ("confirm", 60, True, True),
+        ("confirm", 60, False, False),
+        ("signal.SIG_IGN", 0, True, False),
+        ("signal.SIG_DFL", 60, True, False),
+    ],
+)
+async def test_only_an_agent_without_its_kubelet_runs_while_the_pods_stop(
+    tmp_path, monkeypatch, handler, limit_s, keeps_dns, serves
+):
+    agent = f"""
+import os, pathlib, signal
+def confirm(*_):
+    pathlib.Path({str(tmp_path / "ended")!r}).write_text(str(os.getpid()))
+    signal.pause()
+signal.signal(signal.SIGUSR2, {handler})
+{READY}"""
+    harness = _Harness(tmp_path, monkeypatch, {"node-1": "node"})
+    monkeypatch.setattr(supervise, "command_of", lambda *_: [sys.executable, "-c", agent])
+    monkeypatch.setattr(supervise, "KUBELET_END_S", limit_s)
+    monkeypatch.setattr(Layout, "kubelet_end", lambda *_: tmp_path / "ended")
+    seen = []
+
+    async def stop_pods():
+        seen.append((bool(running_pids(harness.layout, ["node-1"])), (tmp_path / "ended").exists()))
+
+    running = asyncio.ensure_future(harness.supervisor.run())
+    await harness.reports("done")
+    harness.supervisor.stop_api_last(stop_pods, keeps_dns=keeps_dns)
+    await running
+    assert seen == [(serves, serves)] and harness.state("node-1")["restarts"] == 0

@@ -33,6 +33,7 @@ from kajitori.cluster.host.processes import (
     end_process,
     process_end,
     running_pids,
+    runs_kubelet,
     stop_limit_s,
 )
 from kajitori.cluster.host.service_unit import Service
@@ -170,12 +171,12 @@ def _record_of_folders(layout: Layout) -> ClusterRecord:
 
 
 def _stop_pods_before_api(layout: Layout, record: ClusterRecord, nodes: list[str], grace_s: float) -> bool:
-    """Make the supervisor begin its stop, and stop the pods while it keeps the API server running. Returns False if
-    they must be stopped afterwards instead."""
+    """Make the supervisor begin its stop, and stop the pods while it keeps the API server and DNS running. Returns
+    False if they must be stopped afterwards instead."""
     from kajitori.cluster.nodes.host_nodes import HostNode
     from kajitori.cluster.nodes.pod_shutdown import shut_down_pods
 
-    if (pid := supervisor_of(layout)) is None or not running_pids(layout, ["apiserver", "switch"]):
+    if (pid := supervisor_of(layout)) is None or not running_pids(layout, ["apiserver", "switch", *nodes]):
         return False
     limit_s = stop_limit_s(record) + STOP_LIMIT_S
     with hold_pod_stop(layout) as is_held:
@@ -184,9 +185,9 @@ def _stop_pods_before_api(layout: Layout, record: ClusterRecord, nodes: list[str
         _take_containers(layout)
         with suppress(ProcessLookupError):
             signals.send(pid, signals.SIGTERM)
-        # A running agent would restart the containers.
-        with waiting_for("the node agents to stop", f"run `{kill_command(pid)}`, then run this again"):
-            poll(lambda: not running_pids(layout, nodes), limit_s, LOOKING_S)
+        # A running kubelet would restart the containers.
+        with waiting_for("the kubelets to stop", f"run `{kill_command(pid)}`, then run this again"):
+            poll(lambda: not any(runs_kubelet(layout, node) for node in nodes), limit_s, LOOKING_S)
         shut_down_pods([HostNode(layout.root, name) for name in nodes], grace_s)
     # Another signal could reach the supervisor after its event loop, and kill it.
     with waiting_for("the API server to stop"):

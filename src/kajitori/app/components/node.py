@@ -15,6 +15,7 @@ from kajitori.api.objects.components import KUBELET, STOPPED_MESSAGE
 from kajitori.api.times import parse_timestamp
 from kajitori.app.components.forwarded_ports import ForwardedPorts
 from kajitori.app.components.isolation import Components
+from kajitori.app.components.kubelet_end import run_until_pods_stop
 from kajitori.app.components.network_condition import NetworkCondition
 from kajitori.app.components.node_components import QUERY_LOG, NodeComponents
 from kajitori.app.components.proxy_ports import serve_health, serve_metrics
@@ -195,14 +196,16 @@ class _Node:
         client = self._client(self._name)
         services += [self._reports.watch_processes(), self._reports.annotate_node(client, cache)]
         services.append(self._reports.watch_machine(self._kernel))
+        confirmation = self._layout.kubelet_end(self._name)
         if Stoppable(KUBELET, self._name).is_stopped(self._layout):
             logging.getLogger("kajitori.kubelet").warning("%s", STOPPED_MESSAGE)
-            return [*services, self._notify(None)]
+            return [run_until_pods_stop(None, confirmation), *services, self._notify(None)]
         pods_dir = kubelet_config(self._layout, self._record, self._name).pods_dir
         mirrors = self._reports.mirror(client, cache, pods_dir) if self._record.mirror_pods else None
         if mirrors is not None:
             services.append(mirrors.run())
-        return [self._kubelet(client, cache, mirrors).run(), *services, self._notify(mirrors)]
+        kubelet = self._kubelet(client, cache, mirrors)
+        return [run_until_pods_stop(kubelet, confirmation), *services, self._notify(mirrors)]
 
     def _kubelet(self, client: HttpClient, cache: Cache, mirrors: ComponentPods | None) -> Kubelet:
         settings = read_settings(kubelet_settings_file(self._layout, self._record), in_use=True)

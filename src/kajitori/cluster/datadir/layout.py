@@ -290,6 +290,10 @@ class Layout:
     def pod_stop_lock(self) -> Path:
         return self.runtime / "pod-stop.lock"
 
+    def kubelet_end(self, node: str) -> Path:
+        """Has the pid of a node agent that has ended its kubelet, and serves only the network while the pods stop."""
+        return self.node(node).runtime / "kubelet-ended"
+
     def keepalived(self, suffix: str) -> Path:
         return self.runtime / f"keepalived.{suffix}"
 

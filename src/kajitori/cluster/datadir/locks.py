@@ -14,6 +14,7 @@ from kajitori.kit.system.locks import holder_of, lock, open_lock_file
 from kajitori.kit.waiting import waiting_for
 
 HOST_LOCK = Path("/run/kajitori/host.lock")
+_AWAITS_KUBELETS = "kubelets"
 LOOKING_S = 0.02
 OTHER_START_S = 900.0
 
@@ -101,7 +102,7 @@ def hold_pod_stop(layout: Layout) -> Iterator[bool]:
     """Make a stopping supervisor keep the API server running. Yields False if the lock cannot be taken."""
     taken = None
     with contextlib.suppress(CommandError):  # the cluster must stop in any case
-        taken = _lock(layout.pod_stop_lock, None)
+        taken = _lock(layout.pod_stop_lock, _AWAITS_KUBELETS)
     try:
         yield isinstance(taken, int)
     finally:
@@ -113,6 +114,11 @@ def hold_pod_stop(layout: Layout) -> Iterator[bool]:
 def is_stopping_pods(layout: Layout) -> bool:
     """Whether a command is within `hold_pod_stop`."""
     return os.access(layout.pod_stop_lock, os.R_OK) and _holder(layout.pod_stop_lock) is not None
+
+
+def awaits_only_kubelets(layout: Layout) -> bool:
+    """Whether that command stops the pods once the kubelets have ended. Earlier releases wait for the whole agents."""
+    return _holder(layout.pod_stop_lock) == _AWAITS_KUBELETS
 
 
 def lock_host(layout: Layout) -> int:

@@ -25,6 +25,8 @@ READ_AGAIN = signals.SIGUSR1
 """Notifies the supervisor that the record has changed."""
 RENEW_NOW = signals.SIGUSR2
 """Signals the supervisor to renew certificates now."""
+END_KUBELET = signals.SIGUSR2
+"""Makes a node agent end its kubelet, but keep DNS and the network. It ends an agent that does not handle it."""
 STOP_LIMIT_S = 15.0
 """The limit for a stop, in addition to the time that the API server was configured to continue serving."""
 GRACE_S = 30.0
@@ -188,6 +190,15 @@ def running_pids(layout: Layout, components: Iterable[str]) -> list[int]:
     """The process IDs of those of these components that run."""
     states = (read_state(layout, name) for name in components)
     return [state.pid for state in states if state is not None and is_component(state, layout)]
+
+
+def runs_kubelet(layout: Layout, node: str) -> bool:
+    """Whether the node's agent runs, and has not confirmed `END_KUBELET`."""
+    try:
+        confirmed_pid = layout.kubelet_end(node).read_text()
+    except OSError:
+        confirmed_pid = ""
+    return any(str(pid) != confirmed_pid for pid in running_pids(layout, [node]))
 
 
 async def _end(pids: Iterable[int]) -> None:

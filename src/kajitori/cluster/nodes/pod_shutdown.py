@@ -23,13 +23,13 @@ FIRST_REPORT_S, REPORT_S = 1.0, 5.0
 _NAMES_MAX = 3
 
 
-def shut_down_nodes(layout: Layout, record: ClusterRecord, names: Collection[str]) -> None:
+def shut_down_nodes(layout: Layout, record: ClusterRecord, names: Collection[str], limit_s: float = GRACE_S) -> None:
     """Stop these nodes' pods, and then the nodes. Their data and the host's network stay."""
 
     async def stop() -> None:
         await asyncio.gather(*(stop_node(layout, record, name, purge=False) for name in names))
 
-    shut_down_pods([HostNode(layout.root, name) for name in names])
+    shut_down_pods([HostNode(layout.root, name) for name in names], limit_s)
     asyncio.run(stop())
 
 

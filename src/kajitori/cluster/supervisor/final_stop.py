@@ -13,7 +13,7 @@ class FinalStop:
     def __init__(self, layout: Layout) -> None:
         self._command = module_command("kajitori", "down", "--data-dir", str(layout.root))
         self._power_off = module_command("kajitori.cluster.nodes.power_off", str(layout.root))
-        self._are_nodes_stopped = False
+        self._are_pods_stopped = False
         self.is_stopping = False
         self._is_hurried = False
         self._graceful: subprocess.Popen[bytes] | None = None
@@ -40,15 +40,22 @@ class FinalStop:
         finally:
             signal.signal(signal.SIGINT, before)
 
+    def stop_pods(self) -> None:
+        """Stop the pods gracefully. The kubelets must have ended."""
+        self._are_pods_stopped = self._run_unless_hurried([*self._power_off, "--only=pods"])
+
     def stop_nodes(self) -> None:
-        """Stop the pods and their nodes, unless that is done. The node agents must have ended."""
-        if not self._are_nodes_stopped:
-            self._are_nodes_stopped = self._run_unless_hurried(self._power_off)
+        """Stop the nodes, and first their pods unless that is done. The node agents must have ended."""
+        options = ["--only=nodes"] if self._are_pods_stopped else []
+        self._run_unless_hurried([*self._power_off, *options])
 
     def run(self) -> None:
-        """Run `kajitori down`."""
-        if not self._run_unless_hurried(self._command) and self._is_hurried:
-            subprocess.Popen([*self._command, "--grace-period=0"], start_new_session=True).wait()
+        """Run `kajitori down`, without grace periods if the pods have had them or are not to get them."""
+        if not self._are_pods_stopped:
+            has_succeeded = self._run_unless_hurried(self._command)
+            if has_succeeded or not self._is_hurried:
+                return  # `down` has reported its result
+        subprocess.Popen([*self._command, "--grace-period=0"], start_new_session=True).wait()
 
     def _run_unless_hurried(self, command: list[str]) -> bool:
         """Returns whether the command has succeeded. It has its own session, because the terminal's Ctrl-C would end it

@@ -18,7 +18,7 @@ from pathlib import Path
 
 from kajitori.cluster.datadir.failure import one_line
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.locks import LOOKING_S, is_stopping_pods, lock_data_dir, lock_host
+from kajitori.cluster.datadir.locks import LOOKING_S, awaits_only_kubelets, is_stopping_pods, lock_data_dir, lock_host
 from kajitori.cluster.datadir.record import ClusterRecord, require_record
 from kajitori.cluster.host.open_files import open_as_many_files_as_allowed
 from kajitori.cluster.host.processes import NOTIFY, READ_AGAIN, RENEW_NOW, Component, ComponentState, components_of
@@ -61,9 +61,9 @@ async def _supervise(
         if final_stop.is_stopping:
             return
         if is_stopping_pods(layout):
-            supervisor.stop_api_last(partial(_wait_for_down, layout))
+            supervisor.stop_api_last(partial(_wait_for_down, layout), keeps_dns=awaits_only_kubelets(layout))
         elif has_nodes and (layout.foreground_pid.exists() or machine_is_stopping()):
-            supervisor.stop_api_last(partial(asyncio.to_thread, final_stop.stop_nodes))
+            supervisor.stop_api_last(partial(asyncio.to_thread, final_stop.stop_pods))
         else:
             supervisor.stop()
 

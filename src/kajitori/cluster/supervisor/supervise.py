@@ -15,12 +15,16 @@ from typing import Any
 
 from kajitori.cluster.datadir.failure import last_words, one_line
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locks import LOOKING_S
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.host.processes import (
+    END_KUBELET,
     Component,
     ComponentState,
     command_of,
     components_of,
+    running_pids,
+    runs_kubelet,
     save_state,
     started_now,
     stop_limit_s,
@@ -46,6 +50,8 @@ STABLE_AFTER_S = 10.0
 """A component that ran this long is restarted at once when it ends."""
 API_COMPONENTS = frozenset({"apiserver", "etcd", "switch"})
 """The components that a pod's requests to the API pass through."""
+KUBELET_END_S = 10.0
+"""The time in which a node agent must confirm that its kubelet has ended."""
 
 logger = logging.getLogger("kajitori.supervisor")
 
@@ -85,6 +91,8 @@ class Supervisor:
         self._suspects: defaultdict[str, Suspects] = defaultdict(Suspects)
         """The watchdog of each component's latest run."""
         self._stopping = False
+        self._without_kubelet: set[str] = set()
+        """The node agents that only serve stopping pods. A new process would start these pods again."""
         self._ordered_stop: asyncio.Task[None] | None = None
         self._ready: set[str] = set()
         self._backoff = Backoff(initial_s=0.5, max_s=10.0)
@@ -116,13 +124,14 @@ class Supervisor:
         for leaving in self._leaving.values():
             leaving.set()
 
-    def stop_api_last(self, stop_pods: Callable[[], Awaitable[None]]) -> None:
-        """Like `stop`, but the API stays available until the other components have ended and `stop_pods` has returned.
+    def stop_api_last(self, stop_pods: Callable[[], Awaitable[None]], *, keeps_dns: bool = True) -> None:
+        """Like `stop`, but the API stays available until the kubelets and controllers have ended and `stop_pods` has
+        returned. With `keeps_dns`, so does the rest of each node agent.
 
-        Pods use it while they stop: to release a Lease, or to tell a reboot from their own uninstallation.
+        Pods use both while they stop: to release a Lease, or to tell a reboot from their own uninstallation.
         """
 
-        async def finish(ending: list[asyncio.Task[None]]) -> None:
+        async def finish(ending: list[Awaitable[None]]) -> None:
             try:
                 await asyncio.gather(*ending, return_exceptions=True)
                 await stop_pods()
@@ -130,10 +139,28 @@ class Supervisor:
                 self.stop()
 
         self._stopping = True
-        first = self._kept.keys() - API_COMPONENTS
-        for name in first:
-            self._leaving[name].set()
-        self._ordered_stop = asyncio.create_task(finish([self._kept[name] for name in first]))
+        agents = {each.name for each in self._components if each.arguments[0] == "node"}
+        ending: list[Awaitable[None]] = []
+        for name in self._kept.keys() - API_COMPONENTS:
+            if keeps_dns and name in agents and running_pids(self._layout, [name]):
+                self._without_kubelet.add(name)
+                ending.append(self._end_kubelet(name, self._kept[name], self._leaving[name]))
+            else:
+                self._leaving[name].set()
+                ending.append(self._kept[name])
+        self._ordered_stop = asyncio.create_task(finish(ending))
+
+    async def _end_kubelet(self, node: str, agent: asyncio.Task[None], leaving: asyncio.Event) -> None:
+        """End a node's kubelet, or the whole agent if that does not confirm in time."""
+        with contextlib.suppress(ProcessLookupError):
+            signals.send(self._states[node].pid, END_KUBELET)
+        deadline_s = time.monotonic() + KUBELET_END_S
+        while runs_kubelet(self._layout, node) and time.monotonic() < deadline_s:
+            await asyncio.wait({agent}, timeout=LOOKING_S)
+        if runs_kubelet(self._layout, node):
+            logger.warning("%s did not end its kubelet within %.0f s; stopping it", node, KUBELET_END_S)
+            leaving.set()
+            await agent
 
     def follow(self, record: ClusterRecord) -> None:
         """Start the components that are new in the record, and end those that it no longer has. All others continue."""
@@ -239,7 +266,7 @@ class Supervisor:
         while not leaving.is_set() or component.name in self._adopted or component.name in self._forked:
             started = time.monotonic()
             why = await self._run_once(component, restarts, leaving)
-            if leaving.is_set():
+            if leaving.is_set() or component.name in self._without_kubelet:
                 break
             self._update_state(component, is_ready=False, stall="")
             restarts += 1
