@@ -59,6 +59,7 @@ from kajitori.kubelet.pods.worker import PodWorker
 from kajitori.kubelet.runtime.containerd import Containerd
 from kajitori.kubelet.runtime.containerd_config import read_host_traits
 from kajitori.kubelet.runtime.interface import AroundPull, ContainerRecord, Runtime, SandboxRecord
+from kajitori.kubelet.server.node_view import NetworkLog
 from kajitori.kubelet.volumes.content import Contents
 from kajitori.kubelet.volumes.image import CtrImageMounter
 from kajitori.kubelet.volumes.pod_certificates import PodCertificates
@@ -88,6 +89,7 @@ class Kubelet:
         volumes_changed: Callable[[], None] = lambda: None,
         component_pods: ComponentPods | None = None,
         services_ready: asyncio.Event | None = None,
+        network_log: NetworkLog | None = None,
     ) -> None:
         """`cache` must be run by the caller, who may share it with other components of the node.
 
@@ -97,6 +99,7 @@ class Kubelet:
         self.component_pods = component_pods
         self._furnish = furnish
         self._guard = guard
+        self._network_log = network_log
         self._services_ready = services_ready
         self._copy_image = copy_image
         self._volumes_changed = volumes_changed
@@ -219,7 +222,7 @@ class Kubelet:
                 if self.config.serving_certificate is not None:
                     from kajitori.kubelet.server.server import NodeServer
 
-                    group.create_task(NodeServer(self, self._clock).run(), name="node API")
+                    group.create_task(NodeServer(self, self._clock, self._network_log).run(), name="node API")
         finally:
             self._last_actions = [task for worker in self.workers.values() for task in worker.actions]
             for task in self._tasks.values():

@@ -6,11 +6,14 @@ from operator import itemgetter
 from typing import Protocol
 from urllib.parse import urlencode
 
+import orjson
+
 from kajitori.api.errors import BadRequest, Forbidden, InternalError, NotFound, ServiceUnavailable, StatusError
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, labels_of, name_of
 from kajitori.api.objects.components import is_component_pod, no_container_message
 from kajitori.api.objects.machines import SIMULATED
+from kajitori.api.objects.network_failures import LOG_PART
 from kajitori.api.objects.pods import containers_of
 from kajitori.apiserver.requests.interfaces import Authorizer, Objects, Verdict, decided
 from kajitori.apiserver.requests.query import Query
@@ -23,6 +26,7 @@ from kajitori.apiserver.streams.bridge_io import translate
 from kajitori.apiserver.streams.dial_errors import dial_words
 from kajitori.apiserver.streams.kubelets import Kubelets
 from kajitori.apiserver.streams.log_options import log_options
+from kajitori.apiserver.streams.network_failures import read_failures
 from kajitori.apiserver.streams.protocol_bridge import TUNNELLED, V5, RemoteCommand, Tunnel
 from kajitori.apiserver.streams.relay import relay
 from kajitori.apiserver.streams.scripted_exec import Result, send_result
@@ -65,6 +69,9 @@ class PodStreams:
 
     async def _log(self, context: RequestContext) -> Response:
         only(context, "GET")
+        if context.path.endswith(f"/log/{LOG_PART}"):
+            record = await read_failures(await self._pod(context), self._objects, self._kubelets)
+            return Response(200, orjson.dumps(record), "application/json")
         handshake = websocket_messages.agree(context)
         response = await self._log_text(context)
         return response if handshake is None else await websocket_messages.send_body(context, handshake, response)

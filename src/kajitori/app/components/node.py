@@ -2,7 +2,7 @@
 
 import asyncio
 import logging
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -10,6 +10,7 @@ from typing import Any, cast
 
 from kajitori.api.kinds.core import NODE, POD, SERVICE
 from kajitori.api.kinds.discovery import ENDPOINT_SLICE
+from kajitori.api.kinds.networking import SERVICE_CIDR
 from kajitori.api.meta import Object, condition_of
 from kajitori.api.objects.components import KUBELET, STOPPED_MESSAGE
 from kajitori.api.times import parse_timestamp
@@ -73,6 +74,7 @@ from kajitori.network.dns.upstream import HostResolvers, read_resolvers
 from kajitori.network.dns.zone_config import ZoneConfig
 from kajitori.network.envoy.process.metrics_port import ENVOY_METRICS_PORT, EnvoyMetrics
 from kajitori.network.errors import NetworkError
+from kajitori.network.failures.recorder import Recorder
 from kajitori.network.family import FAMILIES
 from kajitori.network.gateway.controller import Gateways
 from kajitori.network.ingress.controller import IngressController
@@ -161,6 +163,8 @@ class _Node:
         self._kernel = KernelChanges(clock, families)
         self._shared = Cache(self._client(PROXY), clock)
         """The kinds that the proxy, routes, the pod network and the DNS server read."""
+        records = record.has_pod_network and "network-log" not in options.disable
+        self._failures = Recorder(cluster_network(record), clock, is_on=records)
         self._policies = PolicyController(
             self._name,
             self._client(PROXY),
@@ -168,6 +172,7 @@ class _Node:
             self._kernel,
             [FAMILIES[number] for number in families],
             self._shared.informer(NODE),
+            self._failures.extend_policies,
         )
 
     def services(self) -> list[Coroutine[Any, Any, None]]:
@@ -185,8 +190,11 @@ class _Node:
             services.append(follow_servers(cache, self._layout, self._name))
         if self._serves_ingress:
             services += self._ingress()
+        pods = cache.informer(POD, field_selector=f"spec.nodeName={self._name}")
+        if self._record.has_pod_network:
+            recording = partial(self._failures.run, pods, self._shared.informer(SERVICE_CIDR), self._kernel)
+            services.append(self._components.keep("the network log", recording))
         if ports := self._forwarded:
-            pods = cache.informer(POD, field_selector=f"spec.nodeName={self._name}")
             services.append(self._components.keep("forwarding of host ports", partial(ports.of_pods, self._name, pods)))
             if self._number == 1:
                 of_services = partial(ports.of_services, self._shared.informer(SERVICE), self._reports.report_forwards)
@@ -221,15 +229,20 @@ class _Node:
             cache,
             self._clock,
             furnish=self._take_over_images,
-            guard=self._policies.admit if self._record.has_pod_network else None,
+            guard=self._admit if self._record.has_pod_network else None,
             copy_image=elsewhere.copy,
             around_pull=self._around_pull(config.containerd),
             volumes_changed=partial(update_format, self._layout),
             component_pods=mirrors,
             services_ready=self._services_ready,
+            network_log=self._failures,
         )
         self._waited.append(_node_ready(cache, self._name, self._clock.now(), self._record.has_pod_network))
         return kubelet
+
+    async def _admit(self, pod: Object, ips: Sequence[str]) -> str:
+        await self._failures.admit(pod, ips)
+        return await self._policies.admit(pod, ips)
 
     def _around_pull(self, containerd: ContainerdConfig) -> Callable[..., Any] | None:
         """Only the host's own node reaches registries and proxies on the host's loopback directly."""
@@ -339,6 +352,7 @@ class _Node:
             resolvers=HostResolvers(clock, resolvers),
             query_log=self._layout.node(self._name).root / QUERY_LOG,
             serves=ClusterClients(network, cache) if network.machine_ip else lambda address: True,
+            record=self._failures.lookups.note if self._failures.is_on else None,
         )
         server = DnsServer(config, cache, clock, (own, own_cache))
         metrics = StatusPort(clock, Health(), server.metrics)

@@ -14,7 +14,7 @@ from kajitori.upstream.release import RELEASE, RELEASES
 
 T = TypeVar("T")
 
-DISABLEABLE = ("scheduler", "controllers", "dns", "ingress", "proxy", "cni", "forwarding")
+DISABLEABLE = ("scheduler", "controllers", "dns", "ingress", "proxy", "cni", "forwarding", "network-log")
 STORES = ("sqlite", "etcd", "memory")
 LOG_LEVELS = ("debug", "info", "warning", "error")
 NODE_NETWORK = "10.89.0.0/24"

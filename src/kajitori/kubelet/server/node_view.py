@@ -1,7 +1,7 @@
 """The interface through which the kubelet API accesses the node agent."""
 
 import asyncio
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Protocol
 
 from kajitori.api.meta import Object
@@ -11,6 +11,14 @@ from kajitori.kubelet.metrics import AgentMetrics
 from kajitori.kubelet.pods.component_pods import ComponentPods
 from kajitori.kubelet.pods.worker import PodWorker
 from kajitori.kubelet.runtime.interface import Runtime
+
+
+class NetworkLog(Protocol):
+    """The node's record of network failures."""
+
+    async def of_pod(self, pod: Object, searches: Sequence[str]) -> Object: ...
+
+    async def denied_to(self, ips: Sequence[str]) -> Object: ...
 
 
 class NodeView(Protocol):

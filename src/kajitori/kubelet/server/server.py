@@ -9,6 +9,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from http import HTTPStatus
 
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
+from kajitori.api.objects.network_failures import KUBELET_PATH
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.exposition import exposed
 from kajitori.kit.health import Health
@@ -25,6 +26,7 @@ from kajitori.kit.numbers import unsigned
 from kajitori.kit.streams import FLUSH_MAX_S, until_disconnected
 from kajitori.kubelet.pods.component_pods import MirroredComponent
 from kajitori.kubelet.pods.container_spec import log_path
+from kajitori.kubelet.pods.dns import pod_dns, read_host_dns
 from kajitori.kubelet.pods.state import PodState, container_named
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState, RuntimeFailure
 from kajitori.kubelet.server.access import Access, server_context
@@ -35,7 +37,7 @@ from kajitori.kubelet.server.loaded_images import LoadedImages
 from kajitori.kubelet.server.log_runs import log_record
 from kajitori.kubelet.server.lookup import Lookup
 from kajitori.kubelet.server.measurements import Measurements
-from kajitori.kubelet.server.node_view import NodeView
+from kajitori.kubelet.server.node_view import NetworkLog, NodeView
 from kajitori.kubelet.server.passthrough import pass_through
 from kajitori.kubelet.server.system_logs import SYSTEM_LOGS, chunks, open_log
 from kajitori.serving.about import About
@@ -52,7 +54,8 @@ TLS_HANDSHAKE_TIMEOUT_S = 10.0
 
 
 class NodeServer:
-    def __init__(self, node: NodeView, clock: Clock) -> None:
+    def __init__(self, node: NodeView, clock: Clock, network_log: NetworkLog | None = None) -> None:
+        self._network_log = network_log
         self._node = node
         self._clock = clock
         self._access = Access(node.client, clock, node.config.node_name)
@@ -159,12 +162,14 @@ class NodeServer:
 
     async def _route(self, request: Request, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         first, *rest = request.path.strip("/").split("/")
-        if first in _DEBUGGING and not self._node.config.debugging_handlers:
+        if first in (*_DEBUGGING, KUBELET_PATH) and not self._node.config.debugging_handlers:
             raise Failure(HTTPStatus.METHOD_NOT_ALLOWED, "Debug endpoints are disabled.")
         if first == "containerLogs":
             await until_disconnected(reader, self._logs(request, rest, writer))
         elif first == "logs":
             await self._system_log(request, writer)
+        elif first == KUBELET_PATH:
+            await send_response(writer, _json(await self._network_failures(request, rest)))
         elif first == LOADED_IMAGES:
             await self._loaded_images.respond(request, writer)
         elif first in self._streams:
@@ -254,6 +259,17 @@ class NodeServer:
             async for chunk in log:
                 await body.send(chunk)
         await body.end()
+
+    async def _network_failures(self, request: Request, rest: list[str]) -> Object:
+        """Return the record of `<namespace>/<pod>`, or without a pod the denials of each `client` address."""
+        if self._network_log is None or len(rest) not in (0, 2):
+            raise Failure(HTTPStatus.NOT_FOUND, "404 page not found")
+        if not rest:
+            return await self._network_log.denied_to(request.query.get("client") or [])
+        pod = (await self._lookup.worker(*rest)).state.pod
+        config = self._node.config
+        dns, _ = pod_dns(pod, read_host_dns(config.resolv_conf), config.cluster_dns, config.cluster_domain)
+        return await self._network_log.of_pod(pod, dns.searches)
 
     async def _system_log(self, request: Request, writer: asyncio.StreamWriter) -> None:
         if request.method != "GET":

@@ -56,6 +56,8 @@ class DnsServerConfig:
     """The file for logged queries, if the owner's rules ask for a log."""
     serves: Callable[[str], bool] = lambda address: True
     """Whether to respond to a client at this address; others get nothing."""
+    record: Callable[[str, bytes, bytes], None] | None = None
+    """Receives the client's address, the query and the response."""
 
 
 class DnsServer:
@@ -185,6 +187,8 @@ class DnsServer:
                 answer = answer or await answering.responder.respond(query, tcp=True, client=client)
                 if answer is None:
                     return
+                if self._config.record:
+                    self._config.record(client, query, answer)
                 if answering.log.is_on:
                     peer = writer.get_extra_info("peername")[:2]
                     answering.log.note(query, answer, peer, tcp=True, began_s=began_s)
@@ -207,6 +211,7 @@ class _Datagrams(asyncio.DatagramProtocol):
         self._server = server
         self._pending_max = config.pending_max
         self._serves = config.serves
+        self._record = config.record
         self._pending: set[asyncio.Task[None]] = set()
         self._transport: asyncio.DatagramTransport | None = None
 
@@ -220,6 +225,8 @@ class _Datagrams(asyncio.DatagramProtocol):
         answering = self._server.answering
         if answering and (answer := answering.responder.respond_at_once(data, tcp=False, client=address[0])):
             self._transport.sendto(answer, address)
+            if self._record:
+                self._record(address[0], data, answer)
             if answering.log.is_on:
                 answering.log.note(data, answer, address[:2], tcp=False, began_s=answering.log.began_s())
         elif len(self._pending) < self._pending_max:
@@ -233,5 +240,7 @@ class _Datagrams(asyncio.DatagramProtocol):
         answer = await answering.responder.respond(data, tcp=False, client=address[0])
         if answer is not None and self._transport is not None and not self._transport.is_closing():
             self._transport.sendto(answer, address)
+            if self._record:
+                self._record(address[0], data, answer)
             if answering.log.is_on:
                 answering.log.note(data, answer, address[:2], tcp=False, began_s=began_s)

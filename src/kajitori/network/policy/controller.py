@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Collection, Sequence
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from typing import TYPE_CHECKING
 
 from kajitori.api.errors import BadRequest, StatusError
@@ -48,9 +48,12 @@ class PolicyController:
         kernel: KernelChanges | None = None,
         families: Collection[IPFamily] = (IPV4,),
         nodes: Informer | None = None,
+        after_rewrite: Callable[[IPFamily], Awaitable[None]] | None = None,
     ) -> None:
-        """Without `nodes`, which the caller runs, policies do not know the Ingress."""
+        """Without `nodes`, which the caller runs, policies do not know the Ingress. `after_rewrite` is called when a
+        table has been written as a whole."""
         self._nodes = nodes
+        self._after_rewrite = after_rewrite
         self._families = families
         self._node = node
         self._client = client
@@ -99,6 +102,7 @@ class PolicyController:
             self._kernel,
             self._families,
             self._nodes,
+            self._after_rewrite,
         )
         self._began.set()
         task = group.create_task(self._enforcement.run())

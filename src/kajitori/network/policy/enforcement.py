@@ -2,7 +2,7 @@
 
 import asyncio
 import logging
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from itertools import islice
 
@@ -63,8 +63,10 @@ class Enforcement:
         kernel: KernelChanges | None = None,
         families: Collection[IPFamily] = (IPV4,),
         nodes: Informer | None = None,
+        after_rewrite: Callable[[IPFamily], Awaitable[None]] | None = None,
     ) -> None:
         self._nodes = nodes
+        self._after_rewrite = after_rewrite
         self._ingress = {family: IngressPeers(family) for family in families}
         self._families = families
         self._node = node
@@ -270,7 +272,10 @@ class Enforcement:
         now_s = self._clock.monotonic()
         self._grant(await self._grants.reconsider(self._rejected, now_s))
         for family, table in self._tables.items():
+            rewrites = table.rewrites
             await self._apply_to(table, self._rules[family], now_s)
+            if self._after_rewrite is not None and table.rewrites > rewrites:
+                await self._after_rewrite(family)
         self._grants.settle()
 
     async def _apply_to(self, table: KernelTable, rules: PolicyRules, now_s: float) -> None:

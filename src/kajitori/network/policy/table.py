@@ -23,6 +23,8 @@ SELF = "self"
 """Each pod of this node that has policies, as a pair with itself: a pod may always connect to itself."""
 REJECT = "refuse"
 FORWARD, UNTRACKED = "forward", "untracked"
+RECORDING = "record-"
+"""The prefix of the chains and sets that `network.failures` adds to the table."""
 _BASE_CHAINS = frozenset({FORWARD, REJECT, UNTRACKED})
 
 
@@ -86,7 +88,7 @@ table {ip} {TABLE} {{
 def parse_table(listing: Iterable[Mapping[str, Any]], family: IPFamily) -> Ruleset:
     """The variable part of the table, from the output of `nft -json list table`."""
     listing = list(listing)
-    chains = count_rules(listing)
+    chains = {name: rules for name, rules in count_rules(listing).items() if not name.startswith(RECORDING)}
     maps: dict[str, dict[str, str]] = {}
     elements: dict[str, frozenset[str]] = {}
     sets: dict[str, str] = {}
@@ -94,7 +96,7 @@ def parse_table(listing: Iterable[Mapping[str, Any]], family: IPFamily) -> Rules
         if verdicts := item.get("map"):
             found = verdicts.get("elem") or ()
             maps[verdicts["name"]] = {key: f"jump {verdict['jump']['target']}" for key, verdict in found}
-        elif members := item.get("set"):
+        elif (members := item.get("set")) and not members["name"].startswith(RECORDING):
             elements[members["name"]] = frozenset(map(_member, members.get("elem") or ()))
             if members["name"] != SELF:
                 sets[members["name"]] = addresses(family)

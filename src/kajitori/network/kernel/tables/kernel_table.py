@@ -81,6 +81,8 @@ class KernelTable:
         self._form = form
         self._clock = clock
         self._applied: Applied | None = None
+        self.rewrites = 0
+        """How often the table has been written as a whole."""
         self._is_foreign = False
         """Whether another process made the table in `_applied`, so that any part of it may have to change."""
         self._retired: dict[str, float] = {}
@@ -148,6 +150,7 @@ class KernelTable:
         now_s = self._clock.monotonic()
         if self._applied is None:
             await nft(self.whole(wanted))
+            self.rewrites += 1
             self._applied, self._retired, self._is_foreign = Applied(wanted), {}, False
             return
         touched.chains.update(self._retired)

@@ -1,0 +1,95 @@
+"""Finds the mistake in NetworkPolicies that deny a connection, by evaluating them with one field corrected."""
+
+from collections.abc import Iterator
+from contextlib import suppress
+from typing import Literal, NamedTuple
+
+from kajitori.api.kinds import core, networking
+from kajitori.api.meta import Object, labels_of, name_of, namespace_of, status_of
+from kajitori.api.objects.pods import containers_of
+from kajitori.network.policy.documents import Direction
+from kajitori.why.facts.names import closest, is_respelled_label, listed, pairs
+from kajitori.why.policies import End, policy_hop
+from kajitori.why.view import Unreadable, View
+
+
+class Denial(NamedTuple):
+    """`flaw` is `port` or `label` for a probable mistake, `unused` for a selector that merely matches no pod, and
+    empty if the denial looks intended. `value` has the ports, the selector, or else the verdict."""
+
+    policy: Object
+    flaw: Literal["port", "label", "unused", ""]
+    value: str
+    meant: Object
+    """The pod that the flawed field fails to match."""
+
+
+async def find_denial(client: Object, server: Object, port: tuple[str, int], view: View) -> Denial | None:
+    """Return None if the policies now allow the connection. Raises Unreadable."""
+    source = await _end(client, view)
+    target = await _end(server, view)
+    for direction, own, other in ((Direction.EGRESS, source, target), (Direction.INGRESS, target, source)):
+        policies = await view.all(networking.NETWORK_POLICY, namespace_of(own.document))
+        verdict = policy_hop(policies, direction, own, other, port)
+        if verdict.state == "unknown":
+            raise Unreadable(f"{verdict.subject}: {verdict.message}")
+        if verdict.state == "ok":
+            continue
+        flawed = []
+        for policy in policies:
+            for spec, selector, denial in _corrections(policy, direction, own.document, other.document, port[0]):
+                if policy_hop([policy | {"spec": spec}], direction, own, other, port).reason != "Allowed":
+                    continue
+                # A selector that matches other pods was written for those.
+                if not selector or not await view.labeled(core.POD, namespace_of(denial.meant), selector):
+                    flawed.append(denial)
+        # A policy with rules says more than a default denial.
+        isolating = [each for each in policies if policy_hop([each], direction, own, other, port).state == "broken"]
+        nearest = max(isolating, key=lambda each: bool(each["spec"].get(direction)))
+        intended = Denial(nearest, "", verdict.message, server)
+        return min(flawed, key=lambda each: (each.flaw == "unused", name_of(each.policy)), default=intended)
+    return None
+
+
+def _corrections(
+    policy: Object, direction: Direction, own: Object, other: Object, protocol: str
+) -> Iterator[tuple[Object, Object, Denial]]:
+    """Yield the policy's spec with one restriction removed, the labels of a removed selector, and the flaw."""
+    spec = policy["spec"]
+    server = own if direction is Direction.INGRESS else other
+    peers = "from" if direction is Direction.INGRESS else "to"
+    if labels := (spec.get("podSelector") or {}).get("matchLabels"):
+        yield spec | {"podSelector": {}}, labels, _of_selector(policy, labels, own)
+    for rule in spec.get(direction) or ():
+        ports = rule.get("ports") or ()
+        # An egress rule for any destination, such as one for DNS, says nothing about this server.
+        is_about_server = direction is Direction.INGRESS or any(e.get("podSelector") for e in rule.get("to") or ())
+        if ports and is_about_server and not any(_declares(server, each) for each in ports):
+            shown = listed(f"{e.get('port', '*')}/{e.get('protocol')}".removesuffix(f"/{protocol}") for e in ports)
+            yield spec | {direction: [rule | {"ports": []}]}, {}, Denial(policy, "port", shown, server)
+        for peer in rule.get(peers) or ():
+            if labels := (peer.get("podSelector") or {}).get("matchLabels"):
+                widened = rule | {peers: [peer | {"podSelector": {}}]}
+                yield spec | {direction: [widened]}, labels, _of_selector(policy, labels, other)
+
+
+def _of_selector(policy: Object, selector: Object, pod: Object) -> Denial:
+    labels = labels_of(pod)
+    is_misspelled = all(
+        closest(value, [labels.get(key, "")]) or any(is_respelled_label((key, value), each) for each in labels.items())
+        for key, value in selector.items() - labels.items()
+    )
+    return Denial(policy, "label" if is_misspelled else "unused", pairs(selector), pod)
+
+
+def _declares(pod: Object, allowed: Object) -> bool:
+    declared = (port for each in containers_of(pod["spec"]) for port in each.get("ports") or ())
+    same = (each for each in declared if each.get("protocol") == allowed.get("protocol"))
+    return any(allowed.get("port") in (each["containerPort"], each.get("name", "")) for each in same)
+
+
+async def _end(pod: Object, view: View) -> End:
+    labels = None
+    with suppress(Unreadable):
+        labels = labels_of(await view.get(core.NAMESPACE, namespace_of(pod)) or {"metadata": {}})
+    return End(pod, status_of(pod)["podIP"], labels)

@@ -1,0 +1,118 @@
+"""Reads the names that a pod could not resolve, and its failed connections, as Kajitori's nodes record them."""
+
+from contextlib import suppress
+from dataclasses import dataclass
+
+import orjson
+
+from kajitori.api.kinds import core
+from kajitori.api.meta import Object, labels_of, name_of, namespace_of, status_of, uid_of
+from kajitori.api.objects.machines import SIMULATED
+from kajitori.api.objects.network_failures import LOG_PART, FailureType, NetworkFailure
+from kajitori.api.objects.pods import is_terminal, node_name
+from kajitori.api.objects.services import cluster_ips
+from kajitori.client.interface import Disconnected
+from kajitori.kit.addresses import with_port
+from kajitori.kit.clock import within
+from kajitori.why.explanation import Evidence
+from kajitori.why.view import Unreadable, View
+
+_READS_MAX = 200
+_TIMEOUT_S = 15.0
+_COUNTED = {
+    FailureType.UNRESOLVED: "lookup{s} failed",
+    FailureType.DENIED: "packet{s} denied",
+    FailureType.REFUSED: "connection{s} refused",
+    FailureType.UNSERVED: "packet{s} found no endpoint",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Failure:
+    """`target` is the Service or the pod that has the IP, if the user may list it; `host` is then its name."""
+
+    pod: Object
+    type: FailureType
+    host: str
+    port: int
+    protocol: str
+    count: int
+    age_s: int
+    target: Object | None
+
+    @property
+    def address(self) -> str:
+        address = with_port(self.host, self.port) if self.port else self.host
+        return address if self.protocol in ("TCP", "DNS") else f"{address}/{self.protocol}"
+
+    @property
+    def evidence(self) -> Evidence:
+        counted = f"{self.count} {_COUNTED[self.type].format(s='' if self.count == 1 else 's')}"
+        return Evidence("network log", f"{name_of(self.pod)} -> {self.address}: {counted}, the last {self.age_s} s ago")
+
+
+async def failures_of(pod: Object, view: View) -> list[Failure] | None:
+    """Return the pod's failures of the last ten minutes, the latest first; None if it has no record to read. A note
+    says if the record is incomplete."""
+    try:
+        record = await view.once(("network log", uid_of(pod)), lambda: _read(pod, view))
+    except Unreadable as error:
+        view.note(str(error))
+        return None
+    if not record.get("recorded"):
+        return None
+    for reason in record["incomplete"]:
+        view.note(f"the network log of {name_of(pod)} is incomplete: {reason}")
+    return [await _identify(pod, each, view) for each in record["items"] if each["type"] in _COUNTED]
+
+
+async def _read(pod: Object, view: View) -> Object:
+    if view.is_offline or not view.has_programs or not _own_ips(pod) or not await _may_record(node_name(pod), view):
+        return {}
+    view.spend("network logs", _READS_MAX)
+    path = f"{core.POD.path(namespace_of(pod), name_of(pod), 'log')}/{LOG_PART}"
+    with suppress(TimeoutError, Disconnected, orjson.JSONDecodeError):
+        code, _, body = await within(view.clock, _TIMEOUT_S, view.client.raw("GET", path))
+        if code == 200:
+            return dict(orjson.loads(body))
+        # Other clusters lack the route, and a missing permission is reported for the pod's log.
+        if code in (400, 403, 404):
+            return {}
+    raise Unreadable(f"the network logs on {node_name(pod)} could not be read")
+
+
+async def _may_record(name: str, view: View) -> bool:
+    """Whether the node is a real one of Kajitori, or unknown to this user."""
+    with suppress(Unreadable):
+        node = await view.get(core.NODE, name)
+        return (
+            node is not None and SIMULATED not in labels_of(node) and "kajitori" in str(status_of(node).get("nodeInfo"))
+        )
+    return True
+
+
+async def _identify(pod: Object, item: NetworkFailure, view: View) -> Failure:
+    host = item["host"]
+    target = await find_by_ip(host, namespace_of(pod), view) if item["port"] else None
+    if target is not None:
+        is_near = namespace_of(target) == namespace_of(pod)
+        host = name_of(target) if is_near else f"{name_of(target)}.{namespace_of(target)}"
+    kind = FailureType(item["type"])
+    return Failure(pod, kind, host, item["port"], item["protocol"], item["count"], item["ageSeconds"], target)
+
+
+async def find_by_ip(ip: str, namespace: str, view: View) -> Object | None:
+    """Return the Service or the pod with this IP, preferably from one namespace."""
+    for scope in (namespace, ""):
+        for resource in (core.SERVICE, core.POD):
+            with suppress(Unreadable):
+                for each in (await view.index(resource, scope, _own_ips)).get(ip, ()):
+                    if not is_terminal(each):  # a finished pod has given its IP back
+                        return each
+    return None
+
+
+def _own_ips(obj: Object) -> list[str]:
+    if obj["kind"] == "Service":
+        return cluster_ips(obj["spec"])
+    return [] if obj["spec"].get("hostNetwork") else [each["ip"] for each in status_of(obj).get("podIPs") or ()]
