@@ -124,6 +124,24 @@ async def test_no_second_pod_starts_while_the_first_applies_its_fs_group(tmp_pat
     assert steps == ["begin", "end"] * 2
 
 
+async def test_another_directory_at_the_same_path_needs_a_new_set_up(tmp_path):
+    volumes = await set_up(tmp_path, {})
+    unmounted = (tmp_path / "data").rename(tmp_path / "unmounted")
+    (tmp_path / "data").mkdir()
+    assert not volumes.is_ready("v")
+    unmounted.rename(tmp_path / "data")
+    assert volumes.is_ready("v")
+
+
+async def test_a_local_volume_without_a_mark_stays_on_the_pods_own_mount(tmp_path, monkeypatch, bind_local):
+    own = tmp_path / "pod/volumes/kubernetes.io~local-volume/pv"
+    own.mkdir(parents=True)
+    monkeypatch.setattr(local, "is_mount", own.__eq__)
+    volume = {"metadata": {"annotations": None}, "spec": {"hostPath": None, "local": {"path": str(tmp_path / "data")}}}
+    assert (await set_up(tmp_path, {"volume": volume})).paths == {"v": own}
+    assert not bind_local.called
+
+
 async def test_file_is_read_only_inside_its_volume(tmp_path):
     volumes, data = await set_up(tmp_path, {}), tmp_path / "data"
     (data / "file").write_text("abc")

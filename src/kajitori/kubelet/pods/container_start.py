@@ -121,9 +121,9 @@ class ContainerStarter:
             self._context.objects.watch(uid_of(pod), _RESOURCES[kind], namespace_of(pod), name)
 
     async def _restore_volumes(self, pod: Object, container: Object, record_event: RecordEvent) -> None:
-        """Set up each of the container's volumes again if its directory has disappeared.
+        """Set up each of the container's volumes again if its directory has disappeared or was replaced.
 
-        Otherwise the runtime would silently mount a new, empty directory.
+        Otherwise the runtime would silently mount a new, empty directory, or an older copy.
         """
         used = {use["name"] for field in USES for use in container.get(field) or ()}
         try:

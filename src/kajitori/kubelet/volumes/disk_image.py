@@ -5,7 +5,6 @@
 
 import asyncio
 import errno
-import fcntl
 import logging
 import os
 from collections.abc import AsyncIterator, Awaitable
@@ -16,6 +15,7 @@ from kajitori.api.objects.local_path import IMAGE_FILE, SIZE_FILE
 from kajitori.kit import durability
 from kajitori.kit.files import replace_file
 from kajitori.kit.mounts import is_mount
+from kajitori.kit.system.locks import try_lock
 from kajitori.kit.threads import in_own_thread
 from kajitori.kit.user_namespace import in_user_namespace
 from kajitori.kubelet.command import run
@@ -153,19 +153,11 @@ async def locked(directory: Path) -> AsyncIterator[int]:
     """Excludes the machine's other nodes: two loop devices for one image would corrupt it."""
     descriptor = os.open(directory, os.O_RDONLY | os.O_CLOEXEC)
     try:
-        while not _try_lock(descriptor):  # noqa: ASYNC110
+        while not try_lock(descriptor):  # noqa: ASYNC110
             await asyncio.sleep(_LOCK_POLL_S)
         yield descriptor
     finally:
         os.close(descriptor)
-
-
-def _try_lock(descriptor: int) -> bool:
-    try:
-        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except BlockingIOError:
-        return False
-    return True
 
 
 async def _run(*words: str, also_fine: int = 0, lock: int | None = None) -> str:

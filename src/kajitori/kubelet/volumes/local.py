@@ -6,7 +6,7 @@ from pathlib import Path
 
 from kajitori.api.objects.local_path import is_local_path, is_sized
 from kajitori.api.values.quantity import value
-from kajitori.kit.mounts import bind_directory, mounts_of_same_directory, one_way_view
+from kajitori.kit.mounts import bind_directory, is_mount, mounts_of_same_directory, one_way_view
 from kajitori.kubelet.node_files import NodeFiles, normalize
 from kajitori.kubelet.volumes.disk_image import grow_mounted_image, mount_image
 from kajitori.kubelet.volumes.host_mounts import READ_ONLY, grow_device, mount_by_host, mount_device
@@ -81,6 +81,9 @@ async def _mount(use: VolumeUse, source: Path, target: Path) -> Path:
         await mount_device(source, target, use.source.get("fsType") or "ext4", _options(use))
         return target
     settle_host_path(source, "Directory")
+    has_mark = use.persistent is not None and is_local_path(use.persistent)
+    if not has_mark and _is_displaced(source, target):
+        return target  # nothing shows which copy is newer, so the pod keeps the one that it has, as upstream
     with one_way_view(source, target.parent.with_name(f".{use.volume['name']}.view")) as view:
         if use.spec.get("mountOptions"):
             await mount_by_host(str(view), target, "", {"bind", *_options(use)})
@@ -88,6 +91,11 @@ async def _mount(use: VolumeUse, source: Path, target: Path) -> Path:
         bind_directory(view, target)
     # Containers get the directory itself, with the owner's mounts in it. Unlike the mount, it can be seen to vanish.
     return source
+
+
+def _is_displaced(source: Path, target: Path) -> bool:
+    """Whether the directory that is mounted at `target` still exists, but `source` now leads to another one."""
+    return is_mount(target) and target.stat().st_nlink > 0 and not source.samefile(target)
 
 
 def _options(use: VolumeUse) -> set[str]:

@@ -67,6 +67,8 @@ class MountedVolume:
     placement: Placement
     size: str = ""
     """The size to which this mount was last expanded."""
+    identity: tuple[int, int] | None = None
+    """See `_identify`; from the time of the set-up."""
 
     @property
     def path(self) -> Path:
@@ -122,9 +124,12 @@ class PodVolumes:
         return tuple(group for group in found if group is not None)
 
     def is_ready(self, name: str) -> bool:
-        """Whether a volume is set up and still there."""
+        """Whether a volume is set up and its path still leads to the same directory."""
         found = self.mounted.get(name)
-        return found is not None and (not found.placement.must_exist or found.path.exists())
+        if found is None or (found.placement.must_exist and not found.path.exists()):
+            return False
+        # An unmount can uncover an older copy at the same path, which only a new set-up checks.
+        return _identify(found.placement) == found.identity
 
     def bind_sub_path(self, volume: Path, relative: str, target: Path, *, make: bool) -> None:
         """Raises WrongSubPath and OSError."""
@@ -198,7 +203,8 @@ class PodVolumes:
             placement = await plugin.set_up(use)
             if placement.takes_fs_group and use.volume["name"] not in self.mounted:
                 await self._apply_fs_group(use, placement.path)
-            self.mounted[use.volume["name"]], status = MountedVolume(plugin, use, placement), "success"
+            self.mounted[use.volume["name"]] = MountedVolume(plugin, use, placement, identity=_identify(placement))
+            status = "success"
         except VolumePending:
             status = ""
             raise
@@ -235,6 +241,17 @@ class PodVolumes:
         await asyncio.to_thread(unmount_under, self._directory)
         for name in ("volumes", SUB_PATHS):
             await asyncio.to_thread(remove_tree, self._directory / name)
+
+
+def _identify(placement: Placement) -> tuple[int, int] | None:
+    """The device and inode of a volume's path on the host; None if it is missing, or if only the kubelet changes it."""
+    if not placement.must_exist and placement.node_path is None:
+        return None
+    try:
+        found = placement.path.stat()
+    except OSError:
+        return None
+    return found.st_dev, found.st_ino
 
 
 def volume_named(pod: Object, name: str) -> Object:
