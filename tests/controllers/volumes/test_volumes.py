@@ -19,6 +19,7 @@ from kajitori.controllers.volumes.claims import ClaimBinder
 from kajitori.controllers.volumes.free import FreeVolumes
 from kajitori.controllers.volumes.local_path import LocalPathProvisioner
 from kajitori.controllers.volumes.local_path_fields import unsupported
+from kajitori.controllers.volumes.local_path_volume import volume_name
 from kajitori.controllers.volumes.protection import AttributesProtection, ClaimProtection, VolumeProtection
 from kajitori.controllers.volumes.reclaim import remove_directory
 from kajitori.controllers.volumes.volumes import VolumeController
@@ -563,7 +564,7 @@ async def test_a_shared_volume_serves_the_nodes_of_one_machine_and_a_clone_stays
         loops.api.put(PERSISTENT_VOLUME_CLAIM, claim)
 
     def volume_of(name: str) -> dict[str, Any]:
-        return loops.api.one(PERSISTENT_VOLUME, loops.api.one(PERSISTENT_VOLUME_CLAIM, name)["spec"]["volumeName"])
+        return loops.api.one(PERSISTENT_VOLUME, volume_name(loops.api.one(PERSISTENT_VOLUME_CLAIM, name)))
 
     def created(volume: dict[str, Any]) -> None:
         del volume["metadata"]["annotations"][local_path.NEW_ANNOTATION]
@@ -584,9 +585,38 @@ async def test_a_shared_volume_serves_the_nodes_of_one_machine_and_a_clone_stays
         await loops.api.delete(PERSISTENT_VOLUME_CLAIM, "shared", "default")
         await loops.settle()
         assert "deletionTimestamp" not in loops.api.one(PERSISTENT_VOLUME, source["metadata"]["name"])["metadata"]
+        assert "volumeName" not in loops.api.one(PERSISTENT_VOLUME_CLAIM, "clone")["spec"], "it is not copied yet"
         loops.api.edit(PERSISTENT_VOLUME, volume_of("clone")["metadata"]["name"], created)
         await loops.settle()
+        assert loops.api.one(PERSISTENT_VOLUME_CLAIM, "clone")["status"]["phase"] == "Bound"
         assert "deletionTimestamp" in loops.api.one(PERSISTENT_VOLUME, source["metadata"]["name"])["metadata"]
+
+
+@pytest.mark.parametrize(
+    ("phase", "is_new", "is_kept"), [("Pending", False, True), ("Pending", True, False), ("Bound", False, False)]
+)
+async def test_an_imported_volume_keeps_its_data(loops: Any, phase: str, is_new: bool, is_kept: bool) -> None:
+    volume = make_volume("v", phase=phase, claimRef=MINE | {"uid": "old"}, persistentVolumeReclaimPolicy="Delete")
+    notes = {local_path.PROVISIONED_BY_ANNOTATION: local_path.PROVISIONER, local_path.NODE_ANNOTATION: "a"}
+    if is_new:
+        notes[local_path.NEW_ANNOTATION] = "true"
+    volume["metadata"] |= {"annotations": notes, "finalizers": [local_path.CLEANUP_FINALIZER]}
+    async with loops.started(LOOPS):
+        loops.api.put(NODE, NODE_A)
+        loops.api.put(PERSISTENT_VOLUME, volume)
+        await loops.settle()
+        assert ("deletionTimestamp" not in loops.api.one(PERSISTENT_VOLUME, "v")["metadata"]) is is_kept
+
+
+@pytest.mark.parametrize("volume_type", ["local", "hostPath"])
+async def test_the_class_local_path_has_the_volume_type_of_standard(loops: Any, volume_type: str) -> None:
+    standard = local_path.storage_class("standard", is_default=True, is_local=volume_type == "local")
+    async with loops.started(LOOPS):
+        loops.api.put(STORAGE_CLASS, standard)
+        await loops.settle()
+        loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim(storageClassName="local-path"))
+        await loops.settle()
+        assert local_path.volume_type(loops.api.one(STORAGE_CLASS, "local-path")) == volume_type
 
 
 def test_each_field_of_claims_and_classes_is_implemented_reported_or_rejected() -> None:

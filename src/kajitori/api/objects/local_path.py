@@ -8,6 +8,7 @@ deleted, the provisioner takes it off.
 A directory is created once. A new volume has `NEW_ANNOTATION`; its node creates the directory for the first pod and
 removes the annotation before that pod starts. Without the annotation, a missing directory means lost data.
 Volumes for which `is_created_in_advance` holds are created by their node at once, and pods wait for that.
+The claim of a clone is bound only afterwards.
 
 The data of a VolumeSnapshot is a clone with `SNAPSHOT_ANNOTATION`, reserved for a name that no claim can have.
 
@@ -35,6 +36,8 @@ CONSISTENT = "consistent"
 SNAPSHOT_PREFIX = "snapshot-"
 FAILURE_ANNOTATION = "kajitori.io/local-path-failure"
 """Why the node's last attempt to create a snapshot failed."""
+SAVED_ANNOTATION = "kajitori.io/local-path-saved"
+"""The time of the last backup of a volume whose node was removed."""
 FILLS_DISK, FILLS_DISK_EVERY_S = "VolumeFillsDisk", 300.0
 """The reason and the interval of a node's event about a large volume on a disk under pressure."""
 IMAGE_FILE = "disk.img"

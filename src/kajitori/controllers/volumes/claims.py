@@ -17,6 +17,7 @@ from kajitori.api.meta import (
     status_of,
     uid_of,
 )
+from kajitori.api.objects import local_path
 from kajitori.api.objects.default_classes import OF_STORAGE, default_class, is_default
 from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.api.well_known import ANNOTATION_BIND_COMPLETED, ANNOTATION_BOUND_BY_CONTROLLER, NO_PROVISIONER
@@ -129,7 +130,11 @@ class ClaimBinder(Controller):
             if (claim := self.claims.get(key)) is None:  # it may have changed during the wait
                 return None
             volume = await (self._take_named_volume if _volume_named(claim) else self._take_free_volume)(claim)
-        if volume is not None:
+        if volume is not None and local_path.being_cloned(volume):
+            # Users resume the source's writers when the clone is Bound. The end of the copy requeues the claim.
+            message = f"Waiting for node {local_path.node_of(volume)} to copy the dataSource"
+            self.events.event(claim, "Normal", "Provisioning", message)
+        elif volume is not None:
             await self._bind_claim(claim, volume)
         elif _volume_named(claim):
             await self._pend(claim)

@@ -25,7 +25,7 @@ from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped
 from kajitori.controllers.volumes.claims import BY_CLASS, REMINDED_S, class_of_unbound, is_handed_to
 from kajitori.controllers.volumes.local_path_fields import ignored, source_of, unfit_source, unsupported
-from kajitori.controllers.volumes.local_path_volume import make_volume, share_machine
+from kajitori.controllers.volumes.local_path_volume import make_volume, share_machine, volume_name
 from kajitori.controllers.volumes.matching import class_of, requested, selected_node, waits_for_consumer
 from kajitori.controllers.volumes.snapshot_catalog import SnapshotCatalog
 
@@ -152,13 +152,15 @@ class LocalPathProvisioner(Controller):
         storage_class = self.classes.get(ObjectKey("", class_of(claim)))
         if storage_class is None and class_of(claim) == local_path.FORMER_CLASS:
             # Claims of the first releases name this class, so it is created on demand. That requeues the claim.
-            await self.writes.create(STORAGE_CLASS, local_path.storage_class(local_path.FORMER_CLASS, is_default=False))
+            await self.writes.create(STORAGE_CLASS, self._former_class())
             return None
         if storage_class is None or storage_class.get("provisioner") != local_path.PROVISIONER:
             return None
         if selected_node(claim) and await self._is_node_gone(selected_node(claim)):
             await self._reschedule(claim)
             return None
+        if self.volumes.get(ObjectKey("", volume_name(claim))) is not None:
+            return None  # an earlier reconciliation created it, and the claim is not bound to it yet
         # `why` is the first reason against provisioning. Each further check runs only while it is empty.
         why = unsupported(claim, storage_class)
         node = self._node_for(claim, storage_class)
@@ -182,6 +184,12 @@ class LocalPathProvisioner(Controller):
             await self._create(claim, storage_class, node, source)
         return None
 
+    def _former_class(self) -> Object:
+        """Return the class `local-path`. It has the volume type of `standard`, because backup agents skip hostPath."""
+        standard = self.classes.get(ObjectKey("", local_path.CLASS)) or {}
+        is_local = local_path.volume_type(standard) == local_path.LOCAL
+        return local_path.storage_class(local_path.FORMER_CLASS, is_default=False, is_local=is_local)
+
     async def _is_node_gone(self, name: str) -> bool:
         """Whether neither the cache nor the server has this node."""
         if self.nodes.get(ObjectKey("", name)) is not None:
@@ -203,8 +211,6 @@ class LocalPathProvisioner(Controller):
     async def _create(self, claim: Object, storage_class: Object, node: Object, source: Object | None) -> None:
         settings, nodes = self.context.settings, self.nodes.list()
         volume = make_volume(claim, storage_class, node, settings.volumes_dir, nodes, source, settings.node_names)
-        if self.volumes.get(key_of(volume)) is not None:
-            return  # an earlier reconciliation created it, and the claim is not bound to it yet
         await self.writes.create(PERSISTENT_VOLUME, volume)
         message = f"Successfully provisioned volume {name_of(volume)}"
         self.events.event(claim, "Normal", "ProvisioningSucceeded", message)

@@ -22,6 +22,10 @@ def share_machine(one: str, other: str, chosen_names: Collection[str]) -> bool:
     return one == other or all(is_of_first_machine(name, chosen_names) for name in (one, other))
 
 
+def volume_name(claim: Object) -> str:
+    return f"pvc-{uid_of(claim)}"
+
+
 def make_volume(
     claim: Object,
     storage_class: Object,
@@ -30,6 +34,7 @@ def make_volume(
     nodes: Iterable[Object] = (),
     source: Object | None = None,
     chosen_names: Collection[str] = (),
+    name: str = "",
 ) -> Object:
     """Return the PersistentVolume for a claim: a directory on `node`, reserved for that claim.
 
@@ -37,7 +42,8 @@ def make_volume(
     `nodes` are all nodes of the cluster and `chosen_names` those of `up --node-name`; they tell which other nodes share
     the machine.
     """
-    name, size = f"pvc-{uid_of(claim)}", requested(claim)
+    name = name or volume_name(claim)
+    size = requested(claim)
     annotations = _annotations(node, source)
     if local_path.enforces_size(storage_class):
         annotations[local_path.SIZED_ANNOTATION] = "true"

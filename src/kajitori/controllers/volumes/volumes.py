@@ -3,19 +3,27 @@
 from collections.abc import Iterable
 
 from kajitori.api.errors import Conflict, NotFound
-from kajitori.api.kinds.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD
+from kajitori.api.kinds.core import NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD
 from kajitori.api.meta import (
     Object,
     ObjectKey,
     annotations_of,
     is_deleting,
     key_of,
+    labels_of,
     name_of,
     namespace_of,
     status_of,
     uid_of,
 )
-from kajitori.api.objects.local_path import PROVISIONED_BY_ANNOTATION, is_local_path
+from kajitori.api.objects.local_path import (
+    NEW_ANNOTATION,
+    PROVISIONED_BY_ANNOTATION,
+    is_local_path,
+    node_of,
+    removes_data,
+)
+from kajitori.api.objects.machines import SIMULATED
 from kajitori.api.objects.pods import is_terminal, phase
 from kajitori.api.times import timestamp
 from kajitori.api.well_known import ANNOTATION_BOUND_BY_CONTROLLER
@@ -87,7 +95,7 @@ class VolumeController(Controller):
             return None
         claim = await self._claim(ref)
         if claim is None:
-            return await self._release(volume)
+            return await self._release(await self._retain_if_imported(volume))
         if claim["spec"].get("volumeName") == name_of(volume):
             await self._set_phase(volume, "Bound")
         elif claim["spec"].get("volumeName"):
@@ -98,6 +106,31 @@ class VolumeController(Controller):
         # A claim that only the server has shown may be deleted before it reaches the cache.
         cached = self.claims.get(key_of(claim))
         return RECHECK_S if cached is None or uid_of(cached) != uid_of(claim) else None
+
+    async def _retain_if_imported(self, volume: Object) -> Object:
+        """Keep the data of a local-path volume that was never bound in this cluster, and return the volume.
+
+        An exported volume names the uid of its claim in the old cluster, so it looks as if that claim were deleted.
+        """
+        was_never_bound = status_of(volume).get("phase") == "Pending"
+        has_data = is_local_path(volume) and NEW_ANNOTATION not in annotations_of(volume)
+        if not (was_never_bound and has_data and removes_data(volume)) or await self._is_simulated(node_of(volume)):
+            return volume
+        version = volume["metadata"]["resourceVersion"]
+        patch = {"metadata": {"resourceVersion": version}, "spec": {"persistentVolumeReclaimPolicy": "Retain"}}
+        volume = await self.writes.patch(PERSISTENT_VOLUME, volume, patch)
+        message = (
+            "The reclaim policy is now Retain, because this volume has data but was never bound in this cluster: "
+            "remove spec.claimRef to bind it to the claim that names it"
+        )
+        self.events.event(volume, "Warning", "VolumeRetained", message)
+        return volume
+
+    async def _is_simulated(self, node: str) -> bool:
+        try:
+            return bool(node) and SIMULATED in labels_of(await self.client.get(NODE, node))
+        except NotFound:
+            return False
 
     def _report_mismatch(self, volume: Object, claim: Object) -> None:
         """Record why the claim will never get the volume that is reserved for it."""
