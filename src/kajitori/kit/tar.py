@@ -36,9 +36,10 @@ async def pack(entries: Sequence[tuple[Path, str]], descriptor: int) -> bool:
     return status == _CHANGED
 
 
-async def unpack(descriptor: int, directory: Path) -> None:
-    """Raises OSError."""
-    status, errors = await _tar(("--extract", "--same-permissions", "--directory", str(directory)), stdin=descriptor)
+async def unpack(descriptor: int, directory: Path, entries: Sequence[str] = ()) -> None:
+    """Extract these entries with their content, by default all. Raises OSError."""
+    words = ("--extract", "--same-permissions", "--directory", str(directory), "--", *entries)
+    status, errors = await _tar(words, stdin=descriptor)
     if status or _loss(errors):
         raise _failure(status, errors)
 

@@ -12,7 +12,7 @@ import pytest
 from kajitori.api.objects.machines import VOLUMES_DIR
 from kajitori.cluster.backup import restore as restoring
 from kajitori.cluster.backup import volume_move
-from kajitori.cluster.backup.coverage import claim_backups
+from kajitori.cluster.backup.coverage import claim_backups, note_backups
 from kajitori.cluster.backup.restore import restore, restore_volumes
 from kajitori.cluster.backup.save import back_up
 from kajitori.cluster.backup.volume_data import describe_purged
@@ -21,6 +21,7 @@ from kajitori.cluster.datadir.data_dir import volumes_in
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import require_record, write_record
 from kajitori.cluster.datadir.saved_volumes import saved_annotation
+from kajitori.cluster.datadir.volume_claims import read_claims
 from kajitori.cluster.datadir.volume_copies import describe_unusable
 from kajitori.cluster.datadir.volume_disk import purge_disk
 from kajitori.cluster.datadir.volume_use import end_use
@@ -265,7 +266,7 @@ def test_after_a_power_failure_only_the_original_is_used(layout, disk, older):
     assert describe_unusable(layout) == ""
     swap(disk, copy)
     subprocess.run(("chmod", "-R", "g+r", disk), check=True)  # a later time, even with a coarse clock
-    assert "copied while they were in use" in describe_unusable(layout)
+    assert "copied while they were in use, or after a power failure" in describe_unusable(layout)
 
 
 def test_a_node_with_its_own_host_name_does_not_take_the_disk(layout, older, monkeypatch):
@@ -329,3 +330,51 @@ def test_a_restore_of_lost_objects_can_keep_the_present_volumes_and_adds_the_mis
         restore(layout.root, archive)
     restore(layout.root, archive, keep_volumes=True)
     assert (start_pod(layout), (layout.volumes / "pvc-b/rows").read_text()) == ("later", "first")
+
+
+def test_a_disk_is_known_by_its_mark_unless_another_directory_uses_it(layout, disk, older, tmp_path, monkeypatch):
+    back_up(layout.root, archive := tmp_path / "archive")
+    monkeypatch.setattr("socket.gethostname", lambda: "replacement")
+    with pytest.raises(CommandError, match="has the volumes of"):
+        restore(tmp_path / "second", archive)
+    shutil.rmtree(layout.root)
+    restore(layout.root, archive)
+    assert start_pod(layout) == "later"
+
+
+@pytest.mark.parametrize(("keep", "reason"), [(True, "exist twice"), (False, "disk is full")])
+def test_a_rejected_or_failed_restore_leaves_nothing_on_a_spare_disk(layout, older, archive, monkeypatch, keep, reason):
+    shutil.rmtree(layout.root)
+    (spare := archive.with_name("spare")).mkdir()
+    monkeypatch.setattr("kajitori.kit.tar.unpack", AsyncMock(side_effect=OSError(errno.ENOSPC, "full")))
+    with pytest.raises(CommandError, match=reason):
+        restore(layout.root, archive, volume_dir=str(spare), keep_volumes=keep)
+    assert not layout.root.exists() and not list(spare.iterdir())
+
+
+def test_a_damaged_record_makes_a_restore_ask(layout, archive):
+    layout.store.write_bytes(layout.store.read_bytes().replace(b'"Bound"', b'"Round"'))
+    with pytest.raises(CommandError, match="exist twice"):
+        restore(layout.root, archive)
+
+
+def test_data_names_its_claim_after_a_restore_and_a_move(layout, archive, disk, capsys):
+    add_volume(layout, "b")
+    restore(layout.root, archive)
+    assert f"restore {layout.volumes}/pvc-b --claim shop/b" in capsys.readouterr().err
+    start(layout, volume_dir=str(disk))
+    assert read_claims(disk / "kajitori-volumes") == {"pvc-a": "shop/a", "pvc-b": "shop/b"}
+    assert describe_purged(layout, RECORD)[-1].endswith("pvc-b (formerly claim shop/b)")
+
+
+def test_the_backup_of_a_claim_is_known_after_its_node_is_removed(layout, archive):
+    add_volume(layout, "b")
+    node = {"metadata": {"name": "node-1", "annotations": saved_annotation(layout.node("node-1"))}}
+    volumes = stored(layout)
+    client = AsyncMock()
+    client.list.side_effect = [Mock(items=[node]), Mock(items=volumes)]
+    before = asyncio.run(note_backups(client, RECORD, "node-1"))
+    (patch,) = client.patch.mock_calls
+    volumes[0]["metadata"]["annotations"] |= patch.args[2]["metadata"]["annotations"]
+    assert [(each.claim, each.time is not None) for each in before] == [("shop/a", True), ("shop/b", False)]
+    assert claim_backups(RECORD, [], volumes) == before

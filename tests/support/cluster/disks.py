@@ -3,6 +3,7 @@
 Disks are bind mounts, so this runs in its own mount namespace:
 `unshare -rm python -m tests.support.cluster.disks DIRECTORY FIRST_SEED COUNT` prints the violations as JSON. It knows
 nothing of marks, and judges only by the application's rows, so it also runs with the source of earlier releases.
+No command has a terminal. A rejected one must change no file, and the owner may follow any of its hints.
 """
 
 import io
@@ -14,11 +15,13 @@ import shutil
 import subprocess
 import sys
 from collections import Counter
-from contextlib import redirect_stderr, suppress
+from contextlib import closing, contextmanager, redirect_stderr, suppress
 from itertools import count
 from pathlib import Path
 from random import Random
 from unittest.mock import patch
+
+import apsw
 
 from kajitori.app.commands import down as stopping
 from kajitori.app.commands.status import _data_status
@@ -33,6 +36,7 @@ from tests.support.cluster.used_directory import used_directory
 from tests.support.cluster.volumes import RECORD, add_volume, start
 
 STEPS = 25
+HINTS_MAX = 20
 POINTS = ("a", "b")
 VOLUMES, ROWS = "kajitori-volumes", "pvc-a/rows"
 _REMOUNT_READ_ONLY = MS_BIND | 32 | 1
@@ -40,6 +44,16 @@ _REMOUNT_READ_ONLY = MS_BIND | 32 | 1
 
 def read(directory):
     return (directory / ROWS).read_text() if (directory / ROWS).exists() else None
+
+
+def hints_in(message, words, spare):
+    """Yield each way on that a rejected `restore WORDS` names: a file to delete first, and the next arguments."""
+    for command in re.findall("`kajitori restore (.*?)`", message):
+        yield None, shlex.split(command)
+    if "choose another --volume-dir" in message:
+        yield None, (*words, "--volume-dir", spare)
+    for file in re.findall(r"(?:delete|`rm) (/[^ `]+)", message):
+        yield file, words
 
 
 def is_killed(action, number):
@@ -62,9 +76,15 @@ def is_killed(action, number):
 class Machine:
     """Each point has a directory on the system disk, which a mounted disk hides."""
 
+    host_name = "first"
+
     def __init__(self, top):
         self.top, self.layout = top, Layout(top / "data")
         self.disks, self.mounted, self.node = [], {}, None
+        self.said = ""
+        """The output of the last restore."""
+        self.has_changed_on_rejection = False
+        Machine.host_name = "first"
         for point in POINTS:
             (top / point).mkdir()
 
@@ -86,7 +106,8 @@ class Machine:
         return self.layout.volumes.readlink().parent.name if self.layout.volumes.is_symlink() else ""
 
     def up(self, **options):
-        start(self.layout, **options)
+        with self.unchanged_if_rejected():
+            start(self.layout, **options)
         self.node = kubelet_config(self.layout, RECORD, "node-1")
 
     def down(self, *, purge=False, **options):
@@ -94,7 +115,29 @@ class Machine:
         stopping.down(self.layout.root, purge, **options)
 
     def restore(self, *words):
-        restore.main([*map(str, words), "--data-dir", str(self.layout.root)], standalone_mode=False)
+        with self.unchanged_if_rejected(), redirect_stderr(io.StringIO()) as output:
+            restore.main([*map(str, words), "--data-dir", str(self.layout.root)], standalone_mode=False)
+        self.said = output.getvalue()
+
+    def files(self):
+        """The identity of everything on all disks, except for locks and the files that reading SQLite creates."""
+        found = {}
+        for directory, folders, files in os.walk(self.top):
+            for name in (*folders, *files):
+                if not name.endswith(("lock", "-shm", "-wal")):
+                    status = os.lstat(f"{directory}/{name}")
+                    found[directory, name] = (status.st_ino, status.st_mtime_ns if name in files else None)
+        return found
+
+    @contextmanager
+    def unchanged_if_rejected(self):
+        """Notes a change, but lets the sequence continue, to show what comes of it."""
+        before = self.files()
+        try:
+            yield
+        except CommandError:
+            self.has_changed_on_rejection |= self.files() != before
+            raise
 
     def start_pod(self):
         """Return the rows that a pod gets; None if it waits."""
@@ -122,7 +165,7 @@ class Sequence:
         self.back_up(volumes=True)
         steps = [self.write, self.move, self.copy, self.swap] * 2
         steps += [self.back_up, self.unmount, self.make_read_only, self.lose_disk, self.lose_system, self.roll_back]
-        steps += [self.restart, self.purge]
+        steps += [self.restart, self.purge, self.rename_host, self.replace_host, self.damage_pages, self.add_claim]
         for step in self.random.choices(steps, k=STEPS):
             self.note(step.__name__)
             step()
@@ -277,6 +320,73 @@ class Sequence:
         shutil.rmtree(self.layout.root)
         self.reinstall()
 
+    def rename_host(self):
+        self.stop()
+        Machine.host_name = f"host-{len(self.log)}"
+
+    def replace_host(self):
+        """The disk moves to a machine with another name. The owner wants its data, and may name a spare disk."""
+        point = self.home[0]
+        if not point:
+            return
+        self.back_up(volumes=True)
+        self.write()
+        self.rename_host()
+        shutil.rmtree(self.layout.root)
+        (other,) = set(POINTS) - {point}
+        self.machine.plug(other, self.machine.new_disk())
+        disk = self.random.choice([(), (), ("--volume-dir", self.top / other), ("--volume-dir", "")])
+        self.follow_hints((self.backups[-1][0], "--keep-volumes", *disk), self.top / other)
+        assert read(self.layout.volumes) == self.rows, "--keep-volumes installs the older backup"
+
+    def follow_hints(self, words, spare):
+        """Try the hints of all rejections so far, in any order, until a restore succeeds."""
+        untried = [(None, words)]
+        for _ in range(HINTS_MAX):
+            assert untried, "a command stops without a fix"
+            deleted, words = untried.pop(self.random.randrange(len(untried)))
+            if deleted:
+                Path(deleted).unlink(missing_ok=True)
+            try:
+                self.machine.restore(*words)
+            except CommandError as error:
+                self.note("(follows a hint)")
+                untried += hints_in(str(error), words, spare)
+            else:
+                if "--replace-volumes" in words:
+                    self.rows = self.backups[-1][1]
+                return
+        raise AssertionError("the hints lead in a circle")
+
+    def damage_pages(self):
+        """Zero a page of the objects. The revision can still be read."""
+        self.back_up(volumes=True)
+        self.write()
+        self.stop()
+        with closing(apsw.Connection(str(self.layout.store))) as store:
+            size = store.pragma("page_size")
+            table = self.random.choice(("current", "history"))
+            page = store.execute("SELECT rootpage FROM sqlite_schema WHERE name = ?", (table,)).get
+        with self.layout.store.open("r+b") as file:
+            file.seek((page - 1) * size)
+            file.write(bytes(size))
+        self.follow_hints((self.backups[-1][0],), None)
+        assert read(self.layout.volumes) == self.rows, "the repair of a datastore rolls the volumes back"
+
+    def add_claim(self):
+        """A claim is younger than the backup. Then the datastore is lost, or the whole system disk."""
+        self.back_up(volumes=True)
+        add_volume(self.layout, "new")
+        self.stop()
+        if self.home[0] and self.random.random() < 0.5:
+            shutil.rmtree(self.layout.root)
+        else:
+            self.layout.store.unlink()
+        self.machine.restore(self.backups[-1][0], "--keep-volumes")
+        is_named = any("shop/new" in line and "pvc-new" in line for line in self.machine.said.splitlines())
+        assert is_named, "a restore forgets the claim of surviving data"
+        shutil.rmtree(self.layout.volumes / "pvc-new")
+
     def purge(self):
         def others():
             return [read(disk / VOLUMES) for disk in self.machine.disks if disk != self.home[1]]
@@ -323,6 +433,8 @@ def explore(top, seeds):
             sequence.run()
         except (AssertionError, CommandError, OSError) as error:
             violations.setdefault(str(error), f"seed {seed}: {' '.join(sequence.log)}")
+        if sequence.machine.has_changed_on_rejection:
+            violations.setdefault("a rejected command changes files", f"seed {seed}: {' '.join(sequence.log)}")
         for point in POINTS:
             sequence.machine.plug(point, None)
     return violations, counts
@@ -332,6 +444,8 @@ def main(top, first, number):
     with (
         patch.object(stopping, "_stop_nodes", return_value=""),
         patch.object(stopping, "Service"),
+        patch("socket.gethostname", lambda: Machine.host_name),
+        patch("sys.stdin", io.StringIO()),
         redirect_stderr(io.StringIO()),
     ):
         json.dump(explore(Path(top), range(int(first), int(first) + int(number))), sys.stdout, indent=1)

@@ -16,6 +16,7 @@ from kajitori.app.commands.preflight import fit_kernel_limits
 from kajitori.app.commands.status import ask_api
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import read_kubeconfig
+from kajitori.cluster.backup.coverage import note_backups
 from kajitori.cluster.credentials.administrator import ask
 from kajitori.cluster.credentials.prepare import prepare
 from kajitori.cluster.datadir.cluster_network import cluster_network
@@ -25,12 +26,14 @@ from kajitori.cluster.datadir.locks import is_running, supervisor_of
 from kajitori.cluster.datadir.network_options import reject_copy, reject_further_nodes
 from kajitori.cluster.datadir.record import ClusterRecord, require_record, require_server, write_record
 from kajitori.cluster.datadir.sandbox import this_sandbox
+from kajitori.cluster.datadir.volume_mark import format_time
 from kajitori.cluster.etcd.member_removal import forget
 from kajitori.cluster.host.doctor import reject_missing
 from kajitori.cluster.host.processes import READ_AGAIN, handles, read_state
 from kajitori.cluster.nodes.deregistration import forget_server, let_go
 from kajitori.cluster.nodes.removal_request import RESPONSE_LIMIT_S, request_removal
 from kajitori.cluster.nodes.teardown import remove_node_traces, stop_node
+from kajitori.cluster.reports import ClaimBackup
 from kajitori.cluster.sandbox.control import request
 from kajitori.cluster.sandbox.port_sync import node_group, replacement
 from kajitori.kit.clock import SystemClock, within
@@ -58,7 +61,9 @@ def remove_node(data_dir: Path, name: str, *, force: bool) -> None:
     layout = Layout(data_dir)
     record = require_record(layout)
     if name == record.joined_as:
-        raise CommandError(f"{name} is this machine: remove it from the cluster with `kajitori down --purge`")
+        raise CommandError(
+            f"{name} is this machine: remove it from the cluster with `kajitori down --purge --keep-volumes`"
+        )
     if name not in record.node_names:
         _remove_remote(layout, record, name, force=force)
         return
@@ -212,6 +217,7 @@ def _remove_remote(layout: Layout, record: ClusterRecord, name: str, *, force: b
     if is_alive and not force:
         is_alive = _drain(layout, name)
     was_server = forget(layout, record, name, force=force)
+    claims = ask(layout, lambda client: note_backups(client, record, name))
     leaves = is_alive and MACHINE_IP in annotations_of(node)
     if leaves:
         progress(f"asking the machine of {name} to stop (up to {RESPONSE_LIMIT_S:.0f} s)")
@@ -220,10 +226,21 @@ def _remove_remote(layout: Layout, record: ClusterRecord, name: str, *, force: b
     if not agreed and (was_server or not is_alive):
         ask(layout, lambda client: forget_server(client, node))
     progress(f"{name} removed")
+    _report_claims(name, claims)
     if MACHINE_IP not in annotations_of(node):
         progress("its kubelet is not Kajitori's: stop it on its machine, or the node will register again")
     elif not agreed:
         progress(
-            "its machine did not respond: if it comes back, run `kajitori down --purge` there, or the node will "
-            "register again"
+            "its machine did not respond: if it comes back, run `kajitori down --purge --keep-volumes` there, or "
+            "the node will register again"
         )
+
+
+def _report_claims(node: str, claims: list[ClaimBackup]) -> None:
+    if not claims:
+        return
+    progress(f"the data of these claims stays on the disk of {node}, so their pods cannot start:")
+    for each in claims:
+        backup = "no backup is known" if each.time is None else f"last backup at {format_time(each.time)}"
+        progress(f"  {each.claim} ({backup})")
+    progress("to continue on this server, run `kajitori restore BACKUP_OR_DIRECTORY --claim NAMESPACE/NAME` for each")

@@ -14,7 +14,7 @@ from kajitori.cluster.datadir.data_dir import full_disk
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.options import FLAG_FIELDS, STORES, Scope, in_scope
 from kajitori.cluster.datadir.record import ClusterRecord, require_record
-from kajitori.cluster.datadir.volume_copies import describe_read_only, describe_wrong_copy
+from kajitori.cluster.datadir.volume_copies import CopyState, copy_state, describe_read_only
 from kajitori.cluster.datadir.volume_inventory import describe_missing_disk, take_inventory
 from kajitori.cluster.etcd.member import member_name
 from kajitori.cluster.host.processes import components_of, is_component, read_stalls, read_state
@@ -61,7 +61,7 @@ def volume_problem(layout: Layout) -> str:
             return "the disk of its volumes is missing"
         if any(each.is_misplaced for each in take_inventory(layout)):
             return "its data directory was moved or copied away from its volumes"
-        if describe_wrong_copy(layout):
+        if copy_state(layout) is not CopyState.CURRENT:
             return "its volumes are not the expected copy"
         if describe_read_only(layout):
             return "the disk of its volumes is read-only"

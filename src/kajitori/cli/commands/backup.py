@@ -1,5 +1,6 @@
 """`kajitori backup` and `restore`."""
 
+import shlex
 import sys
 from pathlib import Path
 
@@ -19,6 +20,16 @@ def _name(archive: Path, stream: str, *, is_terminal: bool) -> str:
     if is_terminal:
         raise click.UsageError(f"{stream} is a terminal: use a pipe, or name a file")
     return stream
+
+
+def _up_command() -> str:
+    """The command that starts the cluster which this command's options have selected."""
+    chosen = selection()
+    if chosen.name_option:
+        return shlex.join(("kajitori", "up", "--name", chosen.name_option))
+    if chosen.data_dir_option:
+        return shlex.join(("kajitori", "up", "--data-dir", str(chosen.data_dir_option)))
+    return "kajitori up"
 
 
 @click.command(
@@ -46,9 +57,12 @@ def backup(data_dir: Path, archive: Path, volumes: bool) -> None:
     progress(f"saved {data_dir} in {name} ({size / (1 << 20):.1f} MiB)")
 
 
-@click.command(cls=Command, examples=("kajitori down && kajitori restore cluster.tar.gz",))
+@click.command(
+    cls=Command,
+    examples=("kajitori down && kajitori restore cluster.tar.gz", "kajitori restore worker.tar.gz --claim shop/data"),
+)
 @data_dir_option
-@click.argument("archive", type=click.Path(path_type=Path, exists=True, dir_okay=False, allow_dash=True))
+@click.argument("archive", type=click.Path(path_type=Path, exists=True, allow_dash=True))
 @click.option("--only-volumes", is_flag=True, help="Restore only this machine's volumes, also before it joins.")
 @click.option("--force", is_flag=True, help="Replace a cluster whose CA differs from the backup's.")
 @click.option("--volume-dir", metavar="DIR", help="On a new machine: the disk for the volumes, as in `up`.")
@@ -57,6 +71,12 @@ def backup(data_dir: Path, archive: Path, volumes: bool) -> None:
     default=None,
     help="For volumes that both the machine and the backup have: keep the machine's data, or return to the backup's.",
 )
+@click.option(
+    "--claim",
+    metavar="NAMESPACE/NAME",
+    help="On a running server: restore only this claim, from any machine's backup or a volume's directory.",
+)
+@click.option("--from-volume", metavar="NAME", default="", help="With --claim: which volume of the backup to use.")
 @yes_option
 def restore(
     data_dir: Path,
@@ -65,6 +85,8 @@ def restore(
     force: bool,
     volume_dir: str | None,
     keep_volumes: bool | None,
+    claim: str | None,
+    from_volume: str,
     yes: bool,
 ) -> None:
     """Restore a backup into a stopped or new cluster.
@@ -73,6 +95,20 @@ def restore(
     """
     name = _name(archive, "standard input", is_terminal=bool(sys.stdin) and sys.stdin.isatty())
     require_linux("restore")
+    is_directory = name == str(archive) and archive.is_dir()
+    if from_volume and (claim is None or is_directory):
+        raise click.UsageError("--from-volume needs --claim, and a backup")
+    if claim is not None:
+        if only_volumes or force or volume_dir is not None or keep_volumes is not None:
+            raise click.UsageError("--claim restores nothing else: omit --force and the options for volumes")
+        enter_sandbox(data_dir)
+        from kajitori.cluster.backup.restore_claim import restore_claim
+
+        restore_claim(data_dir, archive, claim, from_volume=from_volume, yes=yes)
+        progress(f"restored the claim {claim}: start its pods again")
+        return
+    if is_directory:
+        raise click.UsageError(f"{archive} is a directory: name a backup, or add --claim for a volume's directory")
     from kajitori.app.commands.sandboxed import enter_new
     from kajitori.cluster.backup.archive import has_volumes
 
@@ -83,12 +119,14 @@ def restore(
     volume_dir = volume_dir and str(Path(volume_dir).absolute())
     with releasing_name(data_dir):
         if only_volumes:
-            next_step = restore_volumes(data_dir, archive, yes=yes, volume_dir=volume_dir, keep_volumes=keep_volumes)
+            next_step = restore_volumes(
+                data_dir, archive, yes=yes, volume_dir=volume_dir, keep_volumes=keep_volumes, up=_up_command()
+            )
             progress(f"restored the volumes of {name} in {data_dir}: {next_step}")
             return
         on_others = run_restore(
             data_dir, archive, force=force, yes=yes, volume_dir=volume_dir, keep_volumes=keep_volumes
         )
-    progress(f"restored {name} in {data_dir}: start it with `kajitori up`")
+    progress(f"restored {name} in {data_dir}: start it with `{_up_command()}`")
     if on_others:
         progress(f"then, on each other server: {on_others}")

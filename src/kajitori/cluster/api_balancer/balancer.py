@@ -255,7 +255,9 @@ async def run_switch(options: ComponentOptions, stopping: asyncio.Event) -> None
     outside = with_port(record.address, record.port) if own else ""
     known = read_servers(layout.servers)
     if not known and not own:
-        raise CommandError(f"{layout.servers} lists no API server: run `kajitori down --purge`, then join again")
+        raise CommandError(
+            f"{layout.servers} lists no API server: run `kajitori down --purge --keep-volumes`, then join again"
+        )
 
     def remember(servers: Sequence[str]) -> None:
         try:

@@ -19,6 +19,8 @@ from kajitori.kit.errors import CommandError
 VOLUMES_MEMBER = "volumes.tar"
 MARK_FIELD = "volume_mark"
 """A field of a backup's record. Earlier releases ignore it, whereas they would reject another member."""
+CLAIMS_FIELD = "volume_claims"
+"""Another such field: the claim of each saved volume."""
 STANDARD_STREAM = Path("-")
 _CHUNK_BYTES = 1 << 20
 

@@ -2,14 +2,15 @@
 
 import asyncio
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds.core import NODE, PERSISTENT_VOLUME
-from kajitori.api.meta import Object, labels_of, name_of, status_of
+from kajitori.api.meta import Object, annotations_of, labels_of, name_of, status_of
 from kajitori.api.objects import local_path
 from kajitori.api.objects.machines import SIMULATED, is_of_first_machine
+from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.client.interface import Client
 from kajitori.cluster.credentials.administrator import ask
 from kajitori.cluster.datadir.layout import Layout
@@ -39,18 +40,45 @@ def report_saved(layout: Layout, record: ClusterRecord, volumes: Sequence[Volume
 
 
 def claim_backups(record: ClusterRecord, nodes: Sequence[Object], volumes: Iterable[Object]) -> list[ClaimBackup]:
-    """Only the machine that has a volume can report its backup."""
+    return sorted((backup for _, backup in _volume_backups(record, nodes, volumes)), key=lambda each: each.claim)
+
+
+def _volume_backups(
+    record: ClusterRecord, nodes: Sequence[Object], volumes: Iterable[Object]
+) -> Iterator[tuple[Object, ClaimBackup]]:
+    """Yield each bound volume with its last backup, which only the machine that has the volume can report."""
     saved = {name_of(node): saved_by(node) for node in nodes}
     by_name = {name_of(node): node for node in nodes}
     simulated = {name_of(node) for node in nodes if SIMULATED in labels_of(node)}
     first = next(iter(record.node_name), "node-1")
-    found = []
     for volume in volumes:
         claim, node = volume["spec"].get("claimRef"), local_path.node_of(volume)
         if claim and status_of(volume).get("phase") == "Bound" and node not in simulated:
             reporter = first if is_of_first_machine(node, record.node_name) else node
             time_s = saved[reporter].get(saved_name(by_name[reporter], volume)) if reporter in saved else None
-            found.append(ClaimBackup(f"{claim.get('namespace')}/{claim.get('name')}", node, time_s))
+            if time_s is None:
+                time_s = _noted_backup(volume)
+            yield volume, ClaimBackup(f"{claim.get('namespace')}/{claim.get('name')}", node, time_s)
+
+
+def _noted_backup(volume: Object) -> float | None:
+    try:
+        return parse_timestamp(annotations_of(volume)[local_path.SAVED_ANNOTATION])
+    except (KeyError, ValueError):
+        return None
+
+
+async def note_backups(client: Client, record: ClusterRecord, node: str) -> list[ClaimBackup]:
+    """Copy the times of a node's backups to its volumes before its Node is deleted. Returns the node's claims."""
+    nodes = (await client.list(NODE, label_selector=f"!{SIMULATED}")).items
+    volumes = [each for each in (await client.list(PERSISTENT_VOLUME)).items if local_path.node_of(each) == node]
+    found = []
+    for volume, backup in _volume_backups(record, nodes, volumes):
+        found.append(backup)
+        if backup.time is not None:
+            patch = {"metadata": {"annotations": {local_path.SAVED_ANNOTATION: timestamp(backup.time)}}}
+            with suppress(NotFound):
+                await client.patch(PERSISTENT_VOLUME, name_of(volume), patch)
     return sorted(found, key=lambda each: each.claim)
 
 

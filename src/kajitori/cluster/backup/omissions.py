@@ -2,6 +2,7 @@
 
 import os
 import re
+import shlex
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, fields
 from pathlib import Path
@@ -67,12 +68,21 @@ def omitted_by_backup(
 
 
 def omitted_by_restore(
-    layout: Layout, record: ClusterRecord, found: Contents, restored: Collection[str]
+    layout: Layout, record: ClusterRecord, found: Contents, restored: Collection[str], claims: Mapping[str, str]
 ) -> Iterator[str]:
-    """Call this after the restore. `restored` names the volumes that the backup had."""
+    """Call this after the restore. `restored` names the volumes that the backup had. `claims` are those that were
+    known before, by the name of the volume."""
     volumes = take_inventory(layout)
     local = _present_names(volumes)
-    if kept := [found.volumes.get(name, name) for name in local if name not in restored]:
+    declared = {each.name for each in volumes if each.declared} | found.volumes.keys()
+    unclaimed = [name for name in local if name.startswith("pvc-") and name in claims and name not in declared]
+    for name in unclaimed:
+        words = ("kajitori", "restore", layout.volumes / name, "--claim", claims[name], "--data-dir", layout.root)
+        yield (
+            f"the objects of a volume with data of claim {claims[name]}: to use that data, start the cluster, create "
+            f"the claim, stop its pods, and run `{shlex.join(map(str, words))}`"
+        )
+    if kept := [found.volumes.get(name, name) for name in local if name not in restored and name not in unclaimed]:
         yield f"volumes that keep their present data ({_list(kept)})"
     if others := _other_volumes(found, local):
         yield f"volumes whose data is not in this data directory ({_list(others)}): restore lost ones separately"

@@ -10,25 +10,32 @@ import shutil
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
+
+import apsw
 
 from kajitori.cluster.backup.archive import STANDARD_STREAM, VOLUMES_MEMBER, unpack
 from kajitori.cluster.backup.omissions import omitted_by_restore, read_contents
 from kajitori.cluster.backup.restore_copies import (
-    Choice,
+    Invocation,
+    choose_kept,
     describe_both,
+    find_other_disk,
     prepare_marks,
-    present_in,
-    require_choice,
+    saved_claims,
     saved_names,
 )
 from kajitori.cluster.backup.restore_place import (
+    Disk,
+    choose_disk,
     list_restored_volumes,
+    place_for_packed,
+    read_if_present,
     reject_other_paths,
-    use_given_disk,
-    use_saved_disk,
+    using_disk,
 )
+from kajitori.cluster.backup.restore_plan import Cluster, Request, Wish
 from kajitori.cluster.backup.save import as_command_error
 from kajitori.cluster.backup.volumes import release_volumes, unpack_volumes
 from kajitori.cluster.datadir import data_dir
@@ -37,13 +44,14 @@ from kajitori.cluster.datadir.datastore_check import reached_revision, reject_lo
 from kajitori.cluster.datadir.known_servers import read_servers
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running, lock_data_dir
-from kajitori.cluster.datadir.lost_state import has_content, lost_keys, new_stamp
+from kajitori.cluster.datadir.lost_state import has_content, lost_keys, new_stamp, uses_sqlite
 from kajitori.cluster.datadir.node_ip import with_chosen_address
 from kajitori.cluster.datadir.options import Scope, in_scope
 from kajitori.cluster.datadir.record import ETCD, BrokenRecord, ClusterRecord, UnfinishedRestore, read_record
 from kajitori.cluster.datadir.restore_commit import MissingDraft, Move, commit, recover, remove_drafts
-from kajitori.cluster.datadir.volume_copies import describe_read_only, describe_unusable
-from kajitori.cluster.datadir.volume_disk import with_linked_disk
+from kajitori.cluster.datadir.volume_claims import known_claims, read_claims, write_claims
+from kajitori.cluster.datadir.volume_copies import describe_unusable
+from kajitori.cluster.datadir.volume_disk import finish_move, with_linked_disk
 from kajitori.cluster.etcd.member import known_members
 from kajitori.cluster.etcd.membership import running_members
 from kajitori.cluster.host.processes import end_orphans
@@ -53,6 +61,7 @@ from kajitori.kit.durability import open_directory, rename, sync_file_system
 from kajitori.kit.errors import CommandError
 from kajitori.kit.mounts import is_mount
 from kajitori.storage.copying import verify_records
+from kajitori.storage.interface import StorageError
 from kajitori.storage.sqlite_file import RESTORED_SKIP, skip_revisions
 
 REVISIONS_PER_S = 10_000
@@ -72,6 +81,18 @@ _ONLY_KEYS = (
     "this backup has keys and settings but no objects, because the cluster's store is not in its data directory: "
     "restore an external etcd with `etcdctl snapshot restore`"
 )
+_WISHES = {None: Wish.UNSTATED, True: Wish.KEEP, False: Wish.REPLACE}
+
+
+@dataclass(frozen=True, slots=True)
+class _Volumes:
+    """The plan for the backup's volumes."""
+
+    disk: Disk
+    installed: set[str]
+    kept: set[str]
+    claims: dict[str, str]
+    """The claims of these and of the machine's other volumes, which the restored objects may not name."""
 
 
 def restore(
@@ -84,16 +105,19 @@ def restore(
     keep_volumes: bool | None = None,
 ) -> str:
     """Prepare the data directory so that `kajitori up` starts the saved cluster. Returns the steps to take on the other
-    servers, if there are any. `keep_volumes` is `Choice.keep`. Raises CommandError."""
+    servers, if there are any. `keep_volumes` is False for --replace-volumes. Raises CommandError."""
     layout = Layout(root)
     data_dir.reject_foreign(layout)
     with suppress(MissingDraft):
         recover(layout)
     in_place = data_dir.is_ours(layout)
     present = _stopped_server(layout) if in_place else None
+    arguments = (str(archive), "--data-dir", str(root), *["--force"] * force)
+    command = Invocation(Request(_WISHES[keep_volumes], yes, only_volumes=False), arguments, volume_dir)
     with _drafting(layout) as saved:
-        use_given_disk(layout, present, volume_dir)
-        record = _checked(layout, archive, reached_revision(layout))
+        record = unpack_checked(
+            layout, archive, reached_revision(layout), place_for_packed(layout, present, volume_dir)
+        )
         if not record.role.is_server:
             raise CommandError(f"{archive} has only the volumes of the worker {record.joined_as}: add --only-volumes")
         record = _merged(record, present)
@@ -102,88 +126,107 @@ def restore(
             progress(_ONLY_KEYS)
         if in_place and not keeps_keys and not force:
             _reject_other_ca(layout, archive)
-        if present is None and volume_dir is None:
-            use_saved_disk(layout, record)
-        names = saved_names(saved)
-        is_rollback = in_place and (yes or (keeps_keys and _is_intact(layout, present)))
-        if not is_rollback:
-            arguments = _arguments(root, archive, volume_dir, *["--force"] * force)
-            require_choice(layout, saved, names, Choice(keep_volumes, arguments))
-        kept = present_in(layout.volumes, names) if keep_volumes else set()
+        cluster = _examine(layout, present, has_same_ca=keeps_keys) if in_place else Cluster.ABSENT
+        volumes = _plan_volumes(layout, saved, present, cluster, command)
         if in_place:
-            _confirm(layout, archive, record, names - kept, yes=yes)
-        record = with_linked_disk(layout, record)
+            _confirm(layout, archive, record, volumes, yes=yes)
         others = _advice_for_others(layout, saved, keeps_keys=keeps_keys)
         contents = read_contents(saved.store)
-        if not keeps_keys:
-            disown_backups(layout)
-        volumes = _install(layout, saved, record, names, kept, in_place=in_place, keeps_keys=keeps_keys)
-        for line in omitted_by_restore(layout, record, contents, volumes):
+        with using_disk(layout, volumes.disk):
+            record = with_linked_disk(layout, record)
+            restored = _install(layout, saved, record, volumes, in_place=in_place, keeps_keys=keeps_keys)
+        for line in omitted_by_restore(layout, record, contents, restored, volumes.claims):
             progress(f"not restored: {line}")
     return others
 
 
 def restore_volumes(
-    root: Path, archive: Path, *, yes: bool = False, volume_dir: str | None = None, keep_volumes: bool | None = None
+    root: Path,
+    archive: Path,
+    *,
+    yes: bool = False,
+    volume_dir: str | None = None,
+    keep_volumes: bool | None = None,
+    up: str = "kajitori up",
 ) -> str:
-    """Restore only the volumes, on a stopped machine or before it joins. Returns the next step. Raises CommandError."""
+    """Restore only the volumes, on a stopped machine or before it joins. Returns the next step, in which `up` is the
+    command that starts the cluster. Raises CommandError."""
     layout = Layout(root)
     data_dir.reject_foreign(layout)
     recover(layout)
     if is_running(layout):
         raise CommandError(f"the cluster in {root} is running: stop this machine with `kajitori down`, then retry")
     present = read_record(layout)
+    arguments = (str(archive), "--data-dir", str(root), "--only-volumes")
+    command = Invocation(Request(_WISHES[keep_volumes], yes, only_volumes=True), arguments, volume_dir)
     with _drafting(layout) as saved:
-        use_given_disk(layout, present, volume_dir)
-        record = _checked(layout, archive, 0)
-        node, packed = record.name_of(1), saved.root / VOLUMES_MEMBER
-        if not packed.exists():
+        node = unpack_checked(layout, archive, 0, place_for_packed(layout, present, volume_dir)).name_of(1)
+        if not (saved.root / VOLUMES_MEMBER).exists():
             raise CommandError(f"{archive} has no volumes: its machine had none, or it was made without --volumes")
         if present and present.name_of(1) != node:
-            raise CommandError(f"{archive} has the volumes of {node}, not of {present.name_of(1)}: restore it there")
-        if present is None and volume_dir is None:
-            use_saved_disk(layout, record)
+            raise CommandError(
+                f"{archive} has the volumes of {node}, not of {present.name_of(1)}: restore it there; if that machine "
+                "is lost, use `--claim NAMESPACE/NAME` instead of --only-volumes, on a running server"
+            )
+        # This restore repairs no datastore, so the state of that says nothing about its purpose.
+        cluster = Cluster.INTACT if present else Cluster.ABSENT
+        volumes = _plan_volumes(layout, saved, present, cluster, command)
+        if present:
+            reject_other_paths(layout, present, volumes.installed)
         aside = layout.volumes_before_restore(new_stamp())
-        names = saved_names(saved)
-        if present is None and not yes:
-            arguments = _arguments(root, archive, volume_dir, "--only-volumes")
-            require_choice(layout, saved, names, Choice(keep_volumes, arguments))
-        kept = present_in(layout.volumes, names) if keep_volumes else set()
-        set_aside, install = _volume_moves(layout, packed, aside, names, kept)
-        restored = {target.name for _, target in install}
-        if present:
-            reject_other_paths(layout, present, restored)
-        if set_aside:
-            both = describe_both(layout.volumes, saved, restored)
+        if both := describe_both(volumes.disk.present, saved, volumes.installed):
             confirm(f"{both} This moves the present ones to {aside}.", "Restore the backup's?", yes=yes)
-        install += prepare_marks(layout, saved, restored, kept)
-        if present:
-            end_orphans(layout)
-            release_volumes(layout, present)
-            install += _moves(saved.expected_mark.parent, layout.expected_mark.parent, overwrite=True)
-            commit(layout, present, set_aside, install)
-            if problem := describe_unusable(layout):
-                warn(f"pods with claims will wait, because {problem}")
-            return "start this machine with `kajitori up`"
+        with using_disk(layout, volumes.disk):
+            _install_only_volumes(layout, saved, present, volumes, aside)
+    return f"start this machine with `{up}`" if present else f"run a join command with --name {node}"
+
+
+def _install_only_volumes(
+    layout: Layout, saved: Layout, present: ClusterRecord | None, volumes: _Volumes, aside: Path
+) -> None:
+    set_aside, install = _volume_moves(layout, saved, aside, volumes)
+    restored = {target.name for _, target in install}
+    install += prepare_marks(layout, saved, restored, volumes.kept)
+    write_claims(layout.volumes, volumes.claims, restored)
+    if present is None:
         for source, target in (*set_aside, *install):  # each volume is whole or missing, and no pod starts on that
             target.parent.mkdir(mode=0o700, exist_ok=True)
             rename(source, target)
-    return f"run a join command with --name {node}"
+        return
+    end_orphans(layout)
+    release_volumes(layout, present)
+    install += _moves(saved.expected_mark.parent, layout.expected_mark.parent, overwrite=True)
+    commit(layout, present, set_aside, install)
+    if problem := describe_unusable(layout):
+        warn(f"pods with claims will wait, because {problem}")
 
 
-def _arguments(root: Path, archive: Path, volume_dir: str | None, *flags: str) -> tuple[str, ...]:
-    disk = () if volume_dir is None else ("--volume-dir", volume_dir)
-    return str(archive), "--data-dir", str(root), *disk, *flags
-
-
-def _is_intact(layout: Layout, present: ClusterRecord | None) -> bool:
+def _plan_volumes(
+    layout: Layout, saved: Layout, present: ClusterRecord | None, cluster: Cluster, command: Invocation
+) -> _Volumes:
+    """Decide about the backup's volumes, without changing anything. Raises CommandError if the owner must choose."""
+    names = saved_names(saved)
     if present is None:
-        return False
+        disk = choose_disk(layout, saved, names, command.volume_dir)
+        other = find_other_disk(layout, saved, disk.present)
+    else:
+        # The cluster knows its disk, so a copy on any other is one that it has left.
+        disk = Disk(layout.volumes)
+        other = None
+    kept = choose_kept(saved, names, disk.present, other, cluster, command)
+    return _Volumes(disk, names - kept, kept, saved_claims(saved) | read_claims(disk.present) | known_claims(layout))
+
+
+def _examine(layout: Layout, present: ClusterRecord | None, *, has_same_ca: bool) -> Cluster:
+    """Return the state of a used data directory. It is intact only after every page and record has been read."""
+    if present is None or not has_same_ca or not uses_sqlite(layout, present):  # etcd would have to run, with a quorum
+        return Cluster.UNVERIFIED
     try:
         reject_lost_state(layout, present)
-    except CommandError:
-        return False
-    return True
+        is_intact = has_content(layout.store) and not verify_records(layout.store)
+    except (CommandError, StorageError, apsw.Error, ValueError, TypeError):  # a damaged row can have any content
+        return Cluster.UNVERIFIED
+    return Cluster.INTACT if is_intact else Cluster.UNVERIFIED
 
 
 @contextmanager
@@ -195,6 +238,7 @@ def _drafting(layout: Layout) -> Iterator[Layout]:
         held = lock_data_dir(layout)
         try:
             remove_drafts(layout)
+            finish_move(layout)
             yield Layout(layout.restore_draft)
         finally:
             with suppress(OSError):
@@ -206,11 +250,9 @@ def _drafting(layout: Layout) -> Iterator[Layout]:
                 layout.root.rmdir()
 
 
-def _volume_moves(
-    layout: Layout, packed: Path, aside: Path, names: set[str], kept: set[str]
-) -> tuple[list[Move], list[Move]]:
-    """Unpack the volumes `names`, except for `kept`. Returns the moves of the present and the restored ones."""
-    unpacked = unpack_volumes(layout, packed, kept) if names - kept else []
+def _volume_moves(layout: Layout, saved: Layout, aside: Path, volumes: _Volumes) -> tuple[list[Move], list[Move]]:
+    """Unpack the volumes to install. Returns the moves of the present and the restored ones."""
+    unpacked = unpack_volumes(layout, saved.root / VOLUMES_MEMBER, volumes.kept) if volumes.installed else []
     install = [(path, layout.volumes / path.name) for path in unpacked]
     return [(path, aside / path.name) for _, path in install if os.path.lexists(path)], install
 
@@ -241,14 +283,13 @@ def _stopped_server(layout: Layout) -> ClusterRecord | None:
     return record
 
 
-def _checked(layout: Layout, archive: Path, reached: int) -> ClusterRecord:
+def unpack_checked(layout: Layout, archive: Path, reached: int, packed_volumes: Path | None) -> ClusterRecord:
     """Unpack the archive, verify it, and move its revision beyond `reached`. Returns its record."""
     progress(f"verifying {'standard input' if archive == STANDARD_STREAM else archive}")
     saved = Layout(layout.restore_draft)
-    has_own_disk = layout.volumes.is_symlink() and layout.volumes.is_dir() and not describe_read_only(layout)
     saved.root.mkdir(mode=0o700)
     with open_directory(saved.root) as disk:
-        unpack(saved, archive, layout.packed_volumes_draft.resolve() if has_own_disk else None)
+        unpack(saved, archive, packed_volumes)
         sync_file_system(disk)
     record = read_record(saved)
     if record is None:
@@ -276,12 +317,8 @@ def _merged(saved: ClusterRecord, present: ClusterRecord | None) -> ClusterRecor
 
 
 def _has_same_ca(layout: Layout, saved: Layout) -> bool:
-    own, other = (_content(each.pki / "ca.key") for each in (layout, saved))
+    own, other = (read_if_present(each.pki / "ca.key") for each in (layout, saved))
     return own is not None and own == other
-
-
-def _content(path: Path) -> bytes | None:
-    return path.read_bytes() if path.is_file() else None
 
 
 def _reject_other_ca(layout: Layout, archive: Path) -> None:
@@ -292,11 +329,10 @@ def _reject_other_ca(layout: Layout, archive: Path) -> None:
         )
 
 
-def _confirm(layout: Layout, archive: Path, record: ClusterRecord, names: set[str], *, yes: bool) -> None:
-    """`names` are the volumes that will be restored."""
+def _confirm(layout: Layout, archive: Path, record: ClusterRecord, plan: _Volumes, *, yes: bool) -> None:
     replaced = "all objects" if record.store in _OWN_STORES else "the keys and settings"
-    volumes = "Missing volumes are restored" if names else "Volumes are kept"
-    if both := describe_both(layout.volumes, Layout(layout.restore_draft), names):
+    volumes = "Missing volumes are restored" if plan.installed else "Volumes are kept"
+    if both := describe_both(plan.disk.present, Layout(layout.restore_draft), plan.installed):
         volumes = f"{both} They are replaced too, unless you add --keep-volumes"
     warning = f"This replaces {replaced} of the cluster in {layout.root} with those in {archive}. {volumes}."
     confirm(warning, "Restore the backup?", yes=yes)
@@ -308,7 +344,7 @@ def _advice_for_others(layout: Layout, saved: Layout, *, keeps_keys: bool) -> st
     join = "the join command that `kajitori token create --control-plane` prints here"
     if not keeps_keys:
         return f"`kajitori down --purge --force --keep-volumes`, and {join}"
-    if any(_content(path) != _content(layout.settings / path.name) for path in saved.settings.glob("*")):
+    if any(read_if_present(path) != read_if_present(layout.settings / path.name) for path in saved.settings.glob("*")):
         return f"{join}, because the backup has different files in {layout.settings}"
     return "`kajitori store rejoin` and `kajitori up`"
 
@@ -317,22 +353,20 @@ def _install(
     layout: Layout,
     saved: Layout,
     record: ClusterRecord,
-    names: set[str],
-    kept: set[str],
+    volumes: _Volumes,
     *,
     in_place: bool,
     keeps_keys: bool,
 ) -> set[str]:
     """With the same CA the present certificates stay: they are newer, and other servers may share an etcd CA that the
     backup does not have yet. Returns the names of the restored volumes."""
-    stamp, packed = new_stamp(), saved.root / VOLUMES_MEMBER
-    aside, volumes_aside = layout.before_restore(stamp), layout.volumes_before_restore(stamp)
-    set_aside, install = _volume_moves(layout, packed, volumes_aside, names, kept)
+    stamp = new_stamp()
+    aside = layout.before_restore(stamp)
+    volumes_aside = layout.volumes_before_restore(stamp)
+    set_aside, install = _volume_moves(layout, saved, volumes_aside, volumes)
     restored = {target.name for _, target in install}
-    list_restored_volumes(layout, saved, record, restored, kept)
-    install += prepare_marks(layout, saved, restored, kept)
-    if install:
-        release_volumes(layout, record)
+    list_restored_volumes(layout, saved, record, restored, volumes.kept)
+    install += prepare_marks(layout, saved, restored, volumes.kept)
     with open_directory(saved.root) as disk:
         if in_place:
             set_aside += _replaced_state(layout, saved.root / aside.name, aside, keeps_keys=keeps_keys)
@@ -343,6 +377,12 @@ def _install(
     install += _moves(saved.settings, layout.settings, overwrite=True)
     install += _moves(saved.volume_list.parent, layout.volume_list.parent, overwrite=True)
     install += _moves_whole(saved.store, layout.store)
+    # Nothing rejects the restore from here on, so only now may it change the present cluster.
+    if restored:
+        release_volumes(layout, record)
+    if not keeps_keys:
+        disown_backups(layout)
+    write_claims(layout.volumes, volumes.claims, restored)
     commit(layout, record, set_aside, install)
     for name, path in (("volumes are", volumes_aside), ("state is", aside)):
         if path.exists():

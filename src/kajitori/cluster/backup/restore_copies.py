@@ -1,4 +1,4 @@
-"""Decides between a backup's volumes and those that the machine has, and prepares the marks of the result.
+"""Finds the copies of a backup's volumes for `restore_plan`, words its questions, and prepares the marks of the result.
 
 All functions run before the restore is committed, and raise OSError or CommandError. `saved` is the unpacked backup.
 """
@@ -10,14 +10,17 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from pathlib import Path
 
-from kajitori.cluster.backup.archive import MARK_FIELD, VOLUMES_MEMBER
+from kajitori.cluster.backup.archive import CLAIMS_FIELD, MARK_FIELD, VOLUMES_MEMBER
+from kajitori.cluster.backup.restore_plan import Cluster, Request, Step, Survivor, decide
+from kajitori.cluster.backup.volume_data import stored_volumes
 from kajitori.cluster.datadir.data_dir import volume_directories
 from kajitori.cluster.datadir.layout import VOLUME_MARK, VOLUMES_ON_DISK, Layout
 from kajitori.cluster.datadir.record import require_record
 from kajitori.cluster.datadir.restore_commit import Move
+from kajitori.cluster.datadir.volume_claims import decode_claims
 from kajitori.cluster.datadir.volume_copies import describe_copy
-from kajitori.cluster.datadir.volume_disk import was_used_by
-from kajitori.cluster.datadir.volume_inventory import read_volume_list, take_inventory
+from kajitori.cluster.datadir.volume_disk import is_linked_elsewhere, moved_to
+from kajitori.cluster.datadir.volume_inventory import is_same_place, read_volume_list, take_inventory
 from kajitori.cluster.datadir.volume_mark import (
     Expected,
     decode_mark,
@@ -34,16 +37,24 @@ from kajitori.kit.errors import CommandError
 
 
 @dataclass(frozen=True, slots=True)
-class Choice:
-    """What the owner has said about volumes that exist twice."""
+class Invocation:
+    """The command as its owner typed it."""
 
-    keep: bool | None
-    """True for --keep-volumes, False for --replace-volumes."""
+    request: Request
     arguments: tuple[str, ...]
-    """The other arguments of the command, for repeating it."""
+    """Those other than --volume-dir and the choice of volumes."""
+    volume_dir: str | None
 
-    def command(self, *more: str) -> str:
-        return shlex.join(("kajitori", "restore", *self.arguments, *more))
+    def repeat_with(self, option: str, volume_dir: str | None) -> str:
+        disk = () if volume_dir is None else ("--volume-dir", volume_dir)
+        return shlex.join(("kajitori", "restore", *self.arguments, *disk, option))
+
+
+def saved_claims(saved: Layout) -> dict[str, str]:
+    """Return the claim of each of the backup's volumes. In backups of earlier releases, only the objects name them."""
+    objects = stored_volumes(saved.store, require_record(saved)) or ()
+    of_objects = {Path(each.path).name: each.claim for each in objects if each.claim}
+    return of_objects | decode_claims(json.loads(saved.record.read_bytes()).get(CLAIMS_FIELD))
 
 
 def saved_names(saved: Layout) -> set[str]:
@@ -66,22 +77,54 @@ def describe_both(directory: Path, saved: Layout, names: Collection[str]) -> str
     return f"{len(twice)} volume(s) exist twice: in {describe_copy(directory)}, and in the backup (made at {made})."
 
 
-def require_choice(layout: Layout, saved: Layout, names: Collection[str], choice: Choice) -> None:
-    """For a restore that repairs a loss: volumes that have survived it are usually newer than the backup's."""
-    if both := describe_both(layout.volumes, saved, names):
-        if choice.keep is None:
-            raise _undecided(both, choice)
-    elif choice.keep is not False and (volume_dir := require_record(saved).volume_dir):
-        # The restore goes to another disk, but the earlier one is still there.
-        place = Path(volume_dir, VOLUMES_ON_DISK)
-        if (both := describe_both(place, saved, names)) and was_used_by(layout, place) and not layout.record.exists():
-            raise _undecided(both, choice, "--volume-dir", volume_dir)
+def find_other_disk(layout: Layout, saved: Layout, present: Path) -> Path | None:
+    """Return where the backup's machine had its volumes last, unless that is `present`, or another cluster's now."""
+    volume_dir = require_record(saved).volume_dir
+    if not volume_dir:
+        return None
+    place = Path(volume_dir, VOLUMES_ON_DISK)
+    passed = set()
+    while place not in passed and moved_to(place):
+        passed.add(place)
+        place = Path(moved_to(place))
+    if place.name != VOLUMES_ON_DISK or is_same_place(place, present) or is_linked_elsewhere(layout, place):
+        return None
+    return place
 
 
-def _undecided(both: str, choice: Choice, *disk: str) -> CommandError:
+def choose_kept(
+    saved: Layout, names: Collection[str], present: Path, other: Path | None, cluster: Cluster, command: Invocation
+) -> set[str]:
+    """Return those of the backup's volumes that keep their data in `present`. Raises CommandError if the owner must
+    choose. `other` is the result of `find_other_disk`."""
+    survivors = {name: _find_survivor(name, present, other) for name in names}
+    steps = {name: decide(command.request, cluster, survivor) for name, survivor in survivors.items()}
+    undecided = {survivors[name] for name, step in steps.items() if step is Step.ASK}
+    if other is not None and Survivor.ON_OTHER_DISK in undecided:
+        raise _undecided(describe_both(other, saved, names), command, str(other.parent))
+    if undecided:
+        raise _undecided(describe_both(present, saved, names), command, command.volume_dir)
+    return {name for name, step in steps.items() if step is Step.KEEP}
+
+
+def _find_survivor(name: str, present: Path, other: Path | None) -> Survivor:
+    is_in_place = os.path.lexists(present / name)
+    if other is not None and os.path.lexists(other / name) and (not is_in_place or _is_newer(other, present)):
+        return Survivor.ON_OTHER_DISK
+    return Survivor.IN_PLACE if is_in_place else Survivor.NOWHERE
+
+
+def _is_newer(directory: Path, than: Path) -> bool:
+    mark = read_mark(directory)
+    other = read_mark(than)
+    return mark is not None and other is not None and mark.is_after(other)
+
+
+def _undecided(both: str, command: Invocation, surviving_disk: str | None) -> CommandError:
     return CommandError(
-        f"{both} To keep the disk's data, run `{choice.command(*disk, '--keep-volumes')}`; to return to the backup's, "
-        f"run `{choice.command('--replace-volumes')}`. Neither command deletes data"
+        f"{both} To keep the disk's data, run `{command.repeat_with('--keep-volumes', surviving_disk)}`; to return to "
+        f"the backup's, run `{command.repeat_with('--replace-volumes', command.volume_dir)}`. Neither command deletes "
+        "data"
     )
 
 
@@ -90,7 +133,7 @@ def prepare_marks(layout: Layout, saved: Layout, installed: Collection[str], kep
     expected, found = read_expected(layout), read_mark(layout.volumes)
     has_copy = layout.volumes.is_symlink() or bool(volume_directories(layout))
     is_accepted = expected is None or expected.accepts(found)
-    if expected is None and has_copy and not layout.record.exists() and (expected := _saved_mark(saved)):
+    if expected is None and has_copy and not layout.record.exists() and (expected := saved_mark(saved)):
         # Even --keep-volumes does not approve a copy from before the backup: the disk is probably not mounted.
         is_accepted = not (found and expected.is_after(found)) if kept else expected.accepts(found)
         if wanted := found if is_accepted else expected:
@@ -106,7 +149,7 @@ def prepare_marks(layout: Layout, saved: Layout, installed: Collection[str], kep
     return [(layout.volumes_draft / VOLUME_MARK, layout.volumes / VOLUME_MARK)]
 
 
-def _saved_mark(saved: Layout) -> Expected | None:
+def saved_mark(saved: Layout) -> Expected | None:
     return decode_mark(str(json.loads(saved.record.read_bytes()).get(MARK_FIELD)))
 
 

@@ -18,7 +18,7 @@ from typing import BinaryIO
 
 import apsw
 
-from kajitori.cluster.backup.archive import MARK_FIELD, VOLUMES_MEMBER, verify_archive
+from kajitori.cluster.backup.archive import CLAIMS_FIELD, MARK_FIELD, VOLUMES_MEMBER, verify_archive
 from kajitori.cluster.backup.coverage import report_saved
 from kajitori.cluster.backup.omissions import omitted_by_backup, read_contents
 from kajitori.cluster.backup.volume_data import read_inventory
@@ -28,6 +28,7 @@ from kajitori.cluster.datadir.failure import ANOTHER_DATA_DIR, about_file
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.lost_state import has_content
 from kajitori.cluster.datadir.record import ETCD, ClusterRecord, encode_record, require_record
+from kajitori.cluster.datadir.volume_claims import known_claims
 from kajitori.cluster.datadir.volume_inventory import Volume
 from kajitori.cluster.datadir.volume_mark import encode_mark, read_expected
 from kajitori.kit import durability
@@ -98,7 +99,7 @@ def write_backup(
         omitted = list(omitted_by_backup(layout, record, read_contents(copies.store), inventory, has_volumes=volumes))
         saved = pack_volumes(layout, inventory, scratch / VOLUMES_MEMBER, skips_busy=is_scheduled) if volumes else []
         copies.record.touch(mode=0o600)
-        copies.record.write_bytes(_encode_with_mark(layout, record))
+        copies.record.write_bytes(_encode_with_volumes(layout, record, saved))
         keys = (layout.pki, layout.settings) if is_server else ()
         with tarfile.open(draft, "w:gz", compresslevel=_COMPRESSION, dereference=True) as file:
             # The record comes last, so that an incomplete archive is recognised.
@@ -114,10 +115,15 @@ def write_backup(
     return saved
 
 
-def _encode_with_mark(layout: Layout, record: ClusterRecord) -> bytes:
+def _encode_with_volumes(layout: Layout, record: ClusterRecord, saved: list[Volume]) -> bytes:
+    """Return the record with the mark of the volumes, and the claims of the saved ones."""
     document = json.loads(encode_record(layout, record))
     if expected := read_expected(layout):
         document[MARK_FIELD] = encode_mark(expected)
+    claims = known_claims(layout)
+    claims |= {each.name: each.declared.claim for each in saved if each.declared and each.declared.claim}
+    if saved:
+        document[CLAIMS_FIELD] = {each.name: claims[each.name] for each in saved if each.name in claims}
     return json.dumps(document, indent=2).encode()
 
 

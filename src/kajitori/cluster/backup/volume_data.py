@@ -15,6 +15,7 @@ from kajitori.cluster.credentials.administrator import ask
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running
 from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.cluster.datadir.volume_claims import read_claims
 from kajitori.cluster.datadir.volume_disk import purged_volumes
 from kajitori.cluster.datadir.volume_inventory import Volume, VolumeObject, is_same_place, take_inventory
 from kajitori.cluster.datadir.volume_objects import is_own_volume, own_volumes
@@ -88,6 +89,7 @@ async def _write(store: Path, changes: Sequence[Put]) -> None:
 def describe_purged(layout: Layout, record: ClusterRecord) -> list[str]:
     """One line for each volume whose data a purge deletes: its directory and its claim. A link loses no data."""
     notes = {layout.node_files(node).name: f" (hostPath volumes of {node})" for node in layout.node_folders()}
+    notes |= {name: f" (formerly claim {claim})" for name, claim in read_claims(layout.volumes).items()}
     lines = []
     for volume in purged_volumes(layout, read_inventory(layout, record)):
         if not volume.entry.is_symlink():

@@ -19,8 +19,11 @@ from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.layout import VOLUME_MARK, VOLUMES_ON_DISK, Layout
 from kajitori.cluster.datadir.lost_state import new_stamp
 from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.cluster.datadir.volume_claims import known_claims, write_claims
 from kajitori.cluster.datadir.volume_copies import (
+    CopyState,
     choice_command,
+    copy_state,
     describe_copy,
     describe_wrong_copy,
 )
@@ -43,9 +46,9 @@ from kajitori.kit.tar import copy_tree
 from kajitori.kubelet.volumes.copy_check import verify_copy
 
 
-def move_volumes(layout: Layout, record: ClusterRecord) -> None:
+def move_volumes(layout: Layout, record: ClusterRecord, *, is_recognized: bool = False) -> None:
     """Bring the volumes to the place that `record` names. Volumes that are there already are adopted."""
-    check_volume_dir(layout, record.volume_dir)
+    check_volume_dir(layout, record.volume_dir, is_recognized=is_recognized)
     place = Path(record.volume_dir, VOLUMES_ON_DISK) if record.volume_dir else None
     if place == linked_place(layout):
         return
@@ -75,6 +78,7 @@ def _move_to_free(layout: Layout, entries: Sequence[Path], place: Path | None) -
     draft = place.with_name(f".{VOLUMES_ON_DISK}.draft") if place else layout.move_draft
     # The data directory accepts both the next mark and the original's, until pods use one of the two copies.
     _copy(entries, draft, next_mark(read_mark(layout.volumes), keeps_branch=True) if entries else None)
+    write_claims(draft, known_claims(layout))
     if place:
         _set_aside(place, _aside_of(place), "the older volumes on that disk")
         durability.rename(draft, place)
@@ -82,30 +86,45 @@ def _move_to_free(layout: Layout, entries: Sequence[Path], place: Path | None) -
 
 def _move_to_occupied(layout: Layout, entries: Sequence[Path], place: Path) -> None:
     """Adopt or replace the volumes in `place`, if the marks or the files show that this hides no newer data."""
-    expected, ours, theirs = read_expected(layout), read_mark(layout.volumes), read_mark(place)
+    expected = read_expected(layout)
+    ours = read_mark(layout.volumes)
+    theirs = read_mark(place)
     if not entries:
-        if expected is None and moved_to(place):
-            raise CommandError(
-                f"the volumes in {describe_copy(place)} were moved to {moved_to(place)}: name that disk with "
-                f"--volume-dir; if it is lost, continue with this older copy: run `{_shell('rm', owner_file(place))}`, "
-                "and repeat this command"
-            )
-    elif describe_wrong_copy(layout):
+        # There is only that copy, so it is adopted. The marks keep pods from using it if it is an older one.
+        reject_moved(layout, place)
+    elif copy_state(layout) is not CopyState.CURRENT:
+        # Ours is outdated. Theirs is adopted only if it is the one that pods used last.
         if not (expected and expected.accepts(theirs)):
             raise _undecided(layout, place)
     elif theirs and theirs.previous_id == (ours.id if ours else "") and _has_same_files(entries, place):
+        # An interrupted move has made theirs from ours, and neither has changed since.
         progress(f"{place} has the complete copy of an earlier attempt")
-    elif (
-        expected and ours and theirs and (ours.is_after(theirs) or (ours.cluster == theirs.cluster and moved_to(place)))
-    ):
+    elif expected and ours and theirs and _supersedes(ours, theirs, place):
+        # Pods have continued on ours, so theirs is set aside.
         _move_to_free(layout, entries, place)
     else:
+        # Either copy may have data that the other lacks.
         raise _undecided(layout, place)
+
+
+def _supersedes(ours: Mark, theirs: Mark, place: Path) -> bool:
+    """Whether our copy continues the one in `place`. After a restore, only the note of the move still shows that."""
+    return ours.is_after(theirs) or (ours.cluster == theirs.cluster and bool(moved_to(place)))
+
+
+def reject_moved(layout: Layout, place: Path) -> None:
+    """Reject the originals that a move has left, if the data directory has no mark to recognise them as older."""
+    if read_expected(layout) is None and moved_to(place):
+        raise CommandError(
+            f"the volumes in {describe_copy(place)} were moved to {moved_to(place)}: name that disk with "
+            f"--volume-dir; if it is lost, continue with this older copy: run `{_shell('rm', owner_file(place))}`, "
+            "and repeat this command"
+        )
 
 
 def _undecided(layout: Layout, place: Path) -> CommandError:
     ours = [_shell("mv", "-T", place, _aside_of(place))]
-    if describe_wrong_copy(layout):
+    if copy_state(layout) is not CopyState.CURRENT:
         ours.append(choice_command(layout, layout.volumes))
     theirs = (
         [] if layout.volumes.is_symlink() else [_shell("mv", "-T", layout.volumes, layout.before_move(new_stamp()))]

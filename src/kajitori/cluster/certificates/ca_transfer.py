@@ -66,7 +66,7 @@ def _unseal(pki: Path, copies: Iterable[bytes]) -> dict[str, str]:
                 return found
     raise CommandError(
         f"the Secret {NAMESPACE}/{NAME} is not from a server of this cluster, or this server missed a CA rotation: "
-        "remove it with `kajitori down --purge --force`, then join it again"
+        "remove it with `kajitori down --purge --force --keep-volumes`, then join it again"
     )
 
 

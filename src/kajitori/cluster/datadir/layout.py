@@ -11,6 +11,10 @@ VOLUMES_ON_DISK = "kajitori-volumes"
 """The name of the directory in --volume-dir to which `volumes` is a link."""
 VOLUME_MARK = ".pvc-generation"
 """The mark in each copy of the volumes. With this name, earlier releases move it, and delete it in a purge."""
+VOLUME_CLAIMS = f"{VOLUME_MARK}.claims"
+"""Beside the mark: the claim of each volume. Names that contain the mark's are not taken for volumes."""
+PACKED_ON_DISK = f".{VOLUMES_ON_DISK}.restore.tar"
+"""In a new --volume-dir: the archive of the volumes that a restore is about to unpack there."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -279,7 +279,8 @@ def read_record(layout: Layout) -> ClusterRecord | None:
 def _broken(layout: Layout, reason: str) -> BrokenRecord:
     return BrokenRecord(
         f"{layout.record} cannot be used ({reason}): restore it from a backup, or delete that file and run `kajitori "
-        f"up --accept-data-loss` with the previous options, or run `kajitori down --purge --data-dir {layout.root}`"
+        f"up --accept-data-loss` with the previous options, or run `kajitori down --purge --keep-volumes "
+        f"--data-dir {layout.root}`"
     )
 
 

@@ -4,11 +4,51 @@ OSError."""
 import errno
 import os
 import shlex
+from enum import Enum, auto
 from pathlib import Path
 
 from kajitori.cluster.datadir.layout import VOLUME_MARK, Layout
 from kajitori.cluster.datadir.volume_inventory import describe_missing_disk, take_inventory
-from kajitori.cluster.datadir.volume_mark import Expected, Mark, read_expected, read_mark
+from kajitori.cluster.datadir.volume_mark import Mark, read_expected, read_mark
+
+
+class CopyState(Enum):
+    """How the copy that is in place relates to the one that pods used last."""
+
+    CURRENT = auto()
+    """It is that copy or a later one, or the machine has no data to miss."""
+    BEING_MOVED = auto()
+    UNMARKED = auto()
+    COPIED_BEFORE_STOP = auto()
+    """It was copied while pods ran, or after a power failure. The marks cannot show which."""
+    FOREIGN = auto()
+    OLDER = auto()
+    DIVERGED = auto()
+
+
+_DIFFERENCES = {
+    CopyState.UNMARKED: "they are missing, or have no mark",
+    CopyState.FOREIGN: "they belong to another cluster or machine",
+    CopyState.OLDER: "they are older",
+    CopyState.DIVERGED: "they have another history",
+}
+
+
+def copy_state(layout: Layout) -> CopyState:
+    """Compare the mark of the copy in place with the one that the data directory expects."""
+    if is_move_unfinished(layout):
+        return CopyState.BEING_MOVED
+    expected = read_expected(layout)  # first, because a node that advances the marks writes it last
+    found = read_mark(layout.volumes)
+    if expected is None or expected.accepts(found) or not has_volume_data(layout):
+        return CopyState.CURRENT
+    if found is None:
+        return CopyState.UNMARKED
+    if found.id == expected.id:  # the right mark, in another file
+        return CopyState.COPIED_BEFORE_STOP
+    if found.cluster != expected.cluster:
+        return CopyState.FOREIGN
+    return CopyState.OLDER if expected.is_after(found) else CopyState.DIVERGED
 
 
 def describe_unusable(layout: Layout) -> str:
@@ -18,27 +58,29 @@ def describe_unusable(layout: Layout) -> str:
 
 def describe_wrong_copy(layout: Layout) -> str:
     """Return the message about a copy that may lack the newest data; empty for the expected one."""
-    if is_move_unfinished(layout):
-        return "a move of the volumes was interrupted: `kajitori up` completes it"
-    expected = read_expected(layout)  # first, because a node that advances the marks writes it last
-    found = read_mark(layout.volumes)
-    if expected is None or expected.accepts(found) or not has_volume_data(layout):
+    state = copy_state(layout)
+    if state is CopyState.CURRENT:
         return ""
+    if state is CopyState.BEING_MOVED:
+        return "a move of the volumes was interrupted: `kajitori up` completes it"
+    problem = f"the volumes in {layout.volumes.resolve()} are not the expected copy"
+    choice = choice_command(layout, layout.volumes)
+    if state is CopyState.COPIED_BEFORE_STOP:
+        return (
+            f"{problem}: they were copied while they were in use, or after a power failure. If no pod has run since "
+            f"the copy began, it lacks nothing: run `{choice}`. Otherwise, mount the disk with the original"
+        )
+    found = read_mark(layout.volumes)
+    age = f" ({found.describe_age()})" if found else ""
     return (
-        f"the volumes in {layout.volumes.resolve()} are not the expected copy: {_compare(found, expected)}. Mount the "
-        f"disk with the copy that was {expected.describe_age()}, or restore a backup; to continue without that "
-        f"copy's data, run `{choice_command(layout, layout.volumes)}`"
+        f"{problem}: {_DIFFERENCES[state]}{age}. Mount the disk with the copy that was "
+        f"{_describe_age(read_expected(layout))}, or restore a backup; to continue without that copy's data, run "
+        f"`{choice}`"
     )
 
 
-def _compare(found: Mark | None, expected: Expected) -> str:
-    if found is None:
-        return "they are missing, or have no mark"
-    if found.id == expected.id:
-        return "they were copied while they were in use"
-    if found.cluster != expected.cluster:
-        return f"they belong to another cluster or machine ({found.describe_age()})"
-    return f"they {'are older' if expected.is_after(found) else 'have another history'} ({found.describe_age()})"
+def _describe_age(mark: Mark | None) -> str:
+    return mark.describe_age() if mark else "of unknown age"
 
 
 def has_volume_data(layout: Layout) -> bool:
@@ -60,8 +102,7 @@ def choice_command(layout: Layout, directory: Path) -> str:
 
 def describe_copy(directory: Path) -> str:
     """Return the place of a copy, and its age."""
-    mark = read_mark(directory)
-    return f"{directory.resolve()} ({mark.describe_age() if mark else 'of unknown age'})"
+    return f"{directory.resolve()} ({_describe_age(read_mark(directory))})"
 
 
 def describe_read_only(layout: Layout) -> str:

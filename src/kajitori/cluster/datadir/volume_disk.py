@@ -15,8 +15,9 @@ from kajitori.cluster.datadir.data_dir import OF_VOLUMES, remove_entry
 from kajitori.cluster.datadir.layout import VOLUME_MARK, VOLUMES_ON_DISK, Layout
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.datadir.sandbox import PRIVATE_DIRECTORIES, this_sandbox
-from kajitori.cluster.datadir.volume_copies import describe_wrong_copy, is_move_unfinished
-from kajitori.cluster.datadir.volume_inventory import Volume, describe_missing_disk, take_inventory
+from kajitori.cluster.datadir.volume_copies import CopyState, copy_state, is_move_unfinished
+from kajitori.cluster.datadir.volume_inventory import Volume, describe_missing_disk, is_same_place, take_inventory
+from kajitori.cluster.datadir.volume_mark import Mark, read_expected, read_mark
 from kajitori.kit.console import warn
 from kajitori.kit.durability import rename
 from kajitori.kit.errors import CommandError
@@ -86,15 +87,48 @@ def _identity(layout: Layout) -> str:
 def take_ownership(layout: Layout) -> None:
     """A copy of the data directory has the same link. The one that has started last may purge the volumes."""
     place = linked_place(layout)
-    if place and place.is_dir() and _read_owner_file(place) != _identity(layout) and not describe_wrong_copy(layout):
+    if (
+        place
+        and place.is_dir()
+        and _read_owner_file(place) != _identity(layout)
+        and copy_state(layout) is CopyState.CURRENT
+    ):
         replace_file(owner_file(place), os.fsencode(_identity(layout)), durable=True)
 
 
-def check_volume_dir(layout: Layout, volume_dir: str) -> None:
-    """Check a new value of the option. The directory is never created, because its disk may not be mounted."""
-    directory, place = Path(volume_dir), Path(volume_dir, VOLUMES_ON_DISK)
+def has_mark_of(place: Path, mark: Mark | None) -> bool:
+    """Whether these volumes are a copy of those that had `mark`, of any age, and whatever the host's name is."""
+    found = read_mark(place)
+    return found is not None and mark is not None and found.cluster == mark.cluster
+
+
+def is_linked_elsewhere(layout: Layout, place: Path) -> bool:
+    """Whether the place's owner is another data directory that still leads there. Its mark may be the same as ours."""
+    root = _owner_of(place).partition(":")[2]
+    return (
+        bool(root) and not is_same_place(Path(root), layout.root) and is_same_place(Layout(Path(root)).volumes, place)
+    )
+
+
+def check_volume_dir(layout: Layout, volume_dir: str, *, is_recognized: bool = False) -> None:
+    """Check a new value of the option. `is_recognized` says that a backup has identified its volumes as ours."""
+    place = Path(volume_dir, VOLUMES_ON_DISK)
     if not volume_dir or place == linked_place(layout):
         return
+    check_directory(layout, Path(volume_dir))
+    owner = _owner_of(place)
+    is_ours = is_recognized or has_mark_of(place, read_expected(layout))
+    if owner in ("", _identity(layout)) or (is_ours and not is_linked_elsewhere(layout, place)):
+        return
+    raise CommandError(
+        f"{place} has the volumes of {owner}: choose another --volume-dir; if that cluster no longer uses them, "
+        f"delete {owner_file(place)}"
+    )
+
+
+def check_directory(layout: Layout, directory: Path) -> None:
+    """Check that a directory can hold volumes. It is never created, because its disk may not be mounted."""
+    place = directory / VOLUMES_ON_DISK
     # The volumes on a read-only disk can be adopted, in order to move them.
     if not (os.access(directory, os.W_OK | os.X_OK) or os.access(place, os.X_OK)) or not directory.is_dir():
         raise CommandError(f"--volume-dir {directory} is not a writable directory: mount its disk, and create it")
@@ -102,16 +136,11 @@ def check_volume_dir(layout: Layout, volume_dir: str) -> None:
         raise CommandError(f"--volume-dir {directory} is inside the data directory or its volumes: choose another")
     if this_sandbox() and str(directory.resolve()) in PRIVATE_DIRECTORIES:
         raise CommandError(f"--volume-dir: this cluster has its own, temporary {directory}: choose another")
-    if (owner := _owner_of(place)) not in ("", _identity(layout)):
-        raise CommandError(
-            f"{place} has the volumes of {owner}: choose another --volume-dir; if that cluster no longer uses them, "
-            f"delete {owner_file(place)}"
-        )
 
 
 def _is_owner(layout: Layout) -> bool:
     place = linked_place(layout)
-    return place is not None and _owner_of(place) == _identity(layout) and not describe_wrong_copy(layout)
+    return place is not None and _owner_of(place) == _identity(layout) and copy_state(layout) is CopyState.CURRENT
 
 
 def purged_volumes(layout: Layout, volumes: list[Volume]) -> list[Volume]:

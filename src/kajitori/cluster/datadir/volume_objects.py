@@ -8,6 +8,8 @@ from kajitori.api.objects import local_path
 from kajitori.api.objects.machines import is_of_first_machine
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord, update_format
+from kajitori.cluster.datadir.volume_claims import known_claims, write_claims
+from kajitori.cluster.datadir.volume_copies import CopyState, copy_state
 from kajitori.cluster.datadir.volume_inventory import VolumeObject, write_volume_list
 
 
@@ -35,6 +37,8 @@ def _summarize(volume: Object) -> VolumeObject:
 
 
 def record_volumes(layout: Layout, record: ClusterRecord, volumes: Iterable[Object]) -> None:
-    """Update the list and the format from all PersistentVolumes of the cluster. Raises OSError."""
+    """Update the lists and the format from all PersistentVolumes of the cluster. Raises OSError."""
     write_volume_list(layout, own_volumes(record, volumes))
     update_format(layout)
+    if copy_state(layout) is CopyState.CURRENT:  # any other copy stays as it is
+        write_claims(layout.volumes, known_claims(layout))

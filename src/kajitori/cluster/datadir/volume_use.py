@@ -25,15 +25,17 @@ class VolumeGuard:
         self._layout = layout
         self._has_advanced = False
 
-    def check_path(self, path: Path) -> None:
+    def begin_use_of(self, path: Path) -> None:
+        """Like `begin_use`, for one provisioned volume, whose path must lead to that copy."""
         check_volume_path(self._layout, path)
-        self.check()
+        self.begin_use()
 
-    def check(self) -> None:
+    def begin_use(self) -> None:
+        """Check the copy that is in place, and mark it as in use, which makes every other copy an older one."""
         if problem := describe_unusable(self._layout):
             raise OSError(problem)
         if self._has_advanced and _is_marked_in_use(self._layout):
-            return
+            return  # once is enough, unless the owner has chosen another copy since
         try:
             advance_marks(self._layout, is_in_use=True)
             self._has_advanced = True

@@ -71,7 +71,7 @@ async def reject_clone(layout: Layout, record: ClusterRecord, clock: Clock) -> N
         if found is not None and found.name == member_name(record):
             raise CommandError(
                 f"this machine has a cloned disk of the server {found.name}, which is running at {before}: reset this "
-                "machine with `kajitori down --purge`"
+                "machine with `kajitori down --purge --keep-volumes`"
             )
     layout.etcd.root.mkdir(mode=0o700, exist_ok=True)
     replace_file(layout.etcd.address, address.encode())

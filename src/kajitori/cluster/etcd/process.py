@@ -168,7 +168,7 @@ def _reason(last: str, code: int) -> str:
     if _REMOVED in last:
         return (
             "this server's etcd member was removed from the cluster: rejoin with `kajitori store rejoin`, or reset "
-            "this machine with `kajitori down --purge`"
+            "this machine with `kajitori down --purge --keep-volumes`"
         )
     if _OUTDATED in last:
         return (

@@ -78,7 +78,7 @@ def kubelet_config(layout: Layout, record: ClusterRecord, node: str) -> KubeletC
         annotations={VOLUMES_DIR: str(layout.volumes), **saved_annotation(layout.node(node))},
         provider_id=_provider_id(layout, node),
         owns_volumes_in=partial(owns_volumes_in, layout),
-        check_volume_path=VolumeGuard(layout).check_path,
+        check_volume_path=VolumeGuard(layout).begin_use_of,
         record_volumes=partial(record_volumes, layout, record),
         shares_machine=partial(_shares_machine, layout, record),
         node_of_init="" if is_first else record.name_of(1),
@@ -111,7 +111,7 @@ def _files_config(layout: Layout, record: ClusterRecord, node: str) -> NodeFiles
         read_only=frozenset(target for target, each in mounts.items() if each.is_read_only),
         shows_host=record.host_files,
         links_own=not record.has_pod_network,
-        check_directory=VolumeGuard(layout).check,
+        check_directory=VolumeGuard(layout).begin_use,
         claimed=partial(update_format, layout),
     )
 

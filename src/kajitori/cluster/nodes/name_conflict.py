@@ -44,8 +44,8 @@ async def reject_namesake(client: Client, name: str, address: str, clock: Clock)
         return  # Without a response a node continues with what it has.
     if renewed:
         raise CommandError(
-            f"another machine has taken over the node {name}: run `kajitori down --purge` here, and join again with "
-            "another name"
+            f"another machine has taken over the node {name}: run `kajitori down --purge --keep-volumes` here, and "
+            "join again with another name"
         )
 
 

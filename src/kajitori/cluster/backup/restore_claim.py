@@ -1,0 +1,174 @@
+"""`kajitori restore --claim` gives one claim a volume on this running server, with data from a backup or a directory.
+
+No data is replaced: the claim's former volume is retained.
+"""
+
+import asyncio
+import math
+import re
+import uuid
+from collections.abc import Collection, Mapping
+from pathlib import Path
+
+from kajitori.api.meta import Object, ObjectKey, key_of
+from kajitori.api.objects import local_path
+from kajitori.cluster.backup.archive import STANDARD_STREAM, VOLUMES_MEMBER
+from kajitori.cluster.backup.claim_rebinding import Target, read_target, rebind
+from kajitori.cluster.backup.restore import unpack_checked
+from kajitori.cluster.backup.restore_copies import saved_claims, saved_names
+from kajitori.cluster.backup.restore_place import place_for_packed
+from kajitori.cluster.backup.save import as_command_error
+from kajitori.cluster.credentials.administrator import ask
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locks import require_running
+from kajitori.cluster.datadir.record import ClusterRecord, require_server
+from kajitori.cluster.datadir.restore_commit import remove_drafts
+from kajitori.cluster.datadir.volume_claims import known_claims, write_claims
+from kajitori.cluster.datadir.volume_copies import describe_unusable
+from kajitori.cluster.datadir.volume_format import holds_image
+from kajitori.cluster.datadir.volume_inventory import is_same_place
+from kajitori.cluster.datadir.volume_mark import format_time
+from kajitori.cluster.datadir.volume_use import VolumeGuard
+from kajitori.controllers.volumes.local_path_volume import make_volume
+from kajitori.kit import durability, tar
+from kajitori.kit.clock import SystemClock
+from kajitori.kit.console import confirm, progress
+from kajitori.kit.errors import CommandError
+from kajitori.kit.system.locks import locked_directory
+from kajitori.kit.waiting import waiting_for
+from kajitori.kubelet.volumes.copy_check import verify_copy
+
+_PREFIX = "pvc-"
+
+
+def restore_claim(root: Path, source: Path, claim: str, *, from_volume: str = "", yes: bool = False) -> None:
+    """Bind the claim `NAMESPACE/NAME` to its data in `source`, a backup or a volume's directory. `from_volume` names
+    the backup's volume. Raises CommandError."""
+    if not re.fullmatch(r"[a-z0-9][-a-z0-9]*/[a-z0-9][-.a-z0-9]*", claim):
+        raise CommandError(f"--claim {claim}: write it as NAMESPACE/NAME")
+    key = ObjectKey(*claim.split("/"))
+    layout = Layout(root)
+    record = require_server(layout)
+    require_running(layout)
+    with as_command_error(layout.volumes, ""), locked_directory(layout.root):
+        if problem := describe_unusable(layout):
+            raise CommandError(problem)
+        target = ask(layout, lambda client: read_target(client, key))
+        if not record.nodes or record.name_of(1) not in target.nodes:
+            raise CommandError("this server has no node that could hold the volume: run this on another server")
+        remove_drafts(layout)
+        try:
+            if source != STANDARD_STREAM and source.is_dir():
+                data = _take_directory(layout, source, target, yes=yes)
+            else:
+                data = _extract(layout, record, source, target, from_volume, yes=yes)
+            target = ask(layout, lambda client: read_target(client, key))  # a pod may have started meanwhile
+            _check_layout(data, target)
+            name = _install(layout, data, claim)
+        finally:
+            remove_drafts(layout)
+    progress(f"the data is in {layout.volumes / name}")
+    volume = _volume_for(layout, record, target, name)
+    with waiting_for(f"the claim {claim} to be bound"):
+        ask(layout, lambda client: rebind(client, SystemClock(), target.claim, volume))
+
+
+def _confirm(target: Target, data: str, *, yes: bool) -> None:
+    warning = f"The claim {key_of(target.claim)} gets a volume on this machine, with the data of {data}."
+    if former := target.claim["spec"].get("volumeName"):
+        warning += f" Its present volume {former} is retained."
+    confirm(warning, "Restore the claim?", yes=yes)
+
+
+def _take_directory(layout: Layout, source: Path, target: Target, *, yes: bool) -> Path:
+    """Return `source` if it is one of this machine's volumes without a PersistentVolume, and otherwise a copy."""
+    source = source.resolve()
+    if not source.name.startswith(_PREFIX) or layout.volumes.resolve().is_relative_to(source):
+        raise CommandError(f"{source} is not the directory of one volume: name one that begins with {_PREFIX}")
+    _confirm(target, str(source), yes=yes)
+    if is_same_place(source.parent, layout.volumes) and source.name not in target.volume_names:
+        return layout.volumes / source.name
+    copy = _make_draft(layout) / source.name
+    copy.mkdir()
+    with waiting_for(f"the copy of {source}"), durability.syncing_file_system(copy):
+        asyncio.run(tar.copy_tree(source, copy))
+        verify_copy(source, copy, since_s=math.inf)
+    return copy
+
+
+def _extract(layout: Layout, record: ClusterRecord, archive: Path, target: Target, chosen: str, *, yes: bool) -> Path:
+    """Unpack the claim's volume from a backup, and return its directory."""
+    unpack_checked(layout, archive, 0, place_for_packed(layout, record, None))
+    saved = Layout(layout.restore_draft)
+    name = _select_volume(archive, saved_names(saved), saved_claims(saved), target.claim, chosen)
+    _confirm(target, f"{name} in the backup (made at {format_time(saved.record.stat().st_mtime)})", yes=yes)
+    progress(f"unpacking {name}")
+    draft = _make_draft(layout)
+    with (saved.root / VOLUMES_MEMBER).open("rb", buffering=0) as file, durability.syncing_file_system(draft):
+        has_dot = any(path.startswith(b"./") for path in tar.paths_in(file.fileno()))  # as in earlier releases
+        file.seek(0)
+        asyncio.run(tar.unpack(file.fileno(), draft, [f"./{name}" if has_dot else name]))
+    if (draft / name).is_symlink():
+        raise CommandError(f"{archive} has only a link for volume {name}: name the link's target instead")
+    return draft / name
+
+
+def _select_volume(archive: Path, names: Collection[str], claims: Mapping[str, str], claim: Object, chosen: str) -> str:
+    """Return the one volume among `names` that the owner has `chosen`, or else that belongs to the claim."""
+    volumes = sorted(name for name in names if name.startswith(_PREFIX))
+    if not volumes:
+        raise CommandError(f"{archive} has no volumes: its machine had none, or it was made without --volumes")
+    key = str(key_of(claim))
+    if chosen:
+        matches = [name for name in volumes if name == chosen]
+    else:
+        # A worker's backup of an earlier release names no claims, but the claim may still name its volume.
+        matches = [name for name in volumes if claims.get(name) == key or name == claim["spec"].get("volumeName")]
+    if len(matches) == 1:
+        return matches[0]
+    wanted = f"named {chosen}" if chosen else f"of the claim {key}"
+    listed = "".join(f"\n  {name} (claim {claims.get(name, 'unknown')})" for name in matches or volumes)
+    raise CommandError(f"{archive} has {len(matches) or 'no'} volumes {wanted}: choose one with --from-volume{listed}")
+
+
+def _make_draft(layout: Layout) -> Path:
+    layout.volumes.mkdir(mode=0o700, exist_ok=True)
+    layout.volumes_draft.mkdir(mode=0o700)
+    return layout.volumes_draft
+
+
+def _check_layout(data: Path, target: Target) -> None:
+    """Reject a disk image for a class of plain directories, and the reverse: the pod would not find its files."""
+    is_image = holds_image(data)
+    if is_image != local_path.enforces_size(target.storage_class):
+        word = "with" if is_image else "without"
+        raise CommandError(
+            f"{data.name} is a volume {word} an enforced size: name a claim of a class {word} {local_path.ENFORCE_SIZE}"
+        )
+
+
+def _install(layout: Layout, data: Path, claim: str) -> str:
+    """Make the data a volume of this machine, and return its name."""
+    VolumeGuard(layout).begin_use()
+    if data.parent == layout.volumes:
+        return data.name
+    name = f"{_PREFIX}{uuid.uuid4()}"  # the original's PersistentVolume may still exist
+    write_claims(layout.volumes, known_claims(layout) | {name: claim}, [name])
+    durability.rename(data, layout.volumes / name)
+    return name
+
+
+def _volume_for(layout: Layout, record: ClusterRecord, target: Target, name: str) -> Object:
+    """Return the PersistentVolume that the provisioner would create, but for a directory that exists."""
+    node = target.nodes[record.name_of(1)]
+    volume = make_volume(
+        target.claim,
+        target.storage_class,
+        node,
+        str(layout.volumes),
+        target.nodes.values(),
+        chosen_names=record.node_name,
+        name=name,
+    )
+    del volume["metadata"]["annotations"][local_path.NEW_ANNOTATION]
+    return volume
