@@ -1,0 +1,1 @@
+"""Scores `kajitori why` on real applications, each deployed with one generated mistake."""
