@@ -18,7 +18,7 @@ def response(path, status):
     ("lines", "says", "in_scans"),
     [
         (['WARN poll failed, will retry: relation "jobs" does not exist'] * 3, "its database lacks", True),
-        (['{"level":50,"msg":"no bucket","err":"Error"}', "tick", "tock", "tack"] * 3, "no bucket", False),
+        (['{"level":50,"msg":"no bucket","err":"Error"}', "tick", "tock", "tack"] * 3, "no bucket", True),
         (["starting worker", "Killed"] * 3, "as happens at the memory limit", True),
         (["waiting for /config/ready.flag"] * 3, "ready.flag", False),
         (["KeyError: 'GREETING'", response("/", 500), *[PROBE] * 90], "lacks the variable GREETING", False),

@@ -1,4 +1,4 @@
-"""Applies `sinceSeconds` to the log of a dump, by the times that its program has written. Pure."""
+"""Reads the times in a log, and applies `sinceSeconds` to that of a dump. Pure."""
 
 import re
 from contextlib import suppress
@@ -7,9 +7,17 @@ from datetime import UTC, datetime
 _DATED = re.compile(rb"(\d{4})[-/](\d\d)[-/](\d\d)[T ](\d\d):(\d\d):(\d\d)(?:\.\d+)?([+-]\d\d:?\d\d)?")
 _KLOG = re.compile(rb"[IWEF](\d\d)(\d\d) (\d\d):(\d\d):(\d\d)")
 _EPOCH = re.compile(rb'"(?:ts|time)":(1\d{9})')
-_OF_RUNTIME = re.compile(rb"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}(?:Z|[+-]\d\d:\d\d) ")
+_OF_RUNTIME = re.compile(r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}(?:Z|[+-]\d\d:\d\d)) ")
 """What `kubectl logs --timestamps` adds."""
 _DAY_S = 86400
+
+
+def split_time(line: str) -> tuple[float | None, str]:
+    """Return the time at which the runtime received a line, if it is given, and the program's own text."""
+    with suppress(ValueError):
+        if match := _OF_RUNTIME.match(line):
+            return datetime.fromisoformat(match[1]).timestamp(), line[match.end() :]
+    return None, line
 
 
 def select_lines(lines: list[bytes], since_s: float, now_s: float) -> list[bytes]:
@@ -20,7 +28,7 @@ def select_lines(lines: list[bytes], since_s: float, now_s: float) -> list[bytes
     for line, own_s in zip(lines, times, strict=True):
         time_s = own_s or time_s
         if time_s >= since_s:
-            kept.append(line[prefix.end() :] if (prefix := _OF_RUNTIME.match(line)) else line)
+            kept.append(line)
     return kept
 
 

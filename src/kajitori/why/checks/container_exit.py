@@ -9,7 +9,7 @@ from kajitori.api.times import parse_timestamp
 from kajitori.why.check import Finding, Findings, Rank, Text, check
 from kajitori.why.facts.containers import Container, containers, has_ended_with_node, is_lost, run_time_s
 from kajitori.why.facts.context import context_of
-from kajitori.why.facts.errors import KNOWN_ERRORS, Failure, failure_of
+from kajitori.why.facts.errors import KNOWN_ERRORS, Failure, failure_of, has_followed_fix
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.settings import read_program
 from kajitori.why.facts.setup import setup_failures
@@ -104,12 +104,15 @@ async def find(pod: Object, view: View) -> Findings:
 
 
 def _case(container: Container, code: int, failure: Failure) -> str:
-    is_defined = failure.variable and any(each["name"] == failure.variable for each in container.spec.get("env") or ())
     # The loader exits with 127 for any reason, and .NET and Node.js with 139 if they abort as process 1.
     explains_code = failure.known in ("cpu", "runtime", "heap", "interpreter") or failure.line.startswith(
         "Unhandled exception"
     )
-    if failure.known and not is_defined and (explains_code or code not in (126, 127, 132, 139)):
+    if (
+        failure.known
+        and not has_followed_fix(container, failure)
+        and (explains_code or code not in (126, 127, 132, 139))
+    ):
         return failure.known
     return _CODES.get(code) or ("logged" if failure.line else "silent")
 

@@ -1,18 +1,25 @@
-"""A running container holds up its pod: an init container that does not end, or a helper that outlives its Job."""
+"""A container holds up its pod: its image is being pulled, its hook or an init container does not end, or a helper
+outlives its Job."""
 
 import json
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, condition_is, controller_kind_of, status_of
 from kajitori.api.objects.pods import is_sidecar
+from kajitori.api.times import parse_timestamp
+from kajitori.api.values.durations import human_duration
 from kajitori.why.check import Finding, Findings, Rank, Text, check
-from kajitori.why.explanation import Evidence
+from kajitori.why.explanation import Evidence, State
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.sockets import sockets_of
-from kajitori.why.facts.status import GRACE_S, event_age_s, state_since
+from kajitori.why.facts.status import GRACE_S, describe_event_age, event_age_s, quoted, state_since
+from kajitori.why.reader import last_seen
 from kajitori.why.view import View
+
+_USUAL_PULL_S = 120
+_STEPS = ("Pulling", "Pulled", "Created", "Started")
 
 
 @check(
@@ -21,7 +28,7 @@ from kajitori.why.view import View
     rank=Rank.GENERAL,
     init=Text(
         "Initializing",
-        "init container {container} has not finished{gist}",
+        "init container {container} has not finished after {age}{gist}",
         "provide what it waits for; if it is meant to keep running, give it restartPolicy: Always",
     ),
     sidecar=Text(
@@ -29,9 +36,15 @@ from kajitori.why.view import View
         "container {container} keeps the Job from completing, although {finished} has finished",
         "if it is a sidecar, move it to initContainers with restartPolicy: Always",
     ),
+    pull=Text(
+        "Pulling",
+        "container {container} has been waiting for the pull of {image} for {age}",
+        "wait; if the image is not that large, check the node's connection to the registry",
+        "image",
+    ),
     hook=Text(
         "PostStartHook",
-        "container {container} does not count as started until its postStart hook ends",
+        "container {container} does not count as started until its postStart hook ends, which has run for {age}",
         "let the hook end; a wait belongs in an init container or a startupProbe",
     ),
     server=Text(
@@ -58,6 +71,8 @@ async def find(pod: Object, view: View) -> Findings:
             log = await log_of(each, view)
             command = Evidence("command", " ".join(each.words))
             about = {"container": each.name, "gist": f": {log.gist}" if log.gist else ""}
+            started_s = parse_timestamp(each.started_at) if each.started_at else view.now_s
+            about["age"] = human_duration(max(view.now_s - started_s, 0))
             yield Finding(
                 "init",
                 about,
@@ -72,8 +87,8 @@ async def find(pod: Object, view: View) -> Findings:
             evidence = [Evidence("command", " ".join(each.words))]
             yield Finding("server", {"container": each.name, "ports": listed(ports)}, evidence, state="unknown")
     for each in every:
-        if (hook := (each.spec.get("lifecycle") or {}).get("postStart")) and await _is_held_by_hook(each, view):
-            yield Finding("hook", {"container": each.name}, [Evidence("postStart", json.dumps(hook))], state="unknown")
+        if found := await _explain_start(each, view):
+            yield found
     for gate in pod["spec"].get("readinessGates") or ():
         if condition_is(pod, "ContainersReady") and not condition_is(pod, gate["conditionType"]):
             yield Finding(
@@ -90,9 +105,23 @@ async def _find_served_ports(container: Container, view: View) -> list[int]:
     return sorted(sockets.reachable) if sockets else []
 
 
-async def _is_held_by_hook(container: Container, view: View) -> bool:
-    """The kubelet reports the start of the process in an event, and updates the status only after the hook."""
+async def _explain_start(container: Container, view: View) -> Finding | None:
+    """The status is the same during all steps of a start, so only the latest event shows the current one."""
     if container.waiting.get("reason") not in ("ContainerCreating", "PodInitializing"):
-        return False
-    started = container.event(await view.events(container.pod), "Started")
-    return bool(started) and event_age_s(started, view.now_s) > GRACE_S / 2
+        return None
+    events = await view.events(container.pod)
+    # Of the events of one second, that of the later step counts.
+    steps = filter(None, (container.event(events, reason) for reason in reversed(_STEPS)))
+    event = max(steps, key=last_seen, default=None)
+    if event is None:
+        return None
+    age_s = event_age_s(event, view.now_s)
+    about = {"container": container.name, "age": describe_event_age(event, view.now_s)}
+    if event["reason"] == "Pulling":
+        state: State = "progressing" if age_s < _USUAL_PULL_S else "unknown"
+        return Finding("pull", about | {"image": container.spec.get("image", "")}, [quoted(event)], state=state)
+    hook = (container.spec.get("lifecycle") or {}).get("postStart")
+    if event["reason"] == "Started" and hook:
+        state = "progressing" if age_s <= GRACE_S / 2 else "unknown"
+        return Finding("hook", about, [Evidence("postStart", json.dumps(hook))], state=state)
+    return None

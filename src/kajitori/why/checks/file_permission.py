@@ -15,6 +15,7 @@ from kajitori.why.view import Unreadable, View
 
 _SCRATCH = re.compile(r"(/tmp|/var/tmp|/var/run|/run|/var/(?:cache|log)/[^/]+)(?=/)")
 _PRIVILEGED = re.compile(r"(?i)(chown|chmod|set[gu]id|setgroups|setres[gu]id|su-exec|gosu).*not permitted")
+_CHANGES_MODE = re.compile(r"(?i)(chown|chmod|chang\w+ (permissions|ownership)).*not permitted")
 _WRITES = "container {container} writes to {path}, but "
 
 
@@ -56,6 +57,11 @@ _WRITES = "container {container} writes to {path}, but "
         "container {container} changes an owner or its user, which needs root and capabilities",
         "run it as its final user with fsGroup, or as root with the capabilities CHOWN, FOWNER, SETGID and SETUID",
     ),
+    mount_point=Text(
+        "PermissionDenied",
+        "container {container} changes the mode or owner of the mount point {path}, which fsGroup does not allow",
+        "keep its data in a subdirectory, such as {path}/data; for PostgreSQL, set PGDATA to it",
+    ),
     read_only_mount=Text("ReadOnly", _WRITES + "mounts volume {volume} with readOnly", "remove readOnly"),
     read_only_source=Text(
         "ReadOnly",
@@ -72,8 +78,12 @@ async def find(pod: Object, view: View) -> Findings:
         paths, found = paths_in(failure.line), None
         is_limited = each.security("runAsUser") or (each.security("capabilities") or {}).get("drop")
         path = next((one for one in paths if mount_at(each, one)), paths[0] if paths else "")
-        if _PRIVILEGED.search(failure.line) and is_limited:
-            found = Finding("capabilities")
+        is_mount_point = path and any(one.path == path for one in mounts_of(each))
+        has_final_user = each.security("runAsUser") and each.security("fsGroup") is not None
+        if has_final_user and is_mount_point and _CHANGES_MODE.search(failure.line):
+            found = Finding("mount_point")
+        elif _PRIVILEGED.search(failure.line) and is_limited:
+            found = None if has_final_user else Finding("capabilities")
         elif path:
             explain = _read_only if failure.known == "read_only" else _denied
             found = await explain(each, path, mount_at(each, path), view)

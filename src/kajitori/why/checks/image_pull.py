@@ -26,6 +26,7 @@ _ERRORS = {
     "certificate": "x509:",
     "plain_http": "HTTP response to HTTPS",
     "disk": "no space left",
+    "owner": r"(?i)lchown.*invalid argument",
     "unauthorized": "(?i)unauthorized|access denied|authoriz|403 Forbidden|no basic auth",
     "not_found": "not found|manifest unknown",
     "unreachable": "dial tcp|no such host|timeout|connection refused|unreachable",
@@ -96,6 +97,11 @@ _FAILED = "container {container}: {image} cannot be pulled"
         "give the registry TLS, or configure it as insecure in the node's runtime",
     ),
     disk=Text("", _FAILED + ": the node's disk is full", "free space on the node"),
+    owner=Text(
+        "",
+        _FAILED + ": a file in it has an owner outside the node's range of user and group IDs",
+        "rebuild the image with IDs below 65536, or run the node as root",
+    ),
     unauthorized=Text(
         "",
         _FAILED + ": the repository is private or does not exist",

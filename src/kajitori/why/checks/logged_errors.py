@@ -7,7 +7,7 @@ from kajitori.why.facts.addresses import addresses_of
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.context import context_of
 from kajitori.why.facts.credentials import mask_for
-from kajitori.why.facts.errors import KNOWN_ERRORS, failure_of
+from kajitori.why.facts.errors import KNOWN_ERRORS, failure_of, has_followed_fix
 from kajitori.why.facts.log_groups import summarize
 from kajitori.why.facts.log_text import REPEATED, Log
 from kajitori.why.facts.logs import NETWORK_ERROR, has_connected, log_of
@@ -63,8 +63,9 @@ async def _judge_log(container: Container, log: Log, view: View) -> Finding | No
             return None
     context = await context_of(container, failure, view)
     is_single = sum(each.count for each in log.groups) <= 1
+    known = "" if has_followed_fix(container, failure) else failure.known
     return Finding(
-        failure.known or ("setting" if context.names else "errors"),
+        known or ("setting" if context.names else "errors"),
         {"container": container.name, "gist": failure.line, "variable": failure.variable, "settings": context.names},
         [log.evidence(line=failure.line) if is_single else log.summary(), *context.evidence],
         state="unknown" if is_ready else state_since(container.started_at, view.now_s),

@@ -31,7 +31,7 @@ _ERRORS = {
     "not_http": "malformed HTTP",
     "unhealthy": r"statuscode: 5\d\d",
     "disk": "(?i)no space left on device",
-    "timeout": "deadline exceeded|timed out|Timeout|i/o timeout",
+    "timeout": "deadline exceeded|timed out|Timeout|i/o timeout|did not complete within",
     "command": "(?i)not found|no such file",
 }
 _LONG_DELAY_S = 300
@@ -57,6 +57,11 @@ _LOGGED = {
         "Unhealthy",
         _FAILS + " before the application listens: {error}",
         "add a startupProbe that gives it time to start; if it never listens, see its log",
+    ),
+    short_start=Text(
+        "Unhealthy",
+        _FAILS + " before the application listens: {error}",
+        "raise the failureThreshold of its startupProbe; if it never listens, see its log",
     ),
     path=Text("Unhealthy", _FAILS + ": the application has no path {path} (404)", "probe a path that it serves"),
     protected=Text(
@@ -239,7 +244,8 @@ async def _check_port(probe: _Probe, view: View) -> Finding | None:
         failures = max(150, 2 * probe.spec.get("failureThreshold", 3))
         startup = probe.spec | {"periodSeconds": 2, "failureThreshold": failures}
         commands = await container.edit(view, partial(put, path="startupProbe", value=startup))
-        return Finding("slow_start", evidence=evidence, commands=commands)
+        case = "short_start" if probe.field == "startupProbe" else "slow_start"
+        return Finding(case, evidence=evidence, commands=commands)
     found = await _read_error(probe, view)
     if found.case == "other" and sockets and not (sockets.reachable or sockets.local):
         return replace(found, case="silent", evidence=[*evidence, Evidence("command", " ".join(container.words))])

@@ -2,10 +2,13 @@
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, condition_is, condition_of, is_deleting, name_of, status_of
+from kajitori.api.times import parse_timestamp
+from kajitori.api.values.durations import human_duration
 from kajitori.api.well_known import FINALIZER_PV_PROTECTION, FINALIZER_PVC_PROTECTION
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Evidence, Ref, State
 from kajitori.why.facts.claims import holders_of
+from kajitori.why.facts.containers import containers
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.operators import operators_of
 from kajitori.why.facts.status import GRACE_S, listed_conditions, state_since
@@ -52,6 +55,11 @@ _CONTENT_MAX = 5
         "its containers have not stopped yet; the grace period ends at {time}",
         "wait; if that time is long past, check the node's kubelet",
     ),
+    hook=Text(
+        "Terminating",
+        "container {container}, which has a preStop hook, has been stopping for {age}; the grace period ends at {time}",
+        "wait; the process gets its stop signal only when the hook has ended",
+    ),
     waiting=Text("Finalizers", "its deletion waits for: {finalizers}", "see `kajitori why` for its dependents"),
 )
 async def find(obj: Object, view: View) -> Findings:
@@ -69,6 +77,8 @@ async def find(obj: Object, view: View) -> Findings:
             *(obj["spec"].get("finalizers") or () if is_a(obj, core.NAMESPACE) else ()),
         ]
     )
+    if not found and is_a(obj, core.POD):
+        found = _find_stop_hooks(obj, view.now_s)
     if not found:
         case = "stopping" if is_a(obj, core.POD) else "waiting"
         found.append(
@@ -78,6 +88,19 @@ async def find(obj: Object, view: View) -> Findings:
         )
     for finding in found:
         yield finding
+
+
+def _find_stop_hooks(pod: Object, now_s: float) -> list[Finding]:
+    time = pod["metadata"]["deletionTimestamp"]
+    left_s = parse_timestamp(time) - now_s
+    if left_s < 0:  # the kubelet ends a hook with the grace period
+        return []
+    age = human_duration(max(pod["metadata"].get("deletionGracePeriodSeconds", 0) - left_s, 0))
+    return [
+        Finding("hook", {"container": each.name, "age": age, "time": time}, state="progressing", is_symptom=True)
+        for each in containers(pod)
+        if each.is_running and "preStop" in (each.spec.get("lifecycle") or {})
+    ]
 
 
 async def _holds(obj: Object, view: View) -> Findings:

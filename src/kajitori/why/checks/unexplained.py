@@ -4,11 +4,19 @@ An object that looks healthy is reported if a warning is newer than its last cha
 
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, condition_is, condition_of, namespace_of, status_of, uid_of
-from kajitori.api.objects.pods import is_terminal
+from kajitori.api.objects.pods import is_terminal, phase
 from kajitori.why.check import Finding, Findings, Rank, Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import containers
-from kajitori.why.facts.status import event_age_s, is_idle, last_written, quoted, state_since, summary_of
+from kajitori.why.facts.status import (
+    describe_event_age,
+    event_age_s,
+    is_idle,
+    last_written,
+    quoted,
+    state_since,
+    summary_of,
+)
 from kajitori.why.kinds import is_a, is_custom, workload_kind
 from kajitori.why.reader import last_seen
 from kajitori.why.view import View
@@ -26,6 +34,7 @@ _VERIFIED = ("BackendUnavailable", "CertificateIgnored", "IngressClassMissing", 
     "workload",
     rank=Rank.FALLBACK,
     warning=Text("", "it has a recent warning: {error}", "correct what the event reports"),
+    starting=Text("Starting", "it has not started; its latest event is {age} old: {event}", "wait"),
     unsettled=Text(
         "Unknown",
         "it {summary}, and the cause is unknown",
@@ -48,6 +57,10 @@ async def find(obj: Object, view: View) -> Findings:
         every = containers(obj) if is_a(obj, core.POD) else ()
         messages = [Evidence(f"container {each.name}", " ".join(each.waiting.values())) for each in every]
         yield Finding("unsettled", {"summary": summary}, [*messages, *map(quoted, recent[:1])], state="unknown")
+    elif is_a(obj, core.POD) and phase(obj) == "Pending":
+        for latest in (await view.events(obj))[:1]:
+            about = {"age": describe_event_age(latest, view.now_s), "event": quoted(latest).text}
+            yield Finding("starting", about, state="progressing")
 
 
 def _still_holds(event: Object, obj: Object, view: View) -> bool:

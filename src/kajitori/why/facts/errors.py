@@ -15,6 +15,7 @@ from kajitori.why.facts.controllers import is_platform
 from kajitori.why.facts.log_groups import Group
 from kajitori.why.facts.log_text import REPEATED, Log
 from kajitori.why.facts.logs import NETWORK_ERROR, log_of
+from kajitori.why.facts.mounts import mount_at
 from kajitori.why.facts.severity import Severity
 from kajitori.why.view import View
 
@@ -427,6 +428,8 @@ _PATTERNS = {name: re.compile(each.pattern) for name, each in KNOWN_ERRORS.items
 NOT_STARTED = ("StartError", "ContainerCannotRun")
 """The reasons with which a container ends before its program runs."""
 _GROUPS_MAX = 200
+_SHUTDOWN_S = 120
+"""A process that goes on logging for longer than this after an error has not exited because of it."""
 _TRANSIENT = ("connection", "api_server", "hangup", "server_error", "peers", "kind")
 _OF_THE_SPEC = ("file", "permission", "read_only", "variable", "syntax", "database_file", "child_killed", "credentials")
 """These errors count also as warnings, with which a program falls back to a default."""
@@ -455,7 +458,7 @@ async def failure_of(container: Container, view: View) -> Failure | None:
 async def _find_failure(container: Container, log: Log, view: View) -> Failure | None:
     if ended := container.failure(view.now_s):
         if log.lines:
-            return _explain_exit(log)
+            return _explain_exit(log.since(max(log.times.values(), default=0) - _SHUTDOWN_S))
         failure = recognized("last termination", [(ended.get("message") or "").strip()])
         # A program that never started has written and mounted nothing: these are the runtime's errors.
         is_of_setup = failure.known == "read_only" or "error mounting" in failure.line
@@ -467,9 +470,23 @@ async def _find_failure(container: Container, log: Log, view: View) -> Failure |
         return failure
     # Healthy programs log an error now and then, and those of the platform do so all the time.
     # The latter also poll for the kinds of optional add-ons.
-    is_optional = failure.known == "kind" and is_platform(container.pod)
-    signs = (bool(failure.known) and not is_optional, len(log.recent_errors()) >= REPEATED)
-    return failure if (all(signs) if is_platform(container.pod) else any(signs)) else None
+    is_dense = len(log.recent_errors()) >= REPEATED
+    if is_platform(container.pod):
+        return failure if is_dense and failure.known not in ("", "kind") else None
+    # A failed request may log many other lines around its error.
+    return failure if failure.known or is_dense or log.lasting_error(Severity.ERROR) else None
+
+
+def has_followed_fix(container: Container, failure: Failure) -> bool:
+    """Whether the container already has what the fix of its known error advises."""
+    match failure.known:
+        case "variable":
+            return any(each["name"] == failure.variable for each in container.spec.get("env") or ())
+        case "permission":
+            return container.security("fsGroup") is not None
+        case "temporary":
+            return mount_at(container, "/tmp") is not None  # noqa: S108
+    return False
 
 
 def _find_current_error(container: Container, log: Log, *, is_scan: bool) -> str:

@@ -1,8 +1,8 @@
 """Finds the error in the last lines of a log. Pure. `tests/why/real_logs` has logs of the programs named here."""
 
 import re
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import islice, pairwise, takewhile
 
@@ -13,6 +13,7 @@ from kajitori.why.facts.severity import Severity, is_error, severity_of
 _LINES_QUOTED, _LINES_JUDGED, _CONTINUED_MAX = 6, 10, 3
 REPEATED = 3
 """From this count on, an error is no single incident."""
+_SAME_REQUEST_S = 5
 _FRAME = re.compile(r"\s+(at |File \"|\.\.\. )")
 _NESTED = re.compile(r"\s+(\[cause\]: |---> )?[\w.]*(Error|Exception)( \S+)?: ")
 """The cause within an error of Node.js or .NET."""
@@ -43,6 +44,15 @@ class Log:
     source: str
     lines: Sequence[str] = ()
     earlier: Sequence[str] = ()
+    times: Mapping[str, float] = field(default_factory=dict)
+    """When each line was last written. A dump may lack the times."""
+
+    def is_before(self, line: str, time_s: float) -> bool:
+        """Whether the line is known not to have been written since that time."""
+        return self.times.get(line.strip(), time_s) < time_s
+
+    def since(self, time_s: float) -> "Log":
+        return replace(self, lines=[each for each in self.lines if not self.is_before(each, time_s)], earlier=())
 
     @cached_property
     def groups(self) -> list[Group]:
@@ -104,7 +114,10 @@ class Log:
         alternates = len(errors) >= REPEATED and latest[-2] == errors[-1] and latest[-3] not in errors
         if not (is_last or alternates) or (is_strict and 2 * len(errors) < len(latest)):
             return "" if is_strict else self.lasting_error(Severity.FAILURE)
-        return ([each for each in errors if not _RESPONSE.search(each)] or errors)[-1]
+        # A response says less than its error. But an error from long before it belongs to something else.
+        began_s = self.times.get(errors[-1], 0) - _SAME_REQUEST_S
+        causes = [e for e in errors[-REPEATED:] if not _RESPONSE.search(e) and not self.is_before(e, began_s)]
+        return (causes or errors)[-1]
 
     def lasting_error(self, least: Severity = Severity.TROUBLE) -> str:
         """The gravest error that is repeated among other lines, and has not missed its turn since."""

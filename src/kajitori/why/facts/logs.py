@@ -17,6 +17,7 @@ from kajitori.kit.clock import within
 from kajitori.why.facts.containers import RECENT_S, Container
 from kajitori.why.facts.log_text import Log
 from kajitori.why.facts.status import GRACE_S
+from kajitori.why.log_times import split_time
 from kajitori.why.view import Unreadable, View
 
 
@@ -58,16 +59,17 @@ async def log_of(container: Container, view: View, *, with_finished: bool = Fals
     async def read() -> tuple[Log, str]:
         view.spend("logs of failing containers" if is_troubled else "logs of ready containers", _LOGS_MAX)
         extent = _GLANCE if view.is_scan and not has_failed else _END
-        lines, is_whole = await _read_end(container, source, query, extent, view)
+        end, is_whole = await _read_end(container, source, query, extent, view)
         if not is_whole and extent is _END and container.is_running and not has_failed:
             with suppress(Unreadable):
                 view.spend("long logs", _WINDOWS_MAX)
                 window, is_whole = await _read_end(container, source, recent, _WINDOW, view)
-                lines = max(window, lines, key=len)
+                end = max(window, end, key=lambda each: len(each.lines))
+        lines = end.lines
         note = f"only the last {len(lines)} lines of the {source} were read"
         if extent is _GLANCE:
             note = f"of longer logs, a scan reads only the last {extent.lines} lines: name an object to have more read"
-        return Log(source, lines[-_END.lines :], lines[: -_END.lines]), "" if is_whole else note
+        return Log(source, lines[-_END.lines :], lines[: -_END.lines], end.times), "" if is_whole else note
 
     try:
         log, note = await view.once(("log", uid_of(container.pod), container.name), read)
@@ -91,26 +93,26 @@ async def has_connected(container: Container, view: View) -> bool:
     since_s = ready_for_s - GRACE_S if ready_for_s >= 2 * GRACE_S else ready_for_s
     query = {"sinceSeconds": max(since_s, 1)}
     with suppress(Unreadable):
-        lines, is_whole = await _read_end(container, f"log of {name_of(container.pod)}", query, _GLANCE, view)
-        return is_whole and not any(map(NETWORK_ERROR.search, lines))
+        end, is_whole = await _read_end(container, f"log of {name_of(container.pod)}", query, _GLANCE, view)
+        return is_whole and not any(map(NETWORK_ERROR.search, end.lines))
     return False
 
 
-async def _read_end(
-    container: Container, source: str, query: Object, extent: _Extent, view: View
-) -> tuple[list[str], bool]:
+async def _read_end(container: Container, source: str, query: Object, extent: _Extent, view: View) -> tuple[Log, bool]:
     """Also returns whether these are all lines of the query. `limitBytes` cuts off the end, which matters most, so a
     response of that size is followed by a request for fewer lines."""
     count = extent.lines
     while True:
         limits = {"container": container.name, "tailLines": count, "limitBytes": extent.size_bytes}
-        response = await _request(container, source, query | limits, view)
+        response = await _request(container, source, query | limits | {"timestamps": "true"}, view)
         if len(response.body) < extent.size_bytes or count == 1:
             break
         count = max(min(count, response.body.count(b"\n")) * 3 // 4, 1)
     lines = _COLORS.sub("", response.body.decode(errors="replace")).splitlines()
     is_whole = len(lines) < count == extent.lines and CUT_HEADER not in response.headers
-    return [_shorten(line.rstrip()) for line in lines[-count:] if line.strip()], is_whole
+    timed = [(time_s, _shorten(text.rstrip())) for time_s, text in map(split_time, lines[-count:]) if text.strip()]
+    times = {text.strip(): time_s for time_s, text in timed if time_s is not None}
+    return Log(source, [text for _, text in timed], times=times), is_whole
 
 
 async def _request(container: Container, source: str, query: Object, view: View) -> WireResponse:

@@ -6,6 +6,7 @@ from kajitori.api.objects.pods import is_ready, node_name, phase
 from kajitori.api.resource import Resource
 from kajitori.api.services import load_balancer_addresses
 from kajitori.api.times import parse_timestamp
+from kajitori.api.values.durations import human_duration
 from kajitori.why.explanation import Evidence, State
 from kajitori.why.kinds import is_a, workload_kind
 from kajitori.why.reader import last_seen
@@ -41,6 +42,10 @@ def last_written(obj: Object, *, with_status: bool = True) -> str:
 def event_age_s(event: Object, now_s: float) -> float:
     seen = last_seen(event)
     return now_s - parse_timestamp(f"{seen}Z") if seen else 0.0
+
+
+def describe_event_age(event: Object, now_s: float) -> str:
+    return human_duration(max(event_age_s(event, now_s), 0))
 
 
 def quoted(event: Object) -> Evidence:
