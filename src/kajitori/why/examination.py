@@ -112,6 +112,7 @@ class Examination:
             except _MALFORMED as error:  # anyone may write a status
                 view.note(f"the check {each.id} could not interpret the object: {error!r}")
                 view.has_gaps = True
+        found = _keep_one_per_host(found)
         explained = {
             cause.parameters.get("container", "")
             for rank, cause in found
@@ -183,6 +184,23 @@ class Examination:
             *conditions,
             *states,
         )
+
+
+def _keep_one_per_host(found: list[tuple[Rank, Cause]]) -> list[tuple[Rank, Cause]]:
+    """The configuration and the node's record may show the same failed connection. The more certain finding stays."""
+    kept: dict[Hashable, tuple[Rank, Cause]] = {}
+    for position, (rank, cause) in enumerate(found):
+        key = (cause.parameters.get("host") or position, cause.reason)
+        if key not in kept:
+            kept[key] = (rank, cause)
+            continue
+        earlier = kept[key][1]
+        if earlier.check == cause.check:  # such as two containers or ports
+            kept[position] = (rank, cause)
+            continue
+        best = cause if cause.state == "broken" else earlier
+        kept[key] = (rank, replace(best, evidence=list(dict.fromkeys([*earlier.evidence, *cause.evidence]))))
+    return list(kept.values())
 
 
 def _has_finding(found: Explanation) -> bool:

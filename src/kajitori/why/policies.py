@@ -46,13 +46,16 @@ def policy_hop(
     server = (own if direction is Direction.INGRESS or other is None else other).pod
     traffic = f"{port[0]} port {port[1]} {'from' if direction is Direction.INGRESS else 'to'} "
     traffic += str(key_of(other.document)) if other else "every client"
-    isolating, doubtful = [], ""
+    isolating = []
+    doubtful = ""
+    with_rules = ""
     for document in sorted(policies or (), key=name_of) if own.pod is not None else ():
         policy = read_policy(document, family_of(own.ip))
         if (rules := policy.rules(direction)) is None or not policy.pods.matches(labels_of(own.document)):
             continue
         isolating.append(name_of(document))
         for number, rule in enumerate(rules):
+            with_rules = with_rules or name_of(document)
             if rule.ports and not any(_is_port(each, port, server) for each in rule.ports):
                 continue
             if verdict := _includes(rule.ends, other):
@@ -64,7 +67,9 @@ def policy_hop(
         return hop(doubtful, "unknown", "Forbidden", "it depends on labels of a namespace that you may not get")
     names = ", ".join(isolating[:_NAMES_MAX]) + (" and more" if len(isolating) > _NAMES_MAX else "")
     message = f"{pod} is isolated for {direction} by {names}, and no rule allows {traffic}"
-    return hop(isolating[0], "broken", "Isolated", message, f"add an {direction} rule to a policy that selects {pod}")
+    # A mistake is more likely in a rule than in a default denial.
+    nearest = with_rules or isolating[0]
+    return hop(nearest, "broken", "Isolated", message, f"add an {direction} rule to a policy that selects {pod}")
 
 
 def _is_port(allowed: Port, port: tuple[str, int], server: Pod | None) -> bool:

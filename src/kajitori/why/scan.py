@@ -2,7 +2,7 @@
 
 from collections.abc import Hashable
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from kajitori.api.kinds import core, discovery, networking
 from kajitori.api.meta import Object, controller_of, controller_uid_of, name_of, uid_of
@@ -27,6 +27,7 @@ _SKIPPED = frozenset(
 _ESSENTIAL = (core.POD, *WORKLOADS, core.SERVICE, core.PERSISTENT_VOLUME_CLAIM, networking.INGRESS)
 """A scan that may not list one of these is incomplete. Other kinds get a note."""
 _NAMED_MAX = 20
+_UNSPECIFIC = ("logged-errors", "unexplained")
 
 
 @dataclass(slots=True)
@@ -114,12 +115,37 @@ def group_findings(found: list[Explanation], view: View, namespace: str, selecti
                 group = (groups if is_kept else left_out).setdefault(key, Group(cause))
                 group.affected[str(Ref("", top.kind, top.namespace, top.name))] = None
                 group.pods |= {(each.namespace, each.name): each.similar + 1} if each.kind == "Pod" else {}
-    ordered = sorted(groups.values(), key=lambda e: (e.cause.state != "broken", -len(e.affected), str(e.cause.root)))
+    ordered = _merge_repeated(sorted(groups.values(), key=_rank))
     findings = [each for each in ordered if each.cause.state != "progressing"]
     progressing = [each for each in ordered if each.cause.state == "progressing"]
     ignored = [each for key, each in left_out.items() if key not in groups and each.cause.state != "progressing"]
     notes = [each for each in view.notes if each not in view.failures]
     return Scan(namespace, findings, progressing, notes, is_complete, ignored, view.failures)
+
+
+def _rank(group: Group) -> tuple[bool, bool, int, str]:
+    """Certain findings come first, then causes before what may follow from one, and then the widest effect."""
+    cause = group.cause
+    may_follow = cause.is_symptom or cause.check in _UNSPECIFIC
+    return cause.state != "broken", may_follow, -len(group.affected), str(cause.root)
+
+
+def _merge_repeated(ranked: list[Group]) -> list[Group]:
+    """Both a Service and its clients show a fault of that Service or its policy. The first finding stands for all."""
+    first: dict[Ref, Group] = {}
+    kept = []
+    for group in ranked:
+        cause = group.cause
+        is_shared = cause.root and cause.root.kind in ("Service", "NetworkPolicy")
+        main = first.setdefault(cause.root, group) if cause.root and is_shared else group
+        # Two findings from the same side are two faults. Only that of a client has a host.
+        is_same_side = ("host" in main.cause.parameters) == ("host" in cause.parameters)
+        if main is group or (is_same_side and not cause.is_symptom):
+            kept.append(group)
+        else:
+            main.affected |= group.affected
+            main.cause = replace(main.cause, evidence=list(dict.fromkeys([*main.cause.evidence, *cause.evidence])))
+    return kept
 
 
 async def examine_all(view: View, namespace: str) -> list[Explanation]:

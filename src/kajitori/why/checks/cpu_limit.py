@@ -4,9 +4,12 @@ A scan reports a container that fails its probes or restarts, and has a note for
 
 from contextlib import suppress
 
+from kajitori.api.errors import StatusError
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.values import quantity
+from kajitori.client.interface import Disconnected
+from kajitori.client.paging import list_all
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import containers
@@ -27,13 +30,9 @@ _THROTTLED_SHARE = 0.9
 async def find(pod: Object, view: View) -> Findings:
     running = (each for each in containers(pod) if each.is_running)
     limits = {e.name: cpu for e in running if (cpu := ((e.spec.get("resources") or {}).get("limits") or {}).get("cpu"))}
-    metrics = None
-    with suppress(Unreadable):
-        if limits and (resource := await view.kind("metrics.k8s.io", "PodMetrics")):
-            if view.is_scan:  # one request serves all pods of the namespace
-                await view.all(resource, namespace_of(pod))
-            metrics = await view.get(resource, name_of(pod), namespace_of(pod))
-    for each in (metrics or {}).get("containers") or ():
+    if not limits:
+        return
+    for each in (await _read_metrics(pod, view)).get("containers") or ():
         used, limit = quantity.milli(each["usage"].get("cpu", 0)), limits.get(each["name"], 0)
         if used >= _THROTTLED_SHARE * quantity.milli(limit) > 0:
             about = {"container": each["name"], "used": quantity.from_milli(used), "limit": limit}
@@ -43,3 +42,22 @@ async def find(pod: Object, view: View) -> Findings:
             else:
                 workload = Ref.of((await view.owners(pod))[-1])
                 view.note(f"{workload}: container {each['name']} is throttled at its CPU limit of {limit}")
+
+
+async def _read_metrics(pod: Object, view: View) -> Object:
+    """Empty if there are none. A scan makes one request for the namespace, and is complete without it."""
+    resource = await view.kind("metrics.k8s.io", "PodMetrics")
+    namespace = namespace_of(pod)
+    if resource is None:
+        return {}
+
+    async def read_all() -> dict[str, Object]:
+        with suppress(StatusError, Disconnected):
+            return {name_of(each): each for each in await list_all(view.client, resource, namespace)}
+        return {}
+
+    if view.is_scan:
+        return (await view.once(("pod metrics", namespace), read_all)).get(name_of(pod), {})
+    with suppress(Unreadable):
+        return await view.get(resource, name_of(pod), namespace) or {}
+    return {}

@@ -1,6 +1,7 @@
 """A container connects to a Service that does not exist, has no such port, or has no ready pod.
 
-The addresses come from its variables, its command and its log. A scan needs a sign that the container fails."""
+The addresses come from its variables, its command and its log. A scan needs a sign that the container fails,
+unless the address just misses the name or the port of a Service."""
 
 import re
 from dataclasses import replace
@@ -11,9 +12,13 @@ from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of
-from kajitori.why.facts.containers import Container
-from kajitori.why.facts.names import elsewhere, listed, similar_object
+from kajitori.why.facts.containers import Container, containers
+from kajitori.why.facts.errors import NOT_STARTED, failure_of
+from kajitori.why.facts.logs import NETWORK_ERROR
+from kajitori.why.facts.names import elsewhere, listed, services_elsewhere, similar_object
+from kajitori.why.facts.network_log import failures_of
 from kajitori.why.facts.services import intended_port, pods_of, port_numbers, port_of, ready_endpoints, selector_of
+from kajitori.why.facts.severity import is_error
 from kajitori.why.facts.status import state_since
 from kajitori.why.gate.risks import Risk
 from kajitori.why.repairs import create_headless_service
@@ -23,6 +28,7 @@ _COMMON_PORTS = (80, 443, 8080)
 _POD_LABEL = re.compile(r"(pod-name|-hash|-index)$")
 """Labels that controllers add, and that differ between the pods or revisions of a workload."""
 _UNREACHABLE = re.compile(r"(?i)refused|timed? ?out|no route|unreachable")
+_NO_CANDIDATE = ("absent", "ambiguous")
 _USES = "container {container} connects to {host}"
 
 
@@ -46,6 +52,7 @@ _USES = "container {container} connects to {host}"
         "NoService", _USES + ", but a Service is named NAME.NAMESPACE.svc.CLUSTER-DOMAIN", "use the name {meant}"
     ),
     pod=Text("NoService", _USES + ", but a pod has a DNS name only below its headless Service", "use the name {meant}"),
+    sibling=Text("NoService", _USES + ", but that is a container of its own pod", "use the name {meant}"),
     absent=Text(
         "NoService",
         _USES + ", but the namespace {namespace} has no Service {name}",
@@ -78,46 +85,78 @@ async def find(pod: Object, view: View) -> Findings:
                 "name": each.name,
                 "namespace": each.namespace,
             }
+            # The port of a URL may only be implied, and replaced by another setting.
+            is_near_miss = found.case == "misspelled" or (found.case == "port" and each.port not in (80, 443))
             yield replace(
                 found,
                 parameters={**about, **found.parameters},
                 evidence=[*each.evidence, *found.evidence],
-                state="broken" if each.is_failing else "unknown",
-                is_latent=not each.is_failing and not _is_stuck(each.container, view.now_s),
+                state="broken" if each.is_failing and found.state == "broken" else "unknown",
+                is_latent=not (each.is_failing or is_near_miss or await _is_stuck(each.container, view)),
             )
 
 
 async def _without_service(address: Address, view: View) -> Finding | None:
-    own, name = namespace_of(address.container.pod), address.name
     if not address.namespace:
         return await _outside(address, view)
     # An address that is only configured may be unused, and a word without a port need not be one.
     is_address = address.port or any("HOST" in each.source.upper() for each in address.evidence)
-    unused = f"container {address.container.name} has the address {address.host}, but there is no such Service"
-    if not (address.is_failing or (is_address and (_is_stuck(address.container, view.now_s) or not view.is_scan))):
-        view.note(unused)
-        return None
-    if (address.namespace, name) == (own, address.container.pod["spec"].get("subdomain")):
+    found = await _find_meant(address, view) if address.is_failing or is_address else None
+    if found and (found.case == "misspelled" or await _may_be_needed(address, view)):
+        return await _weigh_absence(found, address, view)
+    if found and not view.is_scan and found.case not in _NO_CANDIDATE:
+        return found
+    workload = Ref.of((await view.owners(address.container.pod))[-1])
+    view.note(
+        f"{workload}: container {address.container.name} has the address {address.host}, but there is no such Service"
+    )
+    return None
+
+
+async def _may_be_needed(address: Address, view: View) -> bool:
+    if address.is_logged:
+        return True
+    recorded = await failures_of(address.container.pod, view)
+    if recorded and all(each.host != address.host for each in recorded):
+        return False  # the node has seen on what the pod fails
+    return address.is_failing or await _is_stuck(address.container, view)
+
+
+async def _weigh_absence(found: Finding, address: Address, view: View) -> Finding:
+    """An error that names no host may be about any address of a server. An init container has only those it needs."""
+    has_others = len(await addresses_of(address.container.pod, view)) > 1
+    if found.case in _NO_CANDIDATE and has_others and not address.is_logged and not address.container.is_init:
+        return replace(found, state="unknown", is_symptom=True)
+    return found
+
+
+async def _find_meant(address: Address, view: View) -> Finding:
+    """Tries the nearest candidates first: in the pod, in the namespace, and in the cluster."""
+    pod = address.container.pod
+    own = namespace_of(pod)
+    name = address.name
+    if (address.namespace, name) == (own, pod["spec"].get("subdomain")):
         return _without_headless_service(address)
-    if len(others := await elsewhere(view, core.SERVICE, name)) == 1:
+    if any(each.name == address.host != address.container.name and not each.is_init for each in containers(pod)):
+        return await _renamed("sibling", address, "localhost", view)
+    if similar := await similar_object(view, core.SERVICE, name, address.namespace):
+        return await _renamed("misspelled", address, address.host.replace(name, name_of(similar), 1), view)
+    others = await services_elsewhere(view, name, pod)
+    if len(others) == 1:
         return await _renamed("elsewhere", address, f"{name}.{namespace_of(others[0])}", view, namespace_of(others[0]))
     services = await view.some(core.SERVICE, address.namespace)
     by_port = [each for each in services if address.port in port_numbers(each) and address.port not in _COMMON_PORTS]
     by_port = [each for each in by_port if name_of(each) in name or name in name_of(each)]
-    if similar := await similar_object(view, core.SERVICE, name, address.namespace) or (
-        len(by_port) == 1 and by_port[0]
-    ):
-        return await _renamed("misspelled", address, address.host.replace(name, name_of(similar), 1), view)
+    if len(by_port) == 1:
+        return await _renamed("misspelled", address, address.host.replace(name, name_of(by_port[0]), 1), view)
     if address.host == name and (peer := await view.get(core.POD, name, own)) and peer["spec"].get("subdomain"):
         return await _renamed("pod", address, f"{name}.{peer['spec']['subdomain']}", view)
-    if not address.is_failing and not _is_stuck(address.container, view.now_s):
-        view.note(unused)
-        return None
+    root = Ref.to(core.SERVICE, name, address.namespace)
     if others:
         return Finding("ambiguous", {"others": listed(map(namespace_of, others))})
-    names = listed(map(name_of, services))
-    evidence = [Evidence(f"Services in {address.namespace}", names)]
-    return Finding("absent", evidence=evidence, root=Ref.to(core.SERVICE, name, address.namespace))
+    return Finding(
+        "absent", evidence=[Evidence(f"Services in {address.namespace}", listed(map(name_of, services)))], root=root
+    )
 
 
 def _without_headless_service(address: Address) -> Finding:
@@ -190,7 +229,12 @@ async def _renamed(case: str, address: Address, meant: str, view: View, namespac
     return Finding(case, about, commands=await address.rewrite(view, meant))
 
 
-def _is_stuck(container: Container, now_s: float) -> bool:
-    """Whether it crashes, or has run for a while without becoming ready."""
-    is_waiting = container.is_running and not container.status.get("ready")
-    return bool(container.failure(now_s)) or (is_waiting and state_since(container.started_at, now_s) == "broken")
+async def _is_stuck(container: Container, view: View) -> bool:
+    """Whether it crashes, or has run for a while without becoming ready, and shows no other reason for that."""
+    ended = container.failure(view.now_s) or {}
+    if container.status.get("ready") or ended.get("reason") in ("OOMKilled", *NOT_STARTED):
+        return False
+    failure = await failure_of(container, view)
+    if failure and is_error(failure.line) and not NETWORK_ERROR.search(failure.line):
+        return False
+    return bool(ended) or (container.is_running and state_since(container.started_at, view.now_s) == "broken")

@@ -1,4 +1,6 @@
-"""A NetworkPolicy blocks a container from a Service that it is configured to use, or from DNS."""
+"""A NetworkPolicy blocks a container from a Service that it is configured to use, or from DNS.
+
+A scan needs a sign that the container fails, unless a port or a label in the policy looks mistyped."""
 
 import json
 import re
@@ -6,20 +8,23 @@ from contextlib import suppress
 
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of, status_of
-from kajitori.api.objects.pods import containers_of
+from kajitori.api.objects.pods import containers_of, node_name
 from kajitori.api.selectors import from_label_selector
 from kajitori.why.check import Finding, Findings, Text, check
-from kajitori.why.connections import connection_hops
 from kajitori.why.explanation import Evidence, Ref
-from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of
+from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of, with_relayed_addresses
 from kajitori.why.facts.containers import port_number
 from kajitori.why.facts.controllers import find_other_policies
+from kajitori.why.facts.denials import find_denial
+from kajitori.why.facts.names import pairs
 from kajitori.why.facts.services import intended_port, pods_of, port_of, selector_of
+from kajitori.why.facts.sockets import lacks_port
 from kajitori.why.facts.status import is_healthy
 from kajitori.why.gate.risks import Risk
-from kajitori.why.policies import End
 from kajitori.why.view import Unreadable, View
 
+_CASES = {"port": "port", "label": "label", "unused": "label", "": "blocked"}
+"""By the flaw of a denial."""
 _DROPPED = re.compile(r"(?i)timed? ?out|EAI_AGAIN|temporary failure")
 
 
@@ -30,6 +35,18 @@ _DROPPED = re.compile(r"(?i)timed? ?out|EAI_AGAIN|temporary failure")
         "Isolated",
         "container {container} cannot reach {host}: {verdict}",
         "allow this traffic with a further policy",
+        risk=Risk.PROTECTION,
+    ),
+    port=Text(
+        "Isolated",
+        "{client} cannot reach {host}: NetworkPolicy {policy} allows only port {verdict}",
+        "correct the policy's port: the connection leads to port {port} of the pod",
+        risk=Risk.PROTECTION,
+    ),
+    label=Text(
+        "Isolated",
+        "{client} cannot reach {host}: NetworkPolicy {policy} selects {verdict}, which no pod has; {meant} has {labels}",
+        "correct the policy's selector, or the pod's labels",
         risk=Risk.PROTECTION,
     ),
     other_plugin=Text(
@@ -51,27 +68,24 @@ _DROPPED = re.compile(r"(?i)timed? ?out|EAI_AGAIN|temporary failure")
     ),
 )
 async def find(pod: Object, view: View) -> Findings:
-    addresses, ip, namespace = await addresses_of(pod, view), status_of(pod).get("podIP"), namespace_of(pod)
-    addresses = [e for e in addresses if e.is_failing or e.container.is_troubled(view.now_s) or not view.is_scan]
-    if not addresses or not ip:
+    every = await with_relayed_addresses(pod, view)
+    namespace = namespace_of(pod)
+    if not every or not status_of(pod).get("podIP"):
         return
-    if others := await find_other_policies(view, namespace, *(each.namespace for each in addresses if each.service)):
+    addresses = [each for each in await addresses_of(pod, view) if _is_in_question(each, view)]
+    if others := await find_other_policies(view, namespace, *(each.namespace for each in every if each.service)):
         for each in (one for one in addresses if one.is_failing and _DROPPED.search(str(one.evidence))):
             about = {"container": each.container.name, "host": each.host, "policies": others}
             yield Finding("other_plugin", about, each.evidence, state="unknown")
         return
-    policies = {namespace: await view.all(networking.NETWORK_POLICY, namespace)}
-    own = [
-        e
-        for e in policies[namespace]
-        if from_label_selector(e["spec"].get("podSelector") or {}).matches(labels_of(pod))
-    ]
+    policies = await view.all(networking.NETWORK_POLICY, namespace)
+    own = [e for e in policies if from_label_selector(e["spec"].get("podSelector") or {}).matches(labels_of(pod))]
     isolating = [each for each in own if "Egress" in each["spec"].get("policyTypes", ())]
     rules = [rule for each in isolating for rule in each["spec"].get("egress") or ()]
     lacks_dns = (
         isolating and not pod["spec"].get("hostNetwork") and not any(_may_allow_dns(e, namespace) for e in rules)
     )
-    if lacks_dns and await _needs_dns_rule(addresses, view):
+    if lacks_dns and addresses and await _needs_dns_rule(addresses, view):
         yield Finding("dns", {"policy": name_of(isolating[0])}, addresses[0].evidence, root=Ref.of(isolating[0]))
         return
     is_confined = isolating and all(
@@ -81,28 +95,57 @@ async def find(pod: Object, view: View) -> Findings:
         if is_confined and each.is_failing and not each.namespace and not pod["spec"].get("hostNetwork"):
             about = {"container": each.container.name, "host": each.host, "policy": name_of(isolating[0])}
             yield Finding("outside", about, each.evidence, root=Ref.of(isolating[0]))
-        if not each.service or not (port := port_of(each.service, each.port or intended_port(each.service, 0) or 0)):
-            continue
-        policies[each.namespace] = await view.all(networking.NETWORK_POLICY, each.namespace)
-        servers = await pods_of(each.service, view) if any(policies.values()) else []
-        for server in [one for one in servers if is_healthy(one)][:1]:
-            protocol, target = port.get("protocol", "TCP"), port.get("targetPort") or port["port"]
-            numbers = (port_number(one, target, protocol) for one in containers_of(server["spec"]))
-            if not (number := next(filter(None, numbers), 0)):
-                continue
-            egress, *ingress = connection_hops(
-                policies, await _end(pod, view), await _end(server, view), (protocol, number)
-            )
-            for hop in (hop for hop in (egress, *ingress) if hop.state == "broken"):
-                about = {"container": each.container.name, "host": each.host, "verdict": hop.message}
-                direction = "egress" if hop is egress else "ingress"
-                spec = next(one["spec"] for one in policies[hop.namespace] if name_of(one) == hop.name)
-                yield Finding(
-                    "blocked",
-                    about,
-                    [*each.evidence, Evidence(f"{direction} of {hop.name}", json.dumps(spec.get(direction, []))[:400])],
-                    root=Ref.to(networking.NETWORK_POLICY, hop.name, hop.namespace),
-                )
+    for each in every:
+        if each.service and (found := await _check_service(each, each.service, view)):
+            yield found
+
+
+def _is_in_question(address: Address, view: View) -> bool:
+    return address.is_failing or address.container.is_troubled(view.now_s) or not view.is_scan
+
+
+async def _check_service(address: Address, service: Object, view: View) -> Finding | None:
+    client = address.container.pod
+    port = port_of(service, address.port or intended_port(service, 0) or 0)
+    server = next(filter(is_healthy, await pods_of(service, view)), None)
+    if not port or not server or not _crosses_policies(client, server):
+        return None
+    protocol = port.get("protocol", "TCP")
+    target = port.get("targetPort") or port["port"]
+    number = next(filter(None, (port_number(each, target, protocol) for each in containers_of(server["spec"]))), 0)
+    denial = await find_denial(client, server, (protocol, number), view) if number else None
+    # A policy is right to deny a port that the server does not have.
+    if denial is None or await lacks_port(server, number, view):
+        return None
+    if denial.flaw not in ("port", "label") and not _is_in_question(address, view):
+        return None
+    about = {
+        "container": address.container.name,
+        "client": name_of((await view.owners(client))[-1]),
+        "host": address.host,
+        "port": number,
+        "policy": name_of(denial.policy),
+        "verdict": denial.value,
+        "meant": name_of((await view.owners(denial.meant))[-1]),
+        "labels": pairs(labels_of(denial.meant)),
+    }
+    rules = Evidence(f"spec of {name_of(denial.policy)}", json.dumps(denial.policy["spec"])[:400])
+    # A selector that is merely unused may be for pods that come later.
+    is_certain = denial.flaw != "unused" and (address.is_failing or not view.is_scan)
+    return Finding(
+        _CASES[denial.flaw],
+        about,
+        [*address.evidence, rules],
+        root=Ref.of(denial.policy),
+        state="broken" if is_certain else "unknown",
+    )
+
+
+def _crosses_policies(client: Object, server: Object) -> bool:
+    """Traffic between a pod and itself or its node is always allowed."""
+    ips = {status_of(each).get("podIP") for each in (client, server)}
+    has_node_end = any(each["spec"].get("hostNetwork") for each in (client, server))
+    return len(ips - {None}) == 2 and not (has_node_end and node_name(client) == node_name(server))
 
 
 def _is_for_dns(rule: Object) -> bool:
@@ -124,10 +167,3 @@ def _may_allow_dns(rule: Object, namespace: str) -> bool:
     ports = [each for each in rule.get("ports") or [{"protocol": "UDP"}] if each.get("protocol") == "UDP"]
     ranges = [(each.get("port", 53), each.get("endPort", each.get("port", 53))) for each in ports]
     return any(isinstance(first, str) or first <= 53 <= last or first == 5353 for first, last in ranges)
-
-
-async def _end(pod: Object, view: View) -> End:
-    labels = None
-    with suppress(Unreadable):
-        labels = labels_of(await view.get(core.NAMESPACE, namespace_of(pod)) or {"metadata": {}})
-    return End(pod, status_of(pod)["podIP"], labels)

@@ -1,9 +1,12 @@
 """A container runs, but logs errors or failed requests. A scan reports only errors that go on."""
 
-from kajitori.api.kinds import core
-from kajitori.api.meta import Object
+from contextlib import suppress
+
+from kajitori.api.kinds import core, networking
+from kajitori.api.meta import Object, namespace_of
+from kajitori.api.times import parse_timestamp
 from kajitori.why.check import Finding, Findings, Rank, Text, check
-from kajitori.why.facts.addresses import addresses_of
+from kajitori.why.facts.addresses import addresses_of, follow_calls
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.context import context_of
 from kajitori.why.facts.credentials import mask_for
@@ -12,10 +15,15 @@ from kajitori.why.facts.log_groups import summarize
 from kajitori.why.facts.log_text import REPEATED, Log
 from kajitori.why.facts.logs import NETWORK_ERROR, has_connected, log_of
 from kajitori.why.facts.rbac import DENIAL
+from kajitori.why.facts.services import pods_of
 from kajitori.why.facts.severity import Severity
-from kajitori.why.facts.status import state_since
-from kajitori.why.view import View
+from kajitori.why.facts.status import last_written, state_since
+from kajitori.why.view import Unreadable, View
 
+_OF_A_CALL = ("", "connection", "hangup", "server_error")
+"""The errors that may follow from a fault of a server."""
+_RECONNECT_S = 10
+"""A client goes on failing for a moment after its server has become ready."""
 _KNOWN = {
     name: Text("LoggedErrors", f"container {{container}} runs, but logs that {each.cause}: {{gist}}", each.fix)
     for name, each in KNOWN_ERRORS.items()
@@ -54,6 +62,10 @@ async def _judge_log(container: Container, log: Log, view: View) -> Finding | No
         return None
     if view.is_scan and NETWORK_ERROR.search(failure.line) and await has_connected(container, view):
         return None
+    if failure.known in _OF_A_CALL and await _precedes_change(container, log, view):
+        line = (await mask_for(container.pod, view)).hide(failure.line)
+        view.note(f"container {container.name} has logged no error since its servers last changed; before: {line}")
+        return None
     if is_connection and sum(each.count for each in log.groups if NETWORK_ERROR.search(each.line)) < REPEATED:
         addresses = await addresses_of(container.pod, view)
         if any(one.service and one.is_failing for one in addresses):
@@ -69,5 +81,23 @@ async def _judge_log(container: Container, log: Log, view: View) -> Finding | No
         {"container": container.name, "gist": failure.line, "variable": failure.variable, "settings": context.names},
         [log.evidence(line=failure.line) if is_single else log.summary(), *context.evidence],
         state="unknown" if is_ready else state_since(container.started_at, view.now_s),
-        is_symptom=failure.known in ("", "connection", "hangup", "server_error"),
+        is_symptom=failure.known in _OF_A_CALL,
     )
+
+
+async def _precedes_change(container: Container, log: Log, view: View) -> bool:
+    """Whether all errors are older than a change to the container's servers or policies, which may have ended them."""
+    if not log.times or not log.groups:
+        return False
+    path: list[Object] = []
+    with suppress(Unreadable):
+        calls = [*await addresses_of(container.pod, view), *await follow_calls(container, view)]
+        for service in (each.service for each in calls if each.service):
+            # Once one pod serves, further replicas repair nothing.
+            path += [service, *sorted(await pods_of(service, view), key=last_written)[:1]]
+    if not path:
+        return False
+    path += await view.some(networking.NETWORK_POLICY, namespace_of(container.pod))
+    changed_s = parse_timestamp(max(map(last_written, path)))
+    errors = (each for each in log.groups if each.severity >= Severity.TROUBLE)
+    return all(log.is_before(each.line, changed_s + _RECONNECT_S) for each in errors)

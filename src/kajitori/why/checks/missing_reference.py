@@ -59,11 +59,11 @@ async def find(pod: Object, view: View) -> Findings:
                     yield finding("absent_key", about | {"key": key, "keys": listed(keys)})
         elif twins := await view.some(_OTHER[wanted.kind], namespace, fields=f"metadata.name={name}"):
             yield finding("other_kind", about | {"other": twins[0]["kind"]})
-        elif others := await elsewhere(view, resource, name):
-            yield finding("elsewhere", about | {"other": listed(map(namespace_of, others))})
         elif similar := await similar_object(view, resource, name, namespace):
             commands = await edit_pods(view, pod, partial(_rename, wanted, name_of(similar)))
             yield finding("misspelled", about | {"similar": name_of(similar)}, commands=commands)
+        elif others := await elsewhere(view, resource, name):
+            yield finding("elsewhere", about | {"other": listed(map(namespace_of, others))})
         else:
             # Many workloads of a namespace may fail, and the list depends on all its pods.
             list_unused = partial(_list_unused, resource, namespace, view)

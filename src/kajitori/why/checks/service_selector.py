@@ -4,10 +4,10 @@ from contextlib import suppress
 from dataclasses import replace
 
 from kajitori.api.kinds import apps, batch, core
-from kajitori.api.meta import Object, controller_kind_of, controller_of, key_of, labels_of, namespace_of
+from kajitori.api.meta import Object, controller_kind_of, controller_of, key_of, labels_of, name_of, namespace_of
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref, State
-from kajitori.why.facts.names import is_respelled_label, listed, pairs
+from kajitori.why.facts.names import elsewhere, is_respelled_label, listed, pairs
 from kajitori.why.facts.services import likeness, may_be_unused, pods_of, ready_endpoints, selector_of
 from kajitori.why.facts.status import is_idle
 from kajitori.why.gate.risks import Risk
@@ -81,7 +81,9 @@ async def _explain_mismatch(service: Object, workloads: list[Object], view: View
         return _compare_labels(service, best[0])
     with suppress(Unreadable):
         others = await view.labeled(core.POD, "", selector)
-        if namespaces := sorted({namespace_of(each) for each in others} - {namespace_of(service)}):
+        # Pods beside a Service of the same name belong to another installation.
+        served = map(namespace_of, [service, *await elsewhere(view, core.SERVICE, name_of(service))])
+        if namespaces := sorted(set(map(namespace_of, others)) - set(served)):
             return Finding("elsewhere", {"namespace": listed(namespaces)})
     sharing = [each for each in workloads if 0 < len(_find_unmet(service, each)) < len(selector)]
     return _compare_labels(service, sharing[0]) if len(sharing) == 1 else Finding("no_pods")

@@ -1,15 +1,18 @@
 """A Service has ready pods, but a NetworkPolicy or its internalTrafficPolicy keeps clients from them."""
 
+from dataclasses import replace
+
 from kajitori.api.kinds import core, networking
-from kajitori.api.meta import Object, condition_of, controller_kind_of, name_of, namespace_of, status_of
+from kajitori.api.meta import Object, condition_of, controller_kind_of, labels_of, name_of, namespace_of, status_of
 from kajitori.api.objects.pods import containers_of, node_name
 from kajitori.network.policy.documents import Direction
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import port_number
 from kajitori.why.facts.controllers import find_other_policies
-from kajitori.why.facts.names import listed
+from kajitori.why.facts.names import closest, listed, pairs
 from kajitori.why.facts.services import may_be_unused, pods_of, ready_endpoints
+from kajitori.why.facts.sockets import lacks_port
 from kajitori.why.facts.status import is_healthy, state_since
 from kajitori.why.gate.risks import Risk
 from kajitori.why.policies import End, policy_hop
@@ -23,6 +26,12 @@ from kajitori.why.view import View
         "Isolated",
         "NetworkPolicy {policy} isolates its pods, and no rule allows port {port} from any client",
         "add an ingress rule for the Service's clients and its targetPort",
+        risk=Risk.PROTECTION,
+    ),
+    unselected=Text(
+        "Isolated",
+        "its pods are isolated and have {labels}, but NetworkPolicy {policy} selects {selector}, which no pod has",
+        "correct the policy's podSelector, or the pods' labels",
         risk=Risk.PROTECTION,
     ),
     local=Text(
@@ -68,12 +77,23 @@ async def find(service: Object, view: View) -> Findings:
             hop = policy_hop(
                 for_anyone, Direction.INGRESS, End(pods[0], status_of(pods[0])["podIP"]), None, (protocol, number)
             )
-            closed += [(hop.name, number)] if hop.state == "broken" else []
+            # A policy is right to deny a port that the pods do not have.
+            if hop.state == "broken" and not await lacks_port(pods[0], number, view):
+                closed.append((hop.name, number))
     if closed and len(closed) == len(ports) and not await find_other_policies(view, namespace_of(service)):
         root = Ref.to(networking.NETWORK_POLICY, closed[0][0], namespace_of(service))
-        yield Finding(
-            "isolated",
-            {"policy": root.name, "port": listed(number for _, number in closed)},
-            root=root,
-            is_latent=may_be_unused(service),
-        )
+        isolated = Finding("isolated", {"policy": root.name, "port": listed(number for _, number in closed)}, root=root)
+        found = await _find_stray_policy(service, pods[0], policies, view) or isolated
+        yield replace(found, is_latent=may_be_unused(service))
+
+
+async def _find_stray_policy(service: Object, pod: Object, policies: list[Object], view: View) -> Finding | None:
+    """Finds a policy that selects no pod, and whose name or selector shows that it is meant for this one."""
+    for policy in (each for each in policies if each["spec"].get("ingress")):
+        selector = (policy["spec"].get("podSelector") or {}).get("matchLabels") or {}
+        is_similar = any(closest(value, [labels_of(pod).get(key, "")]) for key, value in selector.items())
+        is_meant = is_similar or f"-{name_of(service)}-" in f"-{name_of(policy)}-"
+        if selector and is_meant and not await view.labeled(core.POD, namespace_of(pod), selector):
+            about = {"policy": name_of(policy), "selector": pairs(selector), "labels": pairs(labels_of(pod))}
+            return Finding("unselected", about, root=Ref.of(policy))
+    return None

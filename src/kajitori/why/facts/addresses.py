@@ -3,7 +3,7 @@
 import re
 from collections.abc import AsyncIterator, Iterator
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import islice
 
 from kajitori.api.kinds import core
@@ -14,7 +14,7 @@ from kajitori.why.facts.controllers import is_platform
 from kajitori.why.facts.log_text import REPEATED, Log
 from kajitori.why.facts.logs import NETWORK_ERROR, log_of
 from kajitori.why.facts.mounts import mounts_of
-from kajitori.why.facts.services import selects
+from kajitori.why.facts.services import pods_of, selects
 from kajitori.why.facts.variables import variables_of
 from kajitori.why.repairs import Command, patch, restart
 from kajitori.why.view import Unreadable, View
@@ -71,6 +71,8 @@ class Address:
     name: str
     service: Object | None
     config_map: Object | None
+    is_logged: bool = False
+    """An error in the log names this address, so `is_failing` is more than a suspicion."""
 
     async def rewrite(self, view: View, host: str, port: int = 0) -> list[Command]:
         """Changes the address where it is written."""
@@ -101,12 +103,44 @@ class Address:
 
 async def addresses_of(pod: Object, view: View) -> list[Address]:
     """Those of the containers that run or have failed. Raises Unreadable."""
+    return [each for each in await with_relayed_addresses(pod, view) if uid_of(each.container.pod) == uid_of(pod)]
+
+
+async def with_relayed_addresses(pod: Object, view: View) -> list[Address]:
+    """Also those in errors that the pod has only received, each with the container that has made the call."""
 
     async def read() -> list[Address]:
         started = (each for each in containers(pod) if each.is_running or each.failure(view.now_s))
-        return [address for each in started for address in await _of_container(each, view)]
+        return [await _attribute(address, view) for each in started for address in await _of_container(each, view)]
 
     return await view.once(("addresses", uid_of(pod)), read)
+
+
+async def follow_calls(container: Container, view: View) -> list[Address]:
+    """Return the container's configured addresses, then those of its servers, and so on. Raises Unreadable."""
+    found: list[Address] = []
+    callers = [container]
+    seen = {uid_of(container.pod)}
+    for caller in islice(callers, _ADDRESSES_MAX):
+        hosts = dict.fromkeys([*await _written(caller, view), *(each[0] for each in await _mentioned(caller, view))])
+        for host in islice(hosts, _ADDRESSES_MAX):
+            address = Address(caller, host, 0, (), False, *await _resolve(host, caller.pod, view), None)
+            found.append(address)
+            servers = await pods_of(address.service, view) if address.service else []
+            if servers and uid_of(servers[0]) not in seen:
+                seen.add(uid_of(servers[0]))
+                callers.extend(containers(servers[0]))
+    return found
+
+
+async def _attribute(address: Address, view: View) -> Address:
+    """Servers pass their errors on, so a logged address belongs to the nearest caller that is configured with it."""
+    if address.is_logged and address.name:
+        with suppress(Unreadable):
+            for each in await follow_calls(address.container, view):
+                if (each.namespace, each.name) == (address.namespace, address.name):
+                    return replace(address, container=each.container)
+    return address
 
 
 async def _of_container(container: Container, view: View) -> list[Address]:
@@ -144,7 +178,9 @@ async def _of_container(container: Container, view: View) -> list[Address]:
             port, evidence, config_map = written[host]
             evidence += [Evidence(log.source, each) for each in (named[host] or (errors if is_suspect else []))[-1:]]
             is_failing = bool(named[host]) or is_suspect
-            found.append(Address(container, host, port, tuple(evidence), is_failing, *place, config_map))
+            found.append(
+                Address(container, host, port, tuple(evidence), is_failing, *place, config_map, bool(named[host]))
+            )
     return found
 
 

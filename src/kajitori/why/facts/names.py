@@ -5,9 +5,11 @@ import re
 from collections.abc import Iterable
 from itertools import islice, zip_longest
 
-from kajitori.api.meta import Object, name_of
+from kajitori.api.kinds import core
+from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.resource import Resource
 from kajitori.api.well_known import LABEL_APP_NAME
+from kajitori.why.kinds import workload_kind
 from kajitori.why.view import View
 
 _COMPARED_MAX = 2000
@@ -100,3 +102,11 @@ async def elsewhere(view: View, resource: Resource, name: str) -> list[Object]:
     """The objects with this name in any namespace."""
     is_plain = re.fullmatch(r"[\w.:-]+", name)
     return await view.some(resource, fields=f"metadata.name={name}") if is_plain and resource.namespaced else []
+
+
+async def services_elsewhere(view: View, name: str, client: Object) -> list[Object]:
+    """The Services of this name that a pod may mean. One beside a copy of its workload serves another installation."""
+    workload = (await view.owners(client))[-1]
+    copies = await elsewhere(view, workload_kind(workload) or core.POD, name_of(workload))
+    taken = set(map(namespace_of, copies)) - {namespace_of(client)}
+    return [each for each in await elsewhere(view, core.SERVICE, name) if namespace_of(each) not in taken]

@@ -95,3 +95,13 @@ async def sockets_of(pod: Object, view: View) -> Sockets | None:
     except Unreadable as error:
         view.note(str(error))
         return None
+
+
+async def lacks_port(pod: Object, port: int, view: View) -> bool:
+    """Whether the pod serves only other ports, by its sockets or else by those that it declares."""
+    if sockets := await sockets_of(pod, view):
+        served = set(sockets.reachable | sockets.udp)
+    else:
+        declared = (one for each in containers(pod) for one in each.spec.get("ports") or ())
+        served = {each["containerPort"] for each in declared if not AUXILIARY_PORT.search(each.get("name", ""))}
+    return bool(served) and port not in served
