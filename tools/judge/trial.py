@@ -50,7 +50,7 @@ class Bench:
         """Returns whether the check passes in time. Its requests are also the application's traffic."""
         most = -1
         deadline_s = 0.0
-        while not self._is_working(namespace):
+        while not self.is_working(namespace):
             progress = self._measure_progress(namespace)
             if progress > most:
                 # A busy machine starts pods slowly. Each container extends the wait at most twice.
@@ -67,7 +67,7 @@ class Bench:
             return []
         scans = [self.scan(why, namespace) for why in commands]
         # It may only have been slow to start.
-        return [] if self._is_working(namespace) else scans
+        return [] if self.is_working(namespace) else scans
 
     def replace_pods(self, namespace: str) -> None:
         self._kubectl(namespace, "delete pods --all --grace-period=1")
@@ -80,7 +80,7 @@ class Bench:
         except (ValueError, KeyError):
             raise TrialError(f"`{why}` printed no scan: {done.stderr}") from None
 
-    def _is_working(self, namespace: str) -> bool:
+    def is_working(self, namespace: str) -> bool:
         return self._run(["sh", "-c", self.check], namespace).returncode == 0
 
     def _measure_progress(self, namespace: str) -> int:

@@ -27,7 +27,8 @@ _SKIPPED = frozenset(
 _ESSENTIAL = (core.POD, *WORKLOADS, core.SERVICE, core.PERSISTENT_VOLUME_CLAIM, networking.INGRESS)
 """A scan that may not list one of these is incomplete. Other kinds get a note."""
 _NAMED_MAX = 20
-_UNSPECIFIC = ("logged-errors", "unexplained")
+_UNSPECIFIC = ("logged-errors", "unexplained", "service-traffic")
+"""These checks say less about a fault than another one may."""
 
 
 @dataclass(slots=True)
@@ -140,7 +141,7 @@ def _merge_repeated(ranked: list[Group]) -> list[Group]:
         main = first.setdefault(cause.root, group) if cause.root and is_shared else group
         # Two findings from the same side are two faults. Only that of a client has a host.
         is_same_side = ("host" in main.cause.parameters) == ("host" in cause.parameters)
-        if main is group or (is_same_side and not cause.is_symptom):
+        if main is group or (is_same_side and not cause.is_symptom and cause.message != main.cause.message):
             kept.append(group)
         else:
             main.affected |= group.affected

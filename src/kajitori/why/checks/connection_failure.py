@@ -6,7 +6,7 @@ import re
 from dataclasses import replace
 
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, controller_uid_of, labels_of, name_of, namespace_of, status_of, uid_of
+from kajitori.api.meta import Object, controller_uid_of, name_of, namespace_of, status_of, uid_of
 from kajitori.api.objects.network_failures import FailureType
 from kajitori.api.objects.pods import containers_of, is_ready, phase
 from kajitori.why.check import Finding, Findings, Text, check
@@ -14,7 +14,7 @@ from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import Container, containers, port_number
 from kajitori.why.facts.credentials import mask_for
 from kajitori.why.facts.denials import find_denial
-from kajitori.why.facts.names import elsewhere, listed, pairs, similar_object
+from kajitori.why.facts.names import listed, name_workload, pairs, services_elsewhere, similar_object
 from kajitori.why.facts.network_log import Failure, failures_of
 from kajitori.why.facts.services import pods_of, selector_of
 from kajitori.why.facts.settings import read_program
@@ -56,17 +56,17 @@ _REACH = "{client} cannot reach {address}: "
     ),
     policy_port=Text(
         "Isolated",
-        _REACH + "NetworkPolicy {policy} allows only port {value}",
+        _REACH + "NetworkPolicy {policy} allows only port {verdict}",
         "correct the policy's port: the connection leads to port {port} of the pod",
         risk=Risk.PROTECTION,
     ),
     policy_label=Text(
         "Isolated",
-        _REACH + "NetworkPolicy {policy} selects {value}, which no pod has; {meant} has {labels}",
+        _REACH + "NetworkPolicy {policy} selects {verdict}, which no pod has; {meant} has {labels}",
         "correct the policy's selector, or the pod's labels",
         risk=Risk.PROTECTION,
     ),
-    denied=Text("Isolated", _REACH + "{value}", "if this traffic is intended, allow it", risk=Risk.PROTECTION),
+    denied=Text("Isolated", _REACH + "{verdict}", "if this traffic is intended, allow it", risk=Risk.PROTECTION),
 )
 async def find(pod: Object, view: View) -> Findings:
     unexplained = []
@@ -83,7 +83,7 @@ async def find(pod: Object, view: View) -> Findings:
         if found is None:
             unexplained.append(failure)
             continue
-        about = {"client": await _name_workload(pod, view), "address": failure.address, "host": failure.host}
+        about = {"client": await name_workload(pod, view), "address": failure.address, "host": failure.host}
         about |= {"container": user.name} if user else {}
         evidence = [failure.evidence, *settings, *found.evidence]
         yield replace(found, parameters={**about, **found.parameters}, evidence=evidence)
@@ -109,16 +109,20 @@ async def _with_replicas(pod: Object, view: View) -> list[Failure]:
 
 
 async def _find_user(failure: Failure, view: View) -> tuple[Container | None, list[Evidence]]:
-    """Return the container whose configuration has the address, and the variables that have it."""
+    """Return the container whose configuration has the address, and the settings that have it."""
     other_port = rf"(?![\w.]*:(?!{failure.port}\b)\d)" if failure.port else ""
     written = re.compile(rf"(?i)(?<![\w.-]){re.escape(failure.host)}(?![\w-]){other_port}")
     for container in containers(failure.pod):
-        if written.search(await read_program(container, view)):
+        program = await read_program(container, view)
+        if written.search(program):
             settings = []
             for name, variable in (await variables_of(container, view)).items():
                 if written.search(variable.value):
                     origin = f" from {Ref.of(variable.source)}" if variable.source else ""
                     settings.append(Evidence(f"host in the variable {name}{origin}", failure.host))
+            # In a file or a command, only a scheme or a port shows that a word is an address.
+            if not settings and re.search(rf"://{re.escape(failure.host)}\b|\b{re.escape(failure.host)}:\d", program):
+                settings.append(Evidence("host in the command or a mounted file", failure.host))
             return container, settings[:2]
     return None, []
 
@@ -162,7 +166,7 @@ async def _explain_name(failure: Failure, view: View, *, is_configured: bool) ->
     is_foreign = len(rest) == 1 and not await view.get(core.NAMESPACE, namespace)
     if is_foreign and not await similar_object(view, core.NAMESPACE, namespace):
         return None  # such as `redis.io`
-    if len(others := await elsewhere(view, core.SERVICE, name)) == 1:
+    if len(others := await services_elsewhere(view, name, failure.pod)) == 1:
         return Finding("elsewhere", {"meant": f"{name}.{namespace_of(others[0])}"})
     # Libraries probe for names of their own, such as that of a tracing agent.
     if not is_configured:
@@ -180,7 +184,7 @@ async def _explain_server(
     served = set(sockets.reachable) if sockets else {each["containerPort"] for each in _declared(server)}
     # A closed port comes first: a policy is right to deny a port that the server does not have.
     if served and port not in served and not (sockets and port in sockets.local):
-        about: Object = {"port": port, "server": await _name_workload(server, view), "ports": listed(sorted(served))}
+        about: Object = {"port": port, "server": await name_workload(server, view), "ports": listed(sorted(served))}
         root = Ref.of(failure.target) if failure.target and failure.target is not server else None
         found = Finding("closed", about, [sockets.evidence] if sockets else [], root=root)
         return found if sockets or failure.type is FailureType.REFUSED else replace(found, state="unknown")
@@ -189,8 +193,7 @@ async def _explain_server(
     denial = await find_denial(failure.pod, server, (failure.protocol, port), view)
     if denial is None:
         return None
-    about = {"policy": name_of(denial.policy), "value": denial.value, "port": port}
-    about |= {"meant": await _name_workload(denial.meant, view), "labels": pairs(labels_of(denial.meant)) or "no label"}
+    about = await denial.describe(failure.pod, view) | {"port": port}
     root = Ref.of(denial.policy)
     # A policy for another port on which the server listens keeps this one closed on purpose.
     is_other_port = denial.flaw == "port" and any(str(each) in denial.value.split(", ") for each in served)
@@ -210,7 +213,3 @@ def _declared(pod: Object) -> list[Object]:
 
 def _is_troubled(failure: Failure, view: View) -> bool:
     return any(each.is_troubled(view.now_s) for each in containers(failure.pod))
-
-
-async def _name_workload(pod: Object, view: View) -> str:
-    return name_of((await view.owners(pod))[-1])

@@ -117,8 +117,8 @@ async def _may_be_needed(address: Address, view: View) -> bool:
     if address.is_logged:
         return True
     recorded = await failures_of(address.container.pod, view)
-    if recorded and all(each.host != address.host for each in recorded):
-        return False  # the node has seen on what the pod fails
+    if recorded is not None and not address.container.is_init and all(each.host != address.host for each in recorded):
+        return False  # the node would have seen the lookup fail
     return address.is_failing or await _is_stuck(address.container, view)
 
 

@@ -16,7 +16,6 @@ from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of, wi
 from kajitori.why.facts.containers import port_number
 from kajitori.why.facts.controllers import find_other_policies
 from kajitori.why.facts.denials import find_denial
-from kajitori.why.facts.names import pairs
 from kajitori.why.facts.services import intended_port, pods_of, port_of, selector_of
 from kajitori.why.facts.sockets import lacks_port
 from kajitori.why.facts.status import is_healthy
@@ -25,6 +24,7 @@ from kajitori.why.view import Unreadable, View
 
 _CASES = {"port": "port", "label": "label", "unused": "label", "": "blocked"}
 """By the flaw of a denial."""
+_DENIES = "{client} cannot reach {host}: NetworkPolicy {policy} "
 _DROPPED = re.compile(r"(?i)timed? ?out|EAI_AGAIN|temporary failure")
 
 
@@ -39,13 +39,13 @@ _DROPPED = re.compile(r"(?i)timed? ?out|EAI_AGAIN|temporary failure")
     ),
     port=Text(
         "Isolated",
-        "{client} cannot reach {host}: NetworkPolicy {policy} allows only port {verdict}",
+        _DENIES + "isolates its pods and allows only port {verdict}",
         "correct the policy's port: the connection leads to port {port} of the pod",
         risk=Risk.PROTECTION,
     ),
     label=Text(
         "Isolated",
-        "{client} cannot reach {host}: NetworkPolicy {policy} selects {verdict}, which no pod has; {meant} has {labels}",
+        _DENIES + "selects {verdict}, which no pod has; {meant} has {labels}",
         "correct the policy's selector, or the pod's labels",
         risk=Risk.PROTECTION,
     ),
@@ -119,15 +119,10 @@ async def _check_service(address: Address, service: Object, view: View) -> Findi
         return None
     if denial.flaw not in ("port", "label") and not _is_in_question(address, view):
         return None
-    about = {
+    about = await denial.describe(client, view) | {
         "container": address.container.name,
-        "client": name_of((await view.owners(client))[-1]),
         "host": address.host,
         "port": number,
-        "policy": name_of(denial.policy),
-        "verdict": denial.value,
-        "meant": name_of((await view.owners(denial.meant))[-1]),
-        "labels": pairs(labels_of(denial.meant)),
     }
     rules = Evidence(f"spec of {name_of(denial.policy)}", json.dumps(denial.policy["spec"])[:400])
     # A selector that is merely unused may be for pods that come later.

@@ -8,7 +8,7 @@ from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of, status_of
 from kajitori.api.objects.pods import containers_of
 from kajitori.network.policy.documents import Direction
-from kajitori.why.facts.names import closest, is_respelled_label, listed, pairs
+from kajitori.why.facts.names import closest, is_respelled_label, listed, name_workload, pairs
 from kajitori.why.policies import End, policy_hop
 from kajitori.why.view import Unreadable, View
 
@@ -22,6 +22,15 @@ class Denial(NamedTuple):
     value: str
     meant: Object
     """The pod that the flawed field fails to match."""
+
+    async def describe(self, client: Object, view: View) -> Object:
+        """Return the parameters of a finding."""
+        about = {
+            "policy": name_of(self.policy),
+            "verdict": self.value,
+            "labels": pairs(labels_of(self.meant)) or "no label",
+        }
+        return about | {"client": await name_workload(client, view), "meant": await name_workload(self.meant, view)}
 
 
 async def find_denial(client: Object, server: Object, port: tuple[str, int], view: View) -> Denial | None:
@@ -43,9 +52,7 @@ async def find_denial(client: Object, server: Object, port: tuple[str, int], vie
                 # A selector that matches other pods was written for those.
                 if not selector or not await view.labeled(core.POD, namespace_of(denial.meant), selector):
                     flawed.append(denial)
-        # A policy with rules says more than a default denial.
-        isolating = [each for each in policies if policy_hop([each], direction, own, other, port).state == "broken"]
-        nearest = max(isolating, key=lambda each: bool(each["spec"].get(direction)))
+        nearest = next(each for each in policies if name_of(each) == verdict.name)
         intended = Denial(nearest, "", verdict.message, server)
         return min(flawed, key=lambda each: (each.flaw == "unused", name_of(each.policy)), default=intended)
     return None

@@ -110,3 +110,7 @@ async def services_elsewhere(view: View, name: str, client: Object) -> list[Obje
     copies = await elsewhere(view, workload_kind(workload) or core.POD, name_of(workload))
     taken = set(map(namespace_of, copies)) - {namespace_of(client)}
     return [each for each in await elsewhere(view, core.SERVICE, name) if namespace_of(each) not in taken]
+
+
+async def name_workload(pod: Object, view: View) -> str:
+    return name_of((await view.owners(pod))[-1])

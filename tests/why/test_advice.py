@@ -1,0 +1,62 @@
+"""A fix fits what the pod already has."""
+
+import pytest
+
+from kajitori.why.scan import scan
+from kajitori.why.view import View
+from tests.why.catalogue.manifests import app, behave
+from tests.why.snapshots import ask, event, pod
+
+
+def fixes(*objects):
+    return " ".join(each.fix for each in ask(objects, "web").result.root_causes())
+
+
+@pytest.mark.parametrize(
+    ("error", "says"),
+    [
+        ('initdb: error: could not change permissions of directory "/mnt/data": Operation not permitted', "PGDATA"),
+        ("chown: /mnt/data/old: Operation not permitted", "what the log reports"),
+        ("error: permission denied", "what the log reports"),
+    ],
+)
+def test_fs_group_is_advised_only_to_a_pod_without_it(error, says):
+    def advise(fields):
+        spec = f"securityContext: {{{fields}}}, volumes: [{{name: data, emptyDir: {{}}}}]"
+        return fixes(pod("web", spec=spec, log=error, exit_code=1))
+
+    assert "fsGroup" in advise("runAsUser: 999")
+    advice = advise("runAsUser: 999, fsGroup: 999")
+    assert says in advice and "fsGroup" not in advice
+
+
+@pytest.mark.parametrize(
+    ("probe", "error", "says"),
+    [
+        ("Liveness", "connection refused", "add a startupProbe"),
+        ("Startup", "connection refused", "raise the failureThreshold"),
+        ("Liveness", "timeout: health rpc did not complete within 1s", "raise timeoutSeconds"),
+    ],
+)
+def test_the_fix_of_a_probe(probe, error, says):
+    web = pod("web", f"ports: [{{containerPort: 80}}], {probe.lower()}Probe: {{grpc: {{port: 80}}}}", exit_code=137)
+    assert fixes(web, event(web, "Unhealthy", f"{probe} probe failed: {error}")).startswith(says)
+
+
+def test_an_owner_that_a_rootless_node_cannot_map():
+    web = pod("web")
+    waiting = {
+        "reason": "ErrImagePull",
+        "message": 'failed to Lchown "/a" for UID 718322462: lchown /a: invalid argument',
+    }
+    web["status"] = {"phase": "Pending", "containerStatuses": [{"name": "app", "state": {"waiting": waiting}}]}
+    assert "IDs below 65536" in fixes(web)
+
+
+@pytest.mark.parametrize(("limit", "notes"), [("50m", 1), ("1", 0)])
+async def test_a_scan_has_a_note_for_a_ready_container_at_its_cpu_limit(cluster, limit, notes):
+    await cluster.apply([behave("labels: {app: web}, cpu: 50m"), app(f"resources: {{limits: {{cpu: {limit}}}}}")])
+    await cluster.advance(45)
+    found = await scan(View(cluster.client, cluster.clock), "default")
+    assert found.ok
+    assert found.notes.count(f"Deployment default/web: container app is throttled at its CPU limit of {limit}") == notes

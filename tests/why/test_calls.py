@@ -1,0 +1,105 @@
+"""Calls between services in a dump, where only the configuration and the logs are known."""
+
+import pytest
+
+from tests.why.catalogue.manifests import PORT, doc
+from tests.why.snapshots import ask, pod, served
+
+DENY_ALL = doc(
+    "NetworkPolicy", "a-deny-all", "spec: {podSelector: {matchLabels: {app: billing}}, policyTypes: [Ingress]}"
+)
+
+
+def calling(*addresses):
+    variables = ", ".join(f"{{name: S{number}_ADDR, value: '{each}'}}" for number, each in enumerate(addresses))
+    return f"{PORT}, env: [{variables}]"
+
+
+def policy(server="billing", client="orders", port=8080):
+    rule = f"from: [{{podSelector: {{matchLabels: {{app: {client}}}}}}}], ports: [{{port: {port}, protocol: TCP}}]"
+    spec = f"podSelector: {{matchLabels: {{app: {server}}}}}, policyTypes: [Ingress], ingress: [{{{rule}}}]"
+    return doc("NetworkPolicy", "billing", f"spec: {{{spec}}}")
+
+
+def scan(*objects):
+    return [each.cause for each in ask(objects).result.findings]
+
+
+def cases(*objects):
+    return [f"{each.check}/{each.case}" for each in scan(*objects)]
+
+
+@pytest.mark.parametrize(
+    ("address", "expected"),
+    [("biling:80", ["misspelled"]), ("billing:81", ["port"]), ("billing:80", []), ("assistant:80", [])],
+)
+def test_only_a_near_miss_of_a_service_needs_no_error(address, expected):
+    found = scan(*served("billing"), pod("orders", calling(address)))
+    assert [(each.case, each.state) for each in found] == [(each, "unknown") for each in expected]
+
+
+def test_a_mistyped_address_comes_before_the_errors_of_its_callers():
+    errors = "begin\nERROR no order\nend\nidle\n" * 5
+    objects = [*served("billing"), *served("orders", container=calling("biling:80")), pod("app", log=errors)]
+    assert cases(*objects) == ["dependency-address/misspelled", "logged-errors/errors"]
+
+
+@pytest.mark.parametrize(
+    ("log", "is_blamed"), [("panic: runtime error: index out of range", False), ("starting", True)]
+)
+def test_a_missing_service_is_suspected_only_if_a_crash_shows_no_other_reason(log, is_blamed):
+    found = cases(pod("web", calling("assistant:80"), log=log, exit_code=2))
+    assert ("dependency-address/absent" in found) == is_blamed
+
+
+def test_an_error_without_a_host_makes_no_address_of_several_certain():
+    web = pod("web", calling("assistant:80", "billing:80"), log="error: connection refused\n" * 3)
+    assert {each.state for each in scan(*served("billing"), web)} == {"unknown"}
+
+
+@pytest.mark.parametrize(
+    ("mistake", "says"),
+    [
+        (
+            {"port": 808},
+            "orders cannot reach billing: NetworkPolicy billing isolates its pods and allows only port 808",
+        ),
+        ({"client": "ordres"}, "orders cannot reach billing: NetworkPolicy billing selects app=ordres"),
+        ({"server": "biling"}, "orders cannot reach billing: NetworkPolicy billing selects app=biling"),
+        ({"client": "billing"}, "no rule allows TCP port 8080 from default/orders"),
+    ],
+)
+def test_a_relayed_error_names_the_real_caller_and_the_mistaken_policy(mistake, says):
+    web = pod("web", calling("orders:80"), log="ERROR no order: dial tcp billing:80: i/o timeout\n" * 3)
+    found = scan(
+        *served("billing"), *served("orders", container=calling("billing:80")), web, DENY_ALL, policy(**mistake)
+    )
+    (certain,) = (each for each in found if each.state == "broken")
+    assert says in certain.message and certain.root.name == "billing"
+
+
+def test_an_intended_denial_of_a_configured_address_is_no_finding():
+    clients = [pod(name, calling("billing:80")) for name in ("orders", "web")]
+    assert cases(*served("billing"), *clients, DENY_ALL, policy()) == []
+
+
+def test_a_policy_that_misses_its_pods_is_named_without_a_client():
+    assert cases(*served("billing"), DENY_ALL, policy(server="biling")) == ["service-traffic/unselected"]
+
+
+def test_no_policy_is_blamed_for_a_wrong_target_port():
+    orders = pod("orders", calling("billing:80"), log="dial tcp billing:80: i/o timeout\n" * 3)
+    billing = served("billing", "{port: 80, targetPort: 3000}")
+    assert cases(*billing, orders, DENY_ALL, policy()) == ["service-port/undeclared"]
+
+
+def test_another_namespace_is_advised_only_if_nothing_nearer_is_meant():
+    def first_fix(*objects):
+        return scan(doc("Namespace", "other"), *served("other/redis"), *objects)[0].fix
+
+    web = pod("web", calling("redis:80"), log="lookup redis: no such host", exit_code=1)
+    assert first_fix(web) == "use the name redis.other"
+    assert first_fix(web, *served("redis-svc")) == "use the name redis-svc"
+    assert first_fix(web, pod("other/web")) == "create the Service, or correct the address"
+    web["spec"]["containers"].append({"name": "redis", "image": "redis"})
+    assert first_fix(web) == "use the name localhost"
