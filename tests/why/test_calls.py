@@ -2,7 +2,9 @@
 
 import pytest
 
-from tests.why.catalogue.manifests import PORT, doc
+from kajitori.why.scan import scan as scan_cluster
+from kajitori.why.view import View
+from tests.why.catalogue.manifests import PORT, app, behave, doc, service
 from tests.why.snapshots import ask, pod, served
 
 DENY_ALL = doc(
@@ -103,3 +105,12 @@ def test_another_namespace_is_advised_only_if_nothing_nearer_is_meant():
     assert first_fix(web, pod("other/web")) == "create the Service, or correct the address"
     web["spec"]["containers"].append({"name": "redis", "image": "redis"})
     assert first_fix(web) == "use the name localhost"
+
+
+async def test_a_server_without_pods_is_the_only_finding_for_its_clients(cluster):
+    crash = behave("labels: {app: web}, runsFor: 1s, exitCode: 1, logs: 'billing:80: connection refused'")
+    server = app(PORT, "serviceAccountName: absent", name="billing")
+    await cluster.apply([crash, server, service(name="billing"), app(calling("billing:80"))])
+    await cluster.advance(90)
+    (found,) = (await scan_cluster(View(cluster.client, cluster.clock), "default")).findings
+    assert found.cause.check == "creation-rejected" and "Deployment default/web" in found.affected

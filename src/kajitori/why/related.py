@@ -59,6 +59,11 @@ async def dependencies(obj: Object, view: View, *, is_settled: bool, is_part: bo
         return await _of_workload(obj, view, is_settled=is_settled)
     if is_a(obj, core.SERVICE):
         pods = await pods_of(obj, view)
+        if view.is_scan and not pods:  # its clients fail because of whatever keeps these from creating pods
+            every = [
+                e for kind in (apps.DEPLOYMENT, apps.STATEFUL_SET) for e in await view.some(kind, namespace_of(obj))
+            ]
+            return [each for each in every if selects(obj, namespace_of(each), labels_of(template_of(each)))]
         return [] if view.is_scan and any(map(is_healthy, pods)) else pods
     if is_a(obj, *FRONTS):
         return [*await _services(obj, view), *await _gateways(obj, view)]

@@ -103,9 +103,11 @@ def group_findings(found: list[Explanation], view: View, namespace: str, selecti
     groups: dict[Hashable, Group] = {}
     left_out: dict[Hashable, Group] = {}
     is_complete = not view.has_gaps and not view.failures
+    # That a Service is down says nothing new while its pods are starting, or have their own findings.
+    down = {Ref.to(core.SERVICE, e.name, e.namespace) for e in found if e.kind == "Service" and e.children}
     for top in found:
-        causes = top.root_causes()
-        is_complete &= top.state != "unknown" or any(each.state == "unknown" for each in causes)
+        causes = [e for e in top.root_causes() if not (e.is_symptom and e.reason == "NoEndpoints" and e.root in down)]
+        is_complete &= top.state != "unknown" or any(each.state == "unknown" for each in top.root_causes())
         for each in top.walk():
             for note in each.notes:
                 view.note(note)

@@ -169,7 +169,7 @@ CASES = [
                 "{app: shop}}}]}]}",
             ),
         ],
-        "dependency-policy/blocked",
+        "dependency-policy/label",
         "only-shop",
         [doc("NetworkPolicy", "local", "spec: {podSelector: {}, ingress: [{from: [{podSelector: {}}]}]}")],
         in_scan=False,

@@ -186,8 +186,9 @@ async def _explain_server(
     if served and port not in served and not (sockets and port in sockets.local):
         about: Object = {"port": port, "server": await name_workload(server, view), "ports": listed(sorted(served))}
         root = Ref.of(failure.target) if failure.target and failure.target is not server else None
-        found = Finding("closed", about, [sockets.evidence] if sockets else [], root=root)
-        return found if sockets or failure.type is FailureType.REFUSED else replace(found, state="unknown")
+        if sockets:  # service-port then finds the same for a Service, and can propose the right port
+            return Finding("closed", about, [sockets.evidence], root=root, is_symptom=root is not None)
+        return Finding("closed", about, root=root, state="broken" if failure.type is FailureType.REFUSED else "unknown")
     if failure.type is not FailureType.DENIED:
         return None
     denial = await find_denial(failure.pod, server, (failure.protocol, port), view)

@@ -103,7 +103,10 @@ async def _without_service(address: Address, view: View) -> Finding | None:
     is_address = address.port or any("HOST" in each.source.upper() for each in address.evidence)
     found = await _find_meant(address, view) if address.is_failing or is_address else None
     if found and (found.case == "misspelled" or await _may_be_needed(address, view)):
-        return await _weigh_absence(found, address, view)
+        # An error without a host may be about any address. An init container has only those that it needs.
+        is_open = found.case in _NO_CANDIDATE and not address.is_logged and not address.container.is_init
+        has_others = len(await addresses_of(address.container.pod, view)) > 1
+        return replace(found, state="unknown", is_symptom=True) if is_open and has_others else found
     if found and not view.is_scan and found.case not in _NO_CANDIDATE:
         return found
     workload = Ref.of((await view.owners(address.container.pod))[-1])
@@ -120,14 +123,6 @@ async def _may_be_needed(address: Address, view: View) -> bool:
     if recorded is not None and not address.container.is_init and all(each.host != address.host for each in recorded):
         return False  # the node would have seen the lookup fail
     return address.is_failing or await _is_stuck(address.container, view)
-
-
-async def _weigh_absence(found: Finding, address: Address, view: View) -> Finding:
-    """An error that names no host may be about any address of a server. An init container has only those it needs."""
-    has_others = len(await addresses_of(address.container.pod, view)) > 1
-    if found.case in _NO_CANDIDATE and has_others and not address.is_logged and not address.container.is_init:
-        return replace(found, state="unknown", is_symptom=True)
-    return found
 
 
 async def _find_meant(address: Address, view: View) -> Finding:

@@ -16,6 +16,7 @@ from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of, wi
 from kajitori.why.facts.containers import port_number
 from kajitori.why.facts.controllers import find_other_policies
 from kajitori.why.facts.denials import find_denial
+from kajitori.why.facts.names import pairs
 from kajitori.why.facts.services import intended_port, pods_of, port_of, selector_of
 from kajitori.why.facts.sockets import lacks_port
 from kajitori.why.facts.status import is_healthy
@@ -125,8 +126,10 @@ async def _check_service(address: Address, service: Object, view: View) -> Findi
         "port": number,
     }
     rules = Evidence(f"spec of {name_of(denial.policy)}", json.dumps(denial.policy["spec"])[:400])
-    # A selector that is merely unused may be for pods that come later.
-    is_certain = denial.flaw != "unused" and (address.is_failing or not view.is_scan)
+    # A policy that merely selects no pod may be for another workload, which is scaled to zero.
+    own_labels = (denial.policy["spec"].get("podSelector") or {}).get("matchLabels") or {}
+    is_guess = denial.flaw == "unused" and denial.value == pairs(own_labels)
+    is_certain = not is_guess and (address.is_failing or not view.is_scan)
     return Finding(
         _CASES[denial.flaw],
         about,

@@ -25,10 +25,11 @@ class Denial(NamedTuple):
 
     async def describe(self, client: Object, view: View) -> Object:
         """Return the parameters of a finding."""
+        labels = {key: value for key, value in labels_of(self.meant).items() if not key.endswith("-hash")}
         about = {
             "policy": name_of(self.policy),
             "verdict": self.value,
-            "labels": pairs(labels_of(self.meant)) or "no label",
+            "labels": pairs(labels) or "no label",
         }
         return about | {"client": await name_workload(client, view), "meant": await name_workload(self.meant, view)}
 
