@@ -9,6 +9,7 @@ from kajitori.api.kinds.core import POD
 from kajitori.api.meta import condition_is
 from kajitori.kubelet.runtime.interface import ContainerState
 from kajitori.testing.node import pod_object
+from tests.kubelet.pods.test_stops import change_image
 from tests.support.kubelet.scenarios import container
 
 
@@ -64,3 +65,13 @@ async def test_a_surplus_run_is_stopped_and_none_starts_beside_it(node, has_newe
     assert 0 in running() and 2 not in running()
     await node.advance(5)
     assert running() == [2 if has_newer_exited else 1]
+
+
+async def test_a_removed_run_is_not_forgotten_because_an_older_one_is_listed(node):
+    pod = await node.create(pod_object(restartPolicy="Never", containers=[container(), container("other")]))
+    await change_image(node)
+    del node.runtime.found[node.runtime.running("main").id]
+    await node.advance(60)
+    node.kubelet.workers[pod["metadata"]["uid"]].runtime_changed()
+    await node.advance(60)
+    assert node.runtime.done("start_container").count(("main",)) == 2

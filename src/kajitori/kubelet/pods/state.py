@@ -280,7 +280,8 @@ class PodState:
         if self.restarting_all:  # such a restart removes the containers on purpose
             self.lost = {}
             return
-        candidates = self.lost | {run.name: _as_lost(run) for run in known_runs}
+        # A run that is already lost is newer than any that the runtime has listed since.
+        candidates = {run.name: _as_lost(run) for run in known_runs} | self.lost
         self.lost = {
             name: run
             for name, run in candidates.items()
