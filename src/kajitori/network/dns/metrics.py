@@ -5,7 +5,8 @@ from collections.abc import Callable
 from kajitori.kit.exposition import Metrics
 from kajitori.kit.series import Counter, Histogram
 
-_SERVER = ("dns://.:53", ".")
+_SERVER = "dns://.:53"
+_ZONE = "."
 _FAMILY = "1"
 _COMMON_TYPES = frozenset(
     {"A", "AAAA", "CNAME", "MX", "NS", "PTR", "SOA", "SRV", "TXT", "HTTPS", "SVCB", "NAPTR", "ANY"}
@@ -38,28 +39,28 @@ class DnsMetrics:
     def ready(self, kind: str, tcp: bool, rcode: str) -> None:
         """Count a response that came from the cache."""
         self._count(kind, tcp, rcode, "cache")
-        self.hits.add(_SERVER[0], "denial" if rcode == "NXDOMAIN" else "success", _SERVER[1], "")
+        self.hits.add(_SERVER, "denial" if rcode == "NXDOMAIN" else "success", _ZONE, "")
 
     def worked_out(self, kind: str, tcp: bool, rcode: str, plugin: str, duration_s: float) -> None:
         self._count(kind, tcp, rcode, plugin)
-        self.misses.add(*_SERVER, "")
-        self.durations.add(duration_s, *_SERVER, "")
+        self.misses.add(_SERVER, _ZONE, "")
+        self.durations.add(duration_s, _SERVER, _ZONE, "")
 
     def count_sizes(self, query: bytes, response: bytes, tcp: bool) -> None:
-        labels = (*_SERVER, "", "tcp" if tcp else "udp")
-        self.request_sizes.add(len(query), *labels)
-        self.response_sizes.add(len(response), *labels)
+        protocol = "tcp" if tcp else "udp"
+        self.request_sizes.add(len(query), _SERVER, _ZONE, "", protocol)
+        self.response_sizes.add(len(response), _SERVER, _ZONE, "", protocol)
 
     def _count(self, kind: str, tcp: bool, rcode: str, plugin: str) -> None:
-        self.requests.add(*_SERVER, "", "tcp" if tcp else "udp", _FAMILY, kind)
-        self.responses.add(*_SERVER, "", rcode, plugin)
+        self.requests.add(_SERVER, _ZONE, "", "tcp" if tcp else "udp", _FAMILY, kind)
+        self.responses.add(_SERVER, _ZONE, "", rcode, plugin)
 
     def register(self, metrics: Metrics, entries: Callable[[], int]) -> None:
         """`entries` returns the number of cached responses."""
         metrics.register(*(series.family for series in (self.requests, self.responses, self.durations)))
         metrics.register(*(series.family for series in (self.hits, self.misses, self.forwarded)))
         metrics.register(self.request_sizes.family, self.response_sizes.family)
-        labels = {"server": _SERVER[0], "type": "success", "zones": _SERVER[1], "view": ""}
+        labels = {"server": _SERVER, "type": "success", "zones": _ZONE, "view": ""}
         metrics.gauge("coredns_cache_entries", "Cached responses.", lambda: [(labels, entries())])
 
 

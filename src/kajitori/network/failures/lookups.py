@@ -19,10 +19,18 @@ _UNPRINTABLE = re.compile(rb"[^!-~]")
 class _Outcome:
     """The responses to one question since they last changed."""
 
-    error_code: int
-    has_answers: bool
+    header: bytes
+    """The flags, and the numbers of questions and answers."""
     count: int
     last_s: float
+
+    @property
+    def error_code(self) -> int:
+        return self.header[1] & 0xF
+
+    @property
+    def has_answers(self) -> bool:
+        return self.header[4:] != b"\0\0" or bool(self.header[0] & 0x2)  # a truncated response has too many
 
 
 class Lookups:
@@ -44,14 +52,12 @@ class Lookups:
         if outcomes is None:
             return
         question = query[12:272]  # after the header, and long enough for any name with its type
-        error_code = response[3] & 0xF
-        has_answers = response[7] > 0 or response[2] & 0x2 > 0  # a truncated response has too many
         known = outcomes.get(question)
-        if known is not None and known.error_code == error_code and known.has_answers is has_answers:
+        if known is not None and known.header == response[2:8]:
             known.count += 1
             known.last_s = self._now()
             return
-        outcomes[question] = _Outcome(error_code, has_answers, 1, self._now())
+        outcomes[question] = _Outcome(response[2:8], 1, self._now())
         if len(outcomes) > QUESTIONS_MAX:
             for old in sorted(outcomes, key=lambda each: outcomes[each].last_s)[: QUESTIONS_MAX // 2]:
                 self._dropped_s[client] = outcomes.pop(old).last_s
@@ -95,7 +101,7 @@ class Lookups:
             # Questions for one name may differ in their case, or in options such as cookies.
             earlier = by_name.setdefault(name, {}).get(record_type)
             count = outcome.count + (earlier.count if earlier and earlier.error_code == outcome.error_code else 0)
-            by_name[name][record_type] = _Outcome(outcome.error_code, outcome.has_answers, count, outcome.last_s)
+            by_name[name][record_type] = _Outcome(outcome.header, count, outcome.last_s)
         return by_name
 
 
