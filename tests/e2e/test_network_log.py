@@ -9,7 +9,7 @@ from tests.support.cluster.own_namespace import container, namespace, obj, pod
 from tests.support.why import grant
 from tools.harness.cluster import eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.rootless]
+pytestmark = pytest.mark.e2e
 
 DUAL = ("--pod-cidr=10.244.0.0/16,fd00:10:244::/56", "--service-cidr=10.96.0.0/16,fd00:10:96::/112")
 ADDRESSES = "payment:50051 payment6:50051 near:50051 vault:50051 catalgo:50051 catalog:81 catalog6:81 shut:50051 "

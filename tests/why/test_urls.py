@@ -5,6 +5,7 @@ import pytest
 from kajitori.api.gateway import kinds
 from kajitori.api.gateway.definitions import definitions
 from kajitori.api.kinds import core, networking
+from kajitori.api.objects.forwarded_ports import FORWARDED_PORTS, INGRESS_PORTS
 from kajitori.network.envoy.resources.clusters import Backend
 from kajitori.why.explanation import WhyError
 from kajitori.why.reader import Reader
@@ -180,3 +181,29 @@ async def test_a_missing_service_is_searched_in_other_namespaces(cluster):
     for name, fix in {"web": "it is in: kube-public", "db": "correct the name", "web,db": "correct the name"}.items():
         (hop,) = await service_hops(Reader(cluster.client, []), Backend("default", name, "80"), "")
         assert hop.fix.endswith(fix), name
+
+
+async def test_a_url_is_followed_through_the_forwards_of_a_sandbox(cluster):
+    """tests/e2e/test_urls.py compares all kinds of exposure with real requests."""
+    exposed = service("web", "http")
+    exposed["spec"] |= {"type": "NodePort", "ports": [{"port": 80, "targetPort": 8080, "nodePort": 30100}]}
+    await cluster.apply([server("web"), exposed, ingress("shop", {"": ("web", 80)})])
+    await cluster.advance(2)
+    node = (await cluster.client.list(core.NODE)).items[0]
+    ip = node["status"]["addresses"][0]["address"]
+    forwards = f"127.0.0.1:18080/TCP=18080 {ip}:30100/TCP=20100 nonsense=1"
+    annotations = {FORWARDED_PORTS: forwards, INGRESS_PORTS: "http=18080 https=18443"}
+    await cluster.client.patch(core.NODE, node["metadata"]["name"], {"metadata": {"annotations": annotations}})
+    for closed, working in {
+        "http://shop.test/a": "http://shop.test:18080/a",
+        f"http://{ip}:30100/": "http://127.0.0.1:20100/",
+    }.items():
+        assert await outline(cluster.client, closed) == "Host:NotExposed!"
+        assert (await explain_url(cluster.client, closed)).hops[0].fix == f"use the URL {working}"
+        assert (await outline(cluster.client, working)).endswith("Pod:Ready")
+
+    status = {"status": {"loadBalancer": {"ingress": [{"ip": ip}]}}}
+    await cluster.client.patch(networking.INGRESS, "shop", status, "default", subresource="status")
+    as_table = {"accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
+    _, _, table = await cluster.client.raw("GET", networking.INGRESS.path("default"), headers=as_table)
+    assert b'"shop.test","127.0.0.1","18080"' in table

@@ -4,7 +4,7 @@ from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import Object, condition_is, condition_of, is_deleting
 from kajitori.api.objects.components import STOPPED
 from kajitori.api.objects.csi import MANAGED_ANNOTATION
-from kajitori.api.objects.forwarded_ports import FORWARDED_PORTS
+from kajitori.api.objects.forwarded_ports import FORWARDED_PORTS, INGRESS_PORTS
 from kajitori.api.objects.machines import ADOPT, FAKE, MACHINE_IP, SIMULATED
 from kajitori.api.objects.node_fit import taints_of
 from kajitori.api.objects.pods import containers_of, is_ready, is_terminal, node_name, phase
@@ -27,6 +27,7 @@ def simulate_nodes(inventory: Inventory) -> None:
         annotations |= {ADOPT: FAKE, MANAGED_ANNOTATION: "true"}
         annotations.pop(MACHINE_IP, None)
         annotations.pop(FORWARDED_PORTS, None)
+        annotations.pop(INGRESS_PORTS, None)
         annotations.pop(STOPPED, None)
         if failure := _FAILURES.get((condition_of(node, "Ready") or {}).get("status", "")):
             annotations[FAILURE] = failure

@@ -26,7 +26,7 @@ from kajitori.api.meta import (
     status_of,
 )
 from kajitori.api.objects.exposure import find_internal_mark, is_internal, is_private_address
-from kajitori.api.objects.forwarded_ports import FORWARDED, FORWARDED_PORTS, find_host_address
+from kajitori.api.objects.forwarded_ports import FORWARDED, FORWARDED_PORTS, HostAddresses, Place
 from kajitori.api.objects.machines import SERVES_INGRESS, STREAM_PORTS, internal_ips, machine_addresses
 from kajitori.api.services import LOAD_BALANCER_CONDITION, load_balancer_addresses
 from kajitori.api.times import timestamp
@@ -248,7 +248,8 @@ class LoadBalancerController(Controller):
             if problems and (before is None or before["message"] != message):
                 self.events.event(service, "Warning", reason, message)
         ingress = [{"ip": address, "ipMode": "VIP"} for address in addresses]
-        on_host = find_host_address(self.nodes.list(), addresses[0], ports_of(service)) if addresses else ""
+        places = [Place(ip, port, protocol) for ip in addresses[:1] for protocol, port in ports_of(service)]
+        on_host = HostAddresses(self.nodes.list()).describe(places)
         await self._write(service, {"ingress": ingress} if ingress else {}, condition, on_host)
         return None
 

@@ -6,6 +6,7 @@ from kajitori import __version__
 from kajitori.api.meta import Object
 from kajitori.dashboard import capacity, components, editing, etcd, findings, journal, objects, permissions, search
 from kajitori.dashboard.cluster import Cluster
+from kajitori.dashboard.links import links
 from kajitori.dashboard.params import Params
 from kajitori.history.reading import changes
 from kajitori.learn.tour.stops import read_stops
@@ -49,6 +50,7 @@ READS: Mapping[str, Call] = {
     "denied": permissions.denied,
     "nodeResources": capacity.node_resources,
     "revisions": objects.revisions,
+    "links": links,
     "yaml": editing.read,
     "why": findings.of_object,
     "findings": findings.of_namespace,

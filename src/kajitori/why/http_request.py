@@ -49,6 +49,15 @@ class HttpRequest:
         return f"{self.scheme}://{host}{port}{self.path}{'?' if self.query else ''}{self.query}"
 
     @property
+    def is_ip(self) -> bool:
+        return ":" in self.host or self.host.replace(".", "").isdecimal()
+
+    @property
+    def is_local(self) -> bool:
+        """Whether browsers and curl send it to the loopback."""
+        return self.host in ("127.0.0.1", "::1") or f".{self.host}".endswith(".localhost")
+
+    @property
     def merged_path(self) -> str:
         """The path that routes of a Gateway see."""
         resolved = _without_dots(_UNRESERVED.sub(lambda escape: unquote(escape[0]), self.path))

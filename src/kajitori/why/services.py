@@ -99,6 +99,13 @@ async def _endpoint_hops(
     return hops + [_served(reader, pod, port) for pod, port in serving[:_PODS_MAX]]
 
 
+async def pod_hops(reader: Reader, pod: Object, port: int, client: str) -> list[Hop]:
+    """Return the hops of a request that passes no Service. Such a request also arrives at a pod that is not ready."""
+    if not is_ready(pod):
+        return [replace(_unserved(pod, port), state="unknown")]
+    return [*await _policy_hops(reader, [(pod, port)], client), _served(reader, pod, port)]
+
+
 def _ips(pod: Object) -> list[str]:
     return [each["ip"] for each in status_of(pod).get("podIPs") or ()]
 

@@ -1,26 +1,35 @@
 """Explains the way of a request for a URL: Ingress or HTTPRoute, Service, endpoints and pods. Nothing is sent."""
 
-import re
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 
+from kajitori.api.gateway.kinds import GATEWAY
 from kajitori.api.kinds import core, networking
-from kajitori.api.meta import Object, key_of, spec_of, status_of
+from kajitori.api.meta import Object, key_of, name_of, spec_of, status_of
+from kajitori.api.objects.exposure import is_internal
+from kajitori.api.objects.forwarded_ports import LOOPBACK, HostAddresses
+from kajitori.api.objects.ingresses import class_names, class_of
 from kajitori.api.services import load_balancer_addresses
 from kajitori.client.interface import Client
 from kajitori.network.envoy.resources.clusters import Backend, service_named
-from kajitori.why.chain import Chain, Hop
+from kajitori.why.chain import Chain, Hop, State
 from kajitori.why.connections import defer_to_plugins
+from kajitori.why.exposures import Exposure, find_exposures, find_target, node_ips
+from kajitori.why.facts.network_log import find_by_ip
+from kajitori.why.facts.sockets import sockets_of
 from kajitori.why.gateway_routes import through_gateways
 from kajitori.why.http_request import HttpRequest
 from kajitori.why.ingress_policies import ADMIT_THE_PROXY
 from kajitori.why.ingress_routes import Entrance, through_ingress
 from kajitori.why.reader import Reader
-from kajitori.why.services import service_hops
+from kajitori.why.services import pod_hops, service_hops
 from kajitori.why.view import Unreadable, View
 
 _FROM_A_POD = "check a client with `kajitori why pod/CLIENT --to POD:PORT`"
+_INSIDE = "this address is for clients in the cluster, so the result holds for a pod"
 _PATHS_MAX = 8
+_ALTERNATIVES_MAX = 8
 
 
 async def explain_url(client: Client, url: str, namespace: str = "", view: View | None = None) -> Chain:
@@ -40,23 +49,146 @@ async def _follow_request(view: View, request: HttpRequest, namespace: str) -> C
     domain = await reader.cluster_domain()
     if service := service_named(request.host, domain):
         chain.hops += await service_hops(reader, Backend(*service, str(request.port)), _FROM_A_POD)
+        reader.note(_INSIDE)
         return chain
     if service := service_named(request.host):
         message, fix = f"the cluster's domain is {domain}", f"use {service.name}.{service.namespace}.svc.{domain}"
         chain.hops.append(Hop("Service", *service, "broken", "WrongDomain", message, fix))
         return chain
-    ingresses = await reader.visible(networking.INGRESS, namespace)
+    hosts = HostAddresses(await view.some(core.NODE))
+    if hosts.is_known and (from_host := await _follow_from_host(view, request, hosts, namespace)):
+        if not request.is_ip and not request.is_local and _INSIDE not in from_host.notes:
+            from_host.notes.append(f"{request.host} was not looked up: it must resolve to the cluster's host")
+        return replace(from_host, subject=request.url)
+    return await _follow_routes(view, request, namespace)
+
+
+async def _follow_from_host(view: View, request: HttpRequest, hosts: HostAddresses, namespace: str) -> Chain | None:
+    """Follow the request to whatever serves its port. Returns None for an address that the cluster does not know."""
+    if inside := await _find_inside(view, request, namespace):
+        chain = await _follow_exposure(view, request, inside, namespace)
+        return replace(chain, notes=[*chain.notes, _INSIDE])
+    target = find_target(request, hosts)
+    exposures = []
+    async for each in find_exposures(view, hosts):
+        exposures.append(each)
+        if target and each.serves(target, request.scheme):
+            # A name may lead to any of the Gateways with this port, so its routes decide.
+            matched = each if target.address or not each.scheme else None
+            return await _follow_exposure(view, replace(request, port=target.port), matched, namespace)
+    of_gateways = {each.places[0].address for each in exposures if each.scheme and each.owner and each.places}
+    # A Gateway's address is one more of the machine, so its other ports are those of the first node.
+    if target and target.address in of_gateways and ":" not in target.address:
+        for each in (one for one in exposures if one.serves(target._replace(address=LOOPBACK), request.scheme)):
+            return await _follow_exposure(view, replace(request, port=target.port), each, namespace)
+    return await _explain_closed(view, request, exposures, hosts, namespace)
+
+
+async def _explain_closed(
+    view: View, request: HttpRequest, exposures: Sequence[Exposure], hosts: HostAddresses, namespace: str
+) -> Chain | None:
+    """Explain a request that nothing serves. Returns None if a router or another controller may still serve it."""
+    own = {*node_ips(await view.some(core.NODE)), *(place.address for each in exposures for place in each.places)}
+    is_elsewhere = request.is_ip and not request.is_local and request.host not in own
+    if is_elsewhere or (not hosts.forwards and await _is_for_other_controller(view, request)):
+        return None
+    message = f"the cluster serves no {request.scheme.upper()} at port {request.port} of {request.host}"
+    if hosts.forwards and request.is_ip and not request.is_local:
+        message = f"the host cannot reach {request.host} in a named or rootless cluster"
+    url = await _find_alternative(view, request, exposures, hosts, namespace)
+    fix = f"use the URL {url}" if url else "see the addresses with `kubectl get services,ingresses -A`"
+    state: State = "broken" if view.has_listed(core.SERVICE, "") and view.has_listed(core.POD, "") else "unknown"
+    notes = ["other programs on the host, such as kubectl port-forward, were not checked"] if request.is_local else []
+    return Chain(request.url, [Hop("Host", "", "", state, "NotExposed", message, fix)], notes)
+
+
+async def _find_inside(view: View, request: HttpRequest, own: str) -> Exposure | None:
+    """Return the way to a Service by its short name or cluster IP, or to a pod by its IP."""
+    name, _, namespace = request.host.partition(".")
+    found = None
+    with suppress(Unreadable):
+        if request.is_ip and not request.is_local:
+            found = await find_by_ip(request.host, own, view)
+        elif "." not in namespace and not _paths(request, await view.some(networking.INGRESS)):
+            found = await view.get(core.SERVICE, name, namespace or own)
+    if found is None or found["kind"] == "Pod":
+        return Exposure([], found, pod_port=request.port) if found else None
+    return Exposure([], backend=Backend(*key_of(found), str(request.port)))
+
+
+async def _is_for_other_controller(view: View, request: HttpRequest) -> bool:
+    """Whether the host has rules in an Ingress of another installed controller, whose own port is unknown."""
+    classes = await view.some(networking.INGRESS_CLASS)
+    others = set(map(name_of, classes)) - set(class_names(classes))
+    return bool(_paths(request, [each for each in await view.some(networking.INGRESS) if class_of(each) in others]))
+
+
+async def _find_alternative(
+    view: View, request: HttpRequest, exposures: Sequence[Exposure], hosts: HostAddresses, namespace: str
+) -> str:
+    """Return the URL that the user probably means: that of the same port in the cluster, or of a route for the name."""
+    wanted = (request.host, request.port, "TCP")
+    exact = [each for each in exposures if wanted in each.places]
+    same_port = [each for each in exposures if any(place.port == request.port for place in each.places)]
+    routes = [each for each in exposures if each.scheme == request.scheme]
+    has_name = not request.is_ip and request.host != "localhost"
+    for each in (routes + same_port if has_name else exact + same_port + routes)[:_ALTERNATIVES_MAX]:
+        if other := each.on_host(request, hosts):
+            chain = await _follow_exposure(view, replace(other, port=each.places[0].port), each, namespace)
+            if chain.hops[-1].reason != "NoRule":
+                return other.url
+    return ""
+
+
+async def _follow_exposure(view: View, request: HttpRequest, exposure: Exposure | None, namespace: str) -> Chain:
+    """`request` has the port in the cluster."""
+    if exposure is None or exposure.scheme:
+        return await _follow_routes(view, request, namespace, exposure)
+    if await _is_for_other_controller(view, request):
+        return await _follow_routes(view, request, namespace)
+    chain = Chain(request.url)
+    reader = Reader(view.client, chain.notes)
+    owner = exposure.owner or {}
+    if exposure.backend:
+        chain.hops += await service_hops(reader, exposure.backend, _FROM_A_POD)
+        if spec_of(owner).get("loadBalancerSourceRanges") and str(request.port) == exposure.backend.port:
+            message = "its loadBalancerSourceRanges admit only some clients"
+            chain.hops.insert(0, Hop("Service", *key_of(owner), "unknown", "SourceRanges", message))
+    elif exposure.pod_port:
+        chain.hops += await pod_hops(reader, owner, exposure.pod_port, _FROM_A_POD)
+        sockets = await sockets_of(owner, view)
+        if sockets and exposure.pod_port not in sockets.reachable:
+            chain.hops[-1] = Hop(
+                "Pod", *key_of(owner), "broken", "NotListening", f"it listens only on: {sockets.evidence.text}"
+            )
+    else:
+        chain.hops.append(Hop("Gateway", *key_of(owner), "unknown", "NotHTTP", "TCP and TLS routes are not followed"))
+    return chain
+
+
+async def _follow_routes(view: View, request: HttpRequest, namespace: str, at: Exposure | None = None) -> Chain:
+    """Follow the rules of the Ingress or the Gateway `at` which the request arrives; without it, any that match."""
+    chain = Chain(request.url)
+    reader = Reader(view.client, chain.notes)
+    gateway = at.owner if at else None
+    is_elsewhere = gateway or (at and await _is_for_other_controller(view, request))
+    ingresses = [] if is_elsewhere else await reader.visible(networking.INGRESS, namespace)
     is_complete = not chain.notes
     entrances = [*filter(None, [await through_ingress(reader, request, ingresses)])]
     entrances += await through_gateways(reader, request, namespace)
+    if gateway:
+        entrances = [each for each in entrances if (each.hops[0].namespace, each.hops[0].name) == key_of(gateway)]
+    elif at:
+        hidden = {f"Gateway {key_of(each)}" for each in await view.some(GATEWAY) if is_internal(each)}
+        entrances = [each for each in entrances if each.hops[0].subject not in hidden]
     routed = [each for each in entrances if each.hops[-1].reason != "NoRule"]
     paths = _paths(request, ingresses)
-    is_claimed = paths or any(each.is_specific for each in entrances)
+    is_claimed = at or paths or any(each.is_specific for each in entrances)
     if not is_claimed and (backend := await service_at(view, request, namespace, has_route=bool(routed))):
         chain.hops += await service_hops(reader, backend, _FROM_A_POD)
         return chain
     if not routed and (paths or not entrances):
-        chain.hops.append(_no_rule(request, paths, is_complete=is_complete))
+        chain.hops.append(_no_rule(request, paths, is_complete=is_complete, has_arrived=at is not None))
         return chain
     chosen: Entrance = max(routed or entrances, key=lambda each: each.is_specific)
     for other in routed:
@@ -101,8 +233,8 @@ def _paths(request: HttpRequest, ingresses: Sequence[Object]) -> list[str]:
     return sorted({(e.get("path") or "/") + (" (Exact)" if e.get("pathType") == "Exact" else "") for e in paths})
 
 
-def _no_rule(request: HttpRequest, paths: list[str], *, is_complete: bool) -> Hop:
-    if not paths and re.fullmatch(r"[\d.]+|.*:.*", request.host):
+def _no_rule(request: HttpRequest, paths: list[str], *, is_complete: bool, has_arrived: bool) -> Hop:
+    if not has_arrived and not paths and request.is_ip:
         return Hop(
             "Service", "", "", "unknown", "NoRule", f"no Service or route has {request.host}, port {request.port}"
         )

@@ -1,12 +1,13 @@
 """The forwards follow the Services, and each outcome is reported once."""
 
 from functools import partial
+from types import SimpleNamespace
 
 import pytest
 
 from kajitori.api.kinds.core import SERVICE
 from kajitori.client.cache import Cache
-from kajitori.cluster.sandbox.object_ports import describe_load_balancers, service_ports
+from kajitori.cluster.sandbox.object_ports import describe_forwards, service_ports
 from kajitori.cluster.sandbox.port_sync import PortSync
 from kajitori.kit.clock import VirtualClock
 from tests.support.cluster.fixed_api import FixedApi
@@ -37,7 +38,9 @@ async def sandbox():
     box.api, box.clock = FixedApi(), VirtualClock()
     cache, sync = Cache(box.api, box.clock), PortSync("services", box.forward, box.events, box.clock)
     box.reports = []
-    sync.on_forwarded = lambda forwards: box.reports.append(describe_load_balancers(forwards))
+    sync.on_forwarded = lambda forwards: box.reports.append(
+        describe_forwards(SimpleNamespace(**{"host_address": ""} | each) for each in forwards)
+    )
     async with running(cache.run(), sync.follow(cache.informer(SERVICE), partial(service_ports, node_ip="10.0.0.1"))):
         await box.clock.advance(1)
         yield box
@@ -58,10 +61,10 @@ async def test_a_failure_is_retried_without_further_warnings(sandbox):
     assert [each[1:3] for each in sandbox.events] == [("Warning", "PortNotForwarded"), ("Normal", "PortForwarded")]
 
 
-async def test_the_ports_of_load_balancers_are_reported_while_they_are_forwarded(sandbox):
+async def test_ports_are_reported_while_they_are_forwarded(sandbox):
     spec = {"type": "LoadBalancer", "ports": [{"port": 80, "nodePort": 30080}]}
     status = {"loadBalancer": {"ingress": [{"ip": "10.0.2.100"}]}}
     sandbox.api.put(SERVICE, {"metadata": {"name": "web", "namespace": "a"}, "spec": spec, "status": status})
     await sandbox.clock.advance(1)
     await sandbox.put(30080)
-    assert sandbox.reports == ["", "10.0.2.100:80/TCP=7", ""]
+    assert sandbox.reports == ["", "10.0.0.1:30080/TCP=7 10.0.2.100:80/TCP=7", "10.0.0.1:30080/TCP=7"]

@@ -339,6 +339,7 @@ export interface Calls extends CourseCalls {
   yaml: [Named & { reveal: boolean }, { text: string; redacted: boolean }];
   preview: [Named & { original: string; text: string }, { diff: string[] }];
   save: [Named & { original: string; text: string }, unknown];
+  links: [Named, { rule: string; url: string; service?: { name: string; port: { name?: string; number?: number } } }[]];
   revisions: [Named, { revision: number; images: string[]; time: string }[]];
   usage: [{ namespace?: string; name?: string; labels?: string }, Sample[]];
   why: [{ kind: string; namespace: string; name: string; kubectl: string[] }, Explanation];

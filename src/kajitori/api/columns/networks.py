@@ -17,7 +17,7 @@ from kajitori.api.columns.cells import (
 )
 from kajitori.api.meta import Object, condition_of
 from kajitori.api.objects.default_classes import OF_INGRESS, is_default
-from kajitori.api.objects.forwarded_ports import FORWARDED
+from kajitori.api.objects.forwarded_ports import FORWARDED, HostAddresses, Place
 from kajitori.api.resource import Column
 
 
@@ -112,6 +112,21 @@ INGRESS = (
     column("Ports", lambda obj: "80, 443" if at(obj, "spec.tls") else "80"),
     AGE,
 )
+
+
+def cells_on_host(obj: Object, hosts: HostAddresses) -> dict[str, str]:
+    """Return the cells of an Ingress or a Gateway that differ for the host, by the name of their column."""
+    if obj.get("kind") == "Gateway":
+        ports = [(e["port"], "UDP" if e["protocol"] == "UDP" else "TCP") for e in at(obj, "spec.listeners", ())]
+        address = hosts.describe(
+            Place(e["value"], *port) for e in at(obj, "status.addresses", ())[:1] for port in ports
+        )
+        return {"Address": address} if address else {}
+    ips = [each.get("ip") for each in at(obj, "status.loadBalancer.ingress", ())]
+    own = {scheme: place for place, scheme in hosts.ingress.items() if place.address in ips}
+    places = [place for scheme, place in own.items() if scheme == "http" or at(obj, "spec.tls")]
+    cells = {"Address": hosts.describe(places), "Ports": ", ".join(str(each.port) for each in places)}
+    return {name: text for name, text in cells.items() if text}
 
 
 def _parameters(ingress_class: Object) -> str:

@@ -1,6 +1,7 @@
 """Content negotiation: the media type of a request's body, and the one that the client accepts."""
 
 import json
+from collections.abc import Callable
 from enum import Enum
 from typing import Any, NamedTuple
 
@@ -8,6 +9,7 @@ import orjson
 
 from kajitori.api.document_size import LIST_OBJECTS_MAX, check_list_objects, indentation_bytes
 from kajitori.api.errors import BadRequest, NotAcceptable, UnsupportedMediaType
+from kajitori.api.objects.forwarded_ports import HostAddresses
 from kajitori.api.protobuf.encoding import encode_protobuf
 from kajitori.api.yaml_documents import YamlError, dump_yaml, load_yaml, yaml_error
 from kajitori.kit.lenient_json import json_document
@@ -45,6 +47,8 @@ class Accepted(NamedTuple):
     pretty: bool = False
     protobuf: bool = False
     """For metadata alone. For whole objects, see `protobuf_wish`."""
+    hosts: Callable[[], HostAddresses] | None = None
+    """For a table that shows addresses as the host reaches them."""
 
     @property
     def plain(self) -> bool:

@@ -2,12 +2,15 @@
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
+from functools import lru_cache
 
 import orjson
 
 from kajitori.api import selectable
 from kajitori.api.errors import BadRequest, Timeout, TooManyRequests
+from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import Object
+from kajitori.api.objects.forwarded_ports import INGRESS_PORTS, HostAddresses
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import parse_field_selector, parse_label_selector
 from kajitori.apiserver.requests.negotiation import Accepted, Form, ProtobufWish, accepted, accepted_of_watch
@@ -52,6 +55,7 @@ _YAML_MEMORY_FACTOR = 40
 _REJECTION = "field label not supported: {}"
 REJECTION_BY_NAME = '"{}" is not a known field selector: only "metadata.name", "metadata.namespace"'
 """The rejection by built-in kinds without selectable fields of their own."""
+_SHOWN_ON_HOST = ("ingresses.networking.k8s.io", "gateways.gateway.networking.k8s.io")
 
 
 async def get(backend: Backend, context: RequestContext) -> Response:
@@ -81,8 +85,19 @@ async def get(backend: Backend, context: RequestContext) -> Response:
     include = query.get("includeObject", "Metadata")
     if accept.plain:
         return stored_response(body)
+    accept = _with_hosts(accept, resource, backend)
     now_s = backend.clock.now()
     return await backend.offloader.run(len(body), object_response, resource, body, accept, now_s, include=include)
+
+
+def _with_hosts(accept: Accepted, resource: Resource, backend: Backend) -> Accepted:
+    """Let a table of Ingresses or Gateways look up the host's addresses, which may change during a watch."""
+    if accept.form is not Form.TABLE or resource.qualified_name not in _SHOWN_ON_HOST:
+        return accept
+    nodes = backend.cache.kind(NODE)
+    keys = [each.name for each in nodes.range() if INGRESS_PORTS.encode() in each.body]
+    parse = lru_cache(1)(lambda *bodies: HostAddresses(map(orjson.loads, bodies)))
+    return accept._replace(hosts=lambda: parse(*(each.body for each in map(nodes.get, keys) if each)))
 
 
 async def read_object(backend: Backend, context: RequestContext) -> Object:
@@ -139,6 +154,7 @@ async def list_objects(backend: Backend, context: RequestContext) -> Response:
     resource = context.resource
     assert resource is not None
     accept = accepted(context.headers.get("accept", ""), lists=True)
+    accept = _with_hosts(accept, resource, backend)
     options = list_options(context.query)
     selection = selection_of(resource, context, options)
     async with reserved(backend, context, _bytes_to_copy(backend, resource, options)):
@@ -237,6 +253,7 @@ async def watch(backend: Backend, context: RequestContext) -> Response:
     resource = context.resource
     assert resource is not None
     accept = accepted_of_watch(context.headers.get("accept", ""))
+    accept = _with_hosts(accept, resource, backend)
     options = list_options(context.query, watch=True)
     include = context.query.get("includeObject", "Metadata")
     selection = selection_of(resource, context, options)

@@ -65,7 +65,7 @@ def object_response(
         raise NotAcceptable(f"{_ASKED}List, but the requested object is not a list (*{kind})")
     obj = orjson.loads(body)
     if accept.form is Form.TABLE:
-        document = table_of(resource, [obj], accept.version, now_s, include=include)
+        document = table_of(resource, [obj], accept.version, now_s, include=include, hosts=accept.hosts)
         document["metadata"] = {"resourceVersion": obj["metadata"].get("resourceVersion", "")}
     elif accept.form is Form.METADATA:
         document = _metadata_only(obj, accept.version)
@@ -102,7 +102,10 @@ def _list_document(
     """The list as a document. Objects are decoded one by one, so that only the shown parts stay in memory."""
     items = map(orjson.loads, _in_version(resource, bodies))
     if accept.form is Form.TABLE:
-        return {**table_of(resource, items, accept.version, now_s, include=include), "metadata": metadata}
+        return {
+            **table_of(resource, items, accept.version, now_s, include=include, hosts=accept.hosts),
+            "metadata": metadata,
+        }
     if accept.form is Form.METADATA_LIST:
         return {
             "kind": "PartialObjectMetadataList",
@@ -221,7 +224,7 @@ def event_form(
     def as_table(body: bytes) -> bytes:
         nonlocal columns_sent
         obj = in_version(resource, orjson.loads(body))
-        document = table_of(resource, [obj], accept.version, now(), include=include)
+        document = table_of(resource, [obj], accept.version, now(), include=include, hosts=accept.hosts)
         document["metadata"] = {"resourceVersion": obj["metadata"].get("resourceVersion", "")}
         if columns_sent:
             document["columnDefinitions"] = None

@@ -1,12 +1,14 @@
 """metav1.Table: what `kubectl get` prints."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 from kajitori.api.columns.descriptions import AGE_HELP, NAME_HELP, description_of
+from kajitori.api.columns.networks import cells_on_host
 from kajitori.api.columns.v1_37 import changed_columns
 from kajitori.api.errors import BadRequest
 from kajitori.api.meta import Object
+from kajitori.api.objects.forwarded_ports import HostAddresses
 from kajitori.api.resource import Column, Resource
 from kajitori.api.values.durations import time_since
 from kajitori.api.values.go_text import quoted
@@ -45,7 +47,13 @@ def check_included(include: str) -> None:
 
 
 def table_of(
-    resource: Resource, items: Iterable[Object], version: str, now_s: float, *, include: str = "Metadata"
+    resource: Resource,
+    items: Iterable[Object],
+    version: str,
+    now_s: float,
+    *,
+    include: str = "Metadata",
+    hosts: Callable[[], HostAddresses] | None = None,
 ) -> Object:
     """A Table with the kind's columns and one row for each object.
 
@@ -58,11 +66,15 @@ def table_of(
         columns = changed_columns(resource, items) or columns
     api_version = f"meta.k8s.io/{version}"
     conditions = resource.row_conditions
+    on_host = hosts() if hosts else None
     rows = []
     if resource.row_order is not None:
         items = sorted(items, key=resource.row_order)
     for obj in items:
         row: Object = {"cells": [_cell(column, obj, now_s) for column in columns]}
+        if on_host is not None:
+            changed = cells_on_host(obj, on_host)
+            row["cells"] = [changed.get(each.name, cell) for each, cell in zip(columns, row["cells"], strict=True)]
         if conditions is not None and (row_conditions := conditions(obj)):
             row["conditions"] = row_conditions
         if include == "Object":

@@ -6,9 +6,9 @@ from functools import partial
 
 from kajitori.client.events import EventRecorder
 from kajitori.client.informer import Informer
-from kajitori.cluster.datadir.sandbox import SandboxLayout
+from kajitori.cluster.datadir.sandbox import Forward, SandboxLayout
 from kajitori.cluster.sandbox.control import Message, request
-from kajitori.cluster.sandbox.object_ports import ObjectPort, describe_load_balancers, pod_ports, port_of, service_ports
+from kajitori.cluster.sandbox.object_ports import ObjectPort, pod_ports, port_of, service_ports
 from kajitori.cluster.sandbox.port_sync import PortSync, node_group
 from kajitori.kit.clock import Clock
 from kajitori.network.gateway.controller import Gateways
@@ -16,22 +16,37 @@ from kajitori.network.ingress.controller import IngressController
 
 
 class ForwardedPorts:
-    """Each method runs until it is cancelled."""
+    """Each `of_` method runs until it is cancelled. `report` receives the forwards of this node's pods."""
 
-    def __init__(self, sandbox: SandboxLayout, node_ip: str, events: EventRecorder, clock: Clock) -> None:
+    def __init__(
+        self,
+        sandbox: SandboxLayout,
+        node_ip: str,
+        events: EventRecorder,
+        clock: Clock,
+        report: Callable[[list[Forward]], None],
+    ) -> None:
         async def forward(message: Message) -> Message:
             return (await asyncio.to_thread(request, sandbox, message))[0]
 
         self._node_ip = node_ip
+        self._report = report
+        self._of_pods: list[Forward] = []
         self._sync = partial(PortSync, forward=forward, events=events, clock=clock)
 
-    async def of_services(self, services: Informer, report: Callable[[str], None]) -> None:
+    async def of_services(self, services: Informer) -> None:
         sync = self._sync("services")
-        sync.on_forwarded = lambda forwards: report(describe_load_balancers(forwards))
+        sync.on_forwarded = lambda _: self._report(self._of_pods)
         await sync.follow(services, partial(service_ports, node_ip=self._node_ip))
 
     async def of_pods(self, node: str, pods: Informer) -> None:
-        await self._sync(node_group(node)).follow(pods, pod_ports)
+        def note(forwards: list[Message]) -> None:
+            self._of_pods = [Forward(**each) for each in forwards]
+            self._report(self._of_pods)
+
+        sync = self._sync(node_group(node))
+        sync.on_forwarded = note
+        await sync.follow(pods, pod_ports)
 
     async def of_envoy(self, ingress: IngressController, gateways: Gateways) -> None:
         def ports() -> Iterator[ObjectPort]:
@@ -41,6 +56,7 @@ class ForwardedPorts:
                 yield port_of(gateway, "Gateway", protocol, number, (address, number))
 
         sync = self._sync("envoy")
+        sync.on_forwarded = lambda _: self._report(self._of_pods)
         ingress.on_written = sync.mark
         await ingress.ready.wait()
         await sync.run(ports)

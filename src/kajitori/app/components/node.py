@@ -158,7 +158,8 @@ class _Node:
         self._condition = NetworkCondition(self._client(self._name), self._name, self._components.failing, clock)
         address = record.node_address(self._name)
         forwards = this_sandbox() and "forwarding" not in options.disable
-        self._forwarded = ForwardedPorts(layout.sandbox, address, self._events, clock) if forwards else None
+        report = self._reports.report_ports
+        self._forwarded = ForwardedPorts(layout.sandbox, address, self._events, clock, report) if forwards else None
         families = cluster_network(record).families
         self._kernel = KernelChanges(clock, families)
         self._shared = Cache(self._client(PROXY), clock)
@@ -197,10 +198,9 @@ class _Node:
         if ports := self._forwarded:
             services.append(self._components.keep("forwarding of host ports", partial(ports.of_pods, self._name, pods)))
             if self._number == 1:
-                of_services = partial(ports.of_services, self._shared.informer(SERVICE), self._reports.report_forwards)
+                of_services = partial(ports.of_services, self._shared.informer(SERVICE))
                 services.append(self._components.keep("port forwarding", of_services))
-        else:
-            self._reports.report_forwards("")
+        self._reports.report_ports([])
         client = self._client(self._name)
         services += [self._reports.watch_processes(), self._reports.annotate_node(client, cache)]
         services.append(self._reports.watch_machine(self._kernel))

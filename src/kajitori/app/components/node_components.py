@@ -12,7 +12,7 @@ from kajitori.api.errors import StatusError
 from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import ObjectKey, annotations_of
 from kajitori.api.objects.components import KUBELET, STOPPED
-from kajitori.api.objects.forwarded_ports import FORWARDED_PORTS
+from kajitori.api.objects.forwarded_ports import FORWARDED_PORTS, INGRESS_PORTS
 from kajitori.app.components.component_logs import read_component_log
 from kajitori.app.components.machine_report import MachineReport
 from kajitori.client.cache import Cache
@@ -20,8 +20,10 @@ from kajitori.client.interface import Client, Disconnected
 from kajitori.cluster.datadir.failure import one_line
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.cluster.datadir.sandbox import Forward
 from kajitori.cluster.host.processes import components_of, is_component, read_state, workers_of
 from kajitori.cluster.host.stopped import Stoppable, stoppable_components
+from kajitori.cluster.sandbox.object_ports import HOST_PORT, describe_forwards
 from kajitori.kit.clock import Clock
 from kajitori.kit.inotify import DirectoryWatch
 from kajitori.kit.toggle import Toggle
@@ -187,9 +189,16 @@ class NodeComponents:
                 group.create_task(self._machine.follow_files(self._changed.set))
                 group.create_task(self._machine.follow_volumes(self._changed.set))
 
-    def report_forwards(self, text: str) -> None:
-        """Set the Node's annotation FORWARDED_PORTS. Until the first call, it keeps its value from before a restart."""
-        self._forwards = {FORWARDED_PORTS: text or None}
+    def report_ports(self, of_pods: list[Forward]) -> None:
+        """Annotate the Node with the forwards of its pods, and a machine's first Node with all other ports too."""
+        forwards = list(of_pods)
+        record = self._record
+        if self._is_first:
+            forwards += [each for each in self._layout.sandbox.forwards() if not each.name.startswith(HOST_PORT)]
+            ports = f"http={record.http_port} https={record.https_port}"
+            ports += f" virtual-ip={record.virtual_ip}" if record.virtual_ip else ""
+            self._forwards[INGRESS_PORTS] = "none" if "ingress" in record.disable else ports
+        self._forwards[FORWARDED_PORTS] = describe_forwards(forwards) or None
         self._changed.set()
 
     async def annotate_node(self, client: Client, cache: Cache) -> None:

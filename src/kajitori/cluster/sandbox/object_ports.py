@@ -4,13 +4,13 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from kajitori.api.meta import Object, key_of, status_of
-from kajitori.api.objects.forwarded_ports import format_target
 from kajitori.api.objects.pods import containers_of, host_ports, is_terminal
 from kajitori.api.services import load_balancer_addresses
+from kajitori.cluster.datadir.sandbox import Forward
 from kajitori.cluster.sandbox.ports import KINDS, Wanted
 
 _UNPRIVILEGED, _FALLBACK, _FALLBACKS = 1024, 20_000, 10_000
-_BALANCER = "LoadBalancer"
+HOST_PORT = "HostPort"
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,17 +35,19 @@ def service_ports(service: Object, node_ip: str) -> Iterator[ObjectPort]:
         protocol = port.get("protocol") or "TCP"
         places = [("NodePort", node_ip, port.get("nodePort"))]
         if service["spec"].get("type") == "LoadBalancer":
-            places += [(_BALANCER, address, port["port"]) for address in load_balancer_addresses(service)[:1]]
+            places += [("LoadBalancer", address, port["port"]) for address in load_balancer_addresses(service)[:1]]
         for kind, address, number in places:
             if number and protocol in KINDS:
                 owner = {**service, "apiVersion": "v1", "kind": "Service"}
                 yield port_of(owner, kind, protocol, number, (address, number))
 
 
-def describe_load_balancers(forwards: Iterable[Object]) -> str:
-    """Return the annotation FORWARDED_PORTS for the forwards in a response of the sandbox."""
-    own = (each for each in forwards if each["name"].startswith(f"{_BALANCER} "))
-    words = (f"{format_target(each['address'], each['port'], each['protocol'])}={each['host_port']}" for each in own)
+def describe_forwards(forwards: Iterable[Forward]) -> str:
+    """Return the annotation FORWARDED_PORTS."""
+    words = []
+    for each in forwards:
+        on_host = f"{each.host_address}:{each.host_port}" if each.host_address else each.host_port
+        words.append(f"{each.address}:{each.port}/{each.protocol}={on_host}")
     return " ".join(sorted(words))
 
 
@@ -57,4 +59,4 @@ def pod_ports(pod: Object) -> Iterator[ObjectPort]:
     owner = {**pod, "apiVersion": "v1", "kind": "Pod"}
     for port in (port for container in containers_of(pod["spec"]) for port in container.get("ports") or ()):
         if (protocol := port.get("protocol") or "TCP", port.get("hostPort")) in lasting:
-            yield port_of(owner, "HostPort", protocol, port["hostPort"], (address, port["containerPort"]))
+            yield port_of(owner, HOST_PORT, protocol, port["hostPort"], (address, port["containerPort"]))

@@ -9,6 +9,7 @@ import { UsageCard } from "../../parts/usage";
 import { Card, FactList, Table } from "../../ui/layout";
 import { Capacity } from "./capacity";
 import { Containers } from "./containers";
+import { EXPOSED, Links } from "./links";
 import { OwnerTree } from "./owners";
 
 const ANNOTATION_MAX = 80;
@@ -31,6 +32,7 @@ export function Summary(props: { target: Ref; detail: Detail; row: Rows; why: Ex
             <ConfigUses namespace={namespace} name={name} />
           </Card>
         )}
+        {EXPOSED.includes(resource) && <Links target={target} />}
         {resource === "pods" && <Containers pod={detail.object} />}
         {resource === "nodes" && <Capacity name={name} node={detail.object} />}
         <OwnerTree target={target} detail={detail} />
