@@ -33,7 +33,9 @@ OTHER_FEATURES = 5
 """The cluster has another Kubernetes version, or a feature gate that earlier versions would ignore."""
 OWN_MACHINE = 7
 """The machine has an option that earlier versions would ignore: they would use another network, or save no volumes."""
-FORMAT = LOCAL_VOLUMES
+NO_NETWORK_LOG = 9
+"""The components of earlier versions would not start with `--disable network-log`."""
+FORMAT = NO_NETWORK_LOG
 """The highest format that this version reads. A change that the previous version would misread adds one."""
 
 FIRST_RELEASE = "1.36"
@@ -285,6 +287,8 @@ def _broken(layout: Layout, reason: str) -> BrokenRecord:
 
 
 def _format(record: ClusterRecord, of_volumes: int) -> int:
+    if "network-log" in record.disable:
+        return NO_NETWORK_LOG
     if of_volumes == LOCAL_VOLUMES:
         return LOCAL_VOLUMES
     if record.changed(("node_ip", "virtual_ip", "backup_volumes")):
