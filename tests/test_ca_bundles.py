@@ -6,13 +6,17 @@ import pytest
 
 from kajitori.apiserver.authn.anchors import Anchors
 from kajitori.client.server_certificates.certificate import read_bundle
+from kajitori.kit.clock import SystemClock
 from kajitori.network.envoy.resources.certificates import read_ca_bundle
+from kajitori.serving.client_certificates import ClientVerifier, read_caller
 from tools.harness.certificate_forms import ca
 from tools.harness.openssl_forms import make
 
 TRUSTS = {
     "servers": lambda bundle, pem: read_bundle(pem)[0] in read_bundle(bundle),
-    "API clients": lambda bundle, pem: Anchors(bundle).period_of([ssl.PEM_cert_to_DER_cert(pem.decode())]),
+    "API clients": lambda bundle, pem: ClientVerifier(SystemClock(), Anchors(bundle).pem, read_caller).identify(
+        (ssl.PEM_cert_to_DER_cert(pem.decode()),)
+    ),
     "Ingress clients": lambda bundle, pem: pem.decode() in read_ca_bundle(bundle),
 }
 pytestmark = pytest.mark.parametrize("trusts", TRUSTS.values(), ids=TRUSTS)

@@ -5,11 +5,11 @@ from pathlib import Path
 from tests.support.sources import ROOT
 
 TESTED = {
-    "apiserver/test_caches.py": "apiserver/authn/service_accounts apiserver/authn/x509 apiserver/rest/copies "
+    "apiserver/test_caches.py": "apiserver/authn/service_accounts apiserver/rest/copies "
     "apiserver/admission/pod_security apiserver/discovery/groups",
     "apiserver/authz/test_cached_decisions.py": "apiserver/authz/rbac apiserver/flow/control apiserver/audit/auditor "
     "apiserver/external/remote",
-    "apiserver/authn/test_cached_certificates.py": "apiserver/authn/front_proxy",
+    "apiserver/authn/test_cached_certificates.py": "serving/client_certificates",
     "api/openapi/test_cached_documents.py": "api/openapi/__init__",
     "client/test_compaction.py": "client/compaction",
     "network/ingress/test_isolation.py": "network/ingress/password_server",

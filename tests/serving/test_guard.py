@@ -11,9 +11,10 @@ from kajitori.client.interface import Disconnected
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.http_messages import Request
 from kajitori.serving.guard import Guard
+from kajitori.serving.reviews import Caller
 
 SCRAPER = {"username": "system:serviceaccount:monitoring:prometheus", "groups": ["system:serviceaccounts"]}
-ADMIN = {"subject": ((("commonName", "admin"),), (("organizationName", "system:masters"),))}
+ADMIN = Caller("admin", ("system:masters",))
 
 
 class ApiServer:

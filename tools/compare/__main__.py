@@ -5,6 +5,7 @@ import sys
 
 SUBJECTS = (
     "api",
+    "clients",
     "dns",
     "drain",
     "ingress",

@@ -36,7 +36,7 @@ class Response:
 
 
 class _Certified:
-    """The result of a TLS handshake: a client's certificate, followed by the chain that verified it."""
+    """The result of a TLS handshake: a client's certificate, followed by the others that it sent."""
 
     def __init__(self, chain: Sequence[bytes]) -> None:
         self._chain = chain
@@ -44,8 +44,8 @@ class _Certified:
     def getpeercert(self, binary_form: bool = False) -> bytes | None:
         return self._chain[0] if self._chain else None
 
-    def get_verified_chain(self) -> Sequence[bytes]:
-        return self._chain if len(self._chain) > 1 else ()
+    def get_unverified_chain(self) -> Sequence[bytes]:
+        return self._chain
 
 
 class _Wire(asyncio.Transport):

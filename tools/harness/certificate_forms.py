@@ -16,7 +16,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID as Usage
 from kajitori.kit.files import private_copy
 
 HOST = "localhost"
-_UNKNOWN = x509.UnrecognizedExtension(x509.ObjectIdentifier("1.3.6.1.4.1.32473.1"), b"\x05\x00")
+UNKNOWN_EXTENSION = x509.UnrecognizedExtension(x509.ObjectIdentifier("1.3.6.1.4.1.32473.1"), b"\x05\x00")
 _SHA256_WITH_RSA, _SHA1_WITH_RSA = bytes.fromhex("2a864886f70d01010b"), bytes.fromhex("2a864886f70d010105")
 
 
@@ -39,8 +39,17 @@ class Setup:
     host: str = HOST
 
     def server_context(self) -> ssl.SSLContext:
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.set_ciphers("DEFAULT:@SECLEVEL=0")  # the client is to judge weak certificates
+        return self._present(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
+
+    def client_context(self) -> ssl.SSLContext:
+        """A client that sends `chain`, and trusts any server."""
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE
+        return self._present(context)
+
+    def _present(self, context: ssl.SSLContext) -> ssl.SSLContext:
+        context.set_ciphers("DEFAULT:@SECLEVEL=0")  # the peer is to judge weak certificates
         plain = serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
         with private_copy(b"".join(each.pem for each in self.chain) + self.chain[0].key.private_bytes(*plain)) as file:
             context.load_cert_chain(file)
@@ -57,7 +66,7 @@ class Form:
 
 
 def issue(
-    name: str,
+    name: str | x509.Name,
     issuer: Issued | None,
     *extensions: x509.ExtensionType,
     critical: Sequence[x509.ExtensionType] = (),
@@ -69,7 +78,10 @@ def issue(
 ) -> Issued:
     """A certificate with only these extensions, which signs itself if it has no issuer."""
     key = key or ec.generate_private_key(ec.SECP256R1())
-    subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name)] if name else [])
+    if isinstance(name, x509.Name):
+        subject = name
+    else:
+        subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name)] if name else [])
     begin, end = (datetime.now(UTC) + timedelta(days=each) for each in days)
     issuer_name, signer = (issuer.certificate.subject, issuer.key) if issuer else (subject, key)
     builder = x509.CertificateBuilder(
@@ -112,7 +124,7 @@ def _through(root: Issued, *extensions: x509.ExtensionType, sends: bool = True, 
     return Setup(root.pem, [server(middle), *([middle] if sends else [])])
 
 
-def _pinned(issued: Issued) -> Setup:
+def pinned(issued: Issued) -> Setup:
     return Setup(issued.pem, [issued])
 
 
@@ -172,25 +184,25 @@ def _signed_again(issued: Issued, signer: Issued, change: Callable[[bytes], byte
     return Issued(ssl.DER_cert_to_PEM_cert(whole).encode(), issued.key)
 
 
-def _with_sha1(issued: Issued, signer: Issued) -> Issued:
+def with_sha1(issued: Issued, signer: Issued) -> Issued:
     return _signed_again(issued, signer, lambda fields: fields.replace(_SHA256_WITH_RSA, _SHA1_WITH_RSA), sha1=True)
 
 
-def _as_version(number: int, issued: Issued, signer: Issued) -> Issued:
+def as_version(number: int, issued: Issued, signer: Issued) -> Issued:
     version = b"" if number == 1 else b"\xa0\x03\x02\x01" + bytes([number - 1])
     return _signed_again(issued, signer, lambda fields: version + fields.removeprefix(b"\xa0\x03\x02\x01\x02"))
 
 
 def _old_ca(version: int) -> Setup:
-    root = issue("ca", None, key=_rsa())
-    return Setup(_as_version(version, root, root).pem, [server(root)])
+    root = issue("ca", None, key=rsa_key())
+    return Setup(as_version(version, root, root).pem, [server(root)])
 
 
 def _old_intermediate(version: int, *extensions: x509.ExtensionType) -> Setup:
     """`openssl x509 -req` gives a certificate of version 1 to any client. Its owner signs one for the server."""
-    root = ca(key=_rsa())
-    client = issue("client", root, *extensions, key=_rsa(number=1))
-    return Setup(root.pem, [server(client), _as_version(version, client, root)])
+    root = ca(key=rsa_key())
+    client = issue("client", root, *extensions, key=rsa_key(number=1))
+    return Setup(root.pem, [server(client), as_version(version, client, root)])
 
 
 def _forged(key: Any, other_key: Any, **more: Any) -> Setup:
@@ -204,18 +216,18 @@ def _laid_out(old: bytes, new: bytes) -> Setup:
 
 
 def _sha1_ca() -> Setup:
-    root = ca(key=_rsa())
-    return signed_by(_with_sha1(root, root))
+    root = ca(key=rsa_key())
+    return signed_by(with_sha1(root, root))
 
 
 def _sha1_server() -> Setup:
-    root = ca(key=_rsa())
-    return Setup(root.pem, [_with_sha1(server(root, key=_rsa(number=1)), root)])
+    root = ca(key=rsa_key())
+    return Setup(root.pem, [with_sha1(server(root, key=rsa_key(number=1)), root)])
 
 
 def _serial_number(first_byte: bytes) -> Setup:
-    root = ca(key=_rsa())
-    usual = server(root, key=_rsa(number=1), serial=1)
+    root = ca(key=rsa_key())
+    usual = server(root, key=rsa_key(number=1), serial=1)
     version = b"\xa0\x03\x02\x01\x02\x02\x01"
     return Setup(
         root.pem, [_signed_again(usual, root, lambda fields: version + first_byte + fields[len(version) + 1 :])]
@@ -223,20 +235,20 @@ def _serial_number(first_byte: bytes) -> Setup:
 
 
 @cache
-def _rsa(bits: int = 2048, number: int = 0) -> rsa.RSAPrivateKey:
+def rsa_key(bits: int = 2048, number: int = 0) -> rsa.RSAPrivateKey:
     """Making one is slow, so forms share them. Each `number` has its own."""
     return rsa.generate_private_key(65537, bits)
 
 
-def _key_usage(*, signs_certificates: bool) -> x509.KeyUsage:
+def key_usage(*, signs_certificates: bool) -> x509.KeyUsage:
     return x509.KeyUsage(True, False, False, False, False, signs_certificates, False, False, False)
 
 
-def _for(*usages: x509.ObjectIdentifier) -> x509.ExtendedKeyUsage:
+def only_for(*usages: x509.ObjectIdentifier) -> x509.ExtendedKeyUsage:
     return x509.ExtendedKeyUsage(usages)
 
 
-def _names(*, only: str = "", never: str = "") -> x509.NameConstraints:
+def name_constraints(*, only: str = "", never: str = "") -> x509.NameConstraints:
     def subtree(text: str) -> list[x509.GeneralName] | None:
         return [x509.IPAddress(ip_network(text)) if "/" in text else x509.DNSName(text)] if text else None
 
@@ -245,10 +257,10 @@ def _names(*, only: str = "", never: str = "") -> x509.NameConstraints:
 
 _IP = "127.0.0.1"
 SERVICE = "hook.default.svc"
-_PSS = padding.PSS(padding.MGF1(hashes.SHA256()), padding.PSS.DIGEST_LENGTH)
+PSS = padding.PSS(padding.MGF1(hashes.SHA256()), padding.PSS.DIGEST_LENGTH)
 _BEGIN = b"-----BEGIN CERTIFICATE-----\n"
 _DAMAGED = _BEGIN + b"AAAA\n-----END CERTIFICATE-----\n"
-_DIRECTORY = x509.NameConstraints([x509.DirectoryName(x509.Name.from_rfc4514_string("O=other"))], None)
+SUBJECT_CONSTRAINT = x509.NameConstraints([x509.DirectoryName(x509.Name.from_rfc4514_string("O=other"))], None)
 _NO_CA = x509.BasicConstraints(False, None)
 _UNKNOWN_CA = "certificate signed by unknown authority"
 _NOT_FOR_NAME = "not authorized to sign for this name"
@@ -264,17 +276,17 @@ ACCEPTED: dict[str, Callable[[], Setup]] = {
     "an expired CA beside its renewal": _expired_and_renewed_ca,
     "a damaged block and text in the bundle": lambda: _beside("Főtanúsítvány\n".encode() + _DAMAGED, ca()),
     "a key identifier that is not its CA's": _wrong_key_identifier,
-    "pinned, self-signed": lambda: _pinned(server(None)),
-    "pinned, self-signed, a CA": lambda: _pinned(server(None, x509.BasicConstraints(True, None))),
-    "pinned, without its CA": lambda: _pinned(server(ca(), _NO_CA)),
+    "pinned, self-signed": lambda: pinned(server(None)),
+    "pinned, self-signed, a CA": lambda: pinned(server(None, x509.BasicConstraints(True, None))),
+    "pinned, without its CA": lambda: pinned(server(ca(), _NO_CA)),
     "an intermediate": lambda: _through(ca()),
     "only the intermediate is trusted": lambda: signed_by(ca(name="intermediate", by=ca())),
     "a chain out of order": _out_of_order,
     "path length 0, no intermediate": lambda: signed_by(ca(depth=0)),
     "path length 1, one intermediate": lambda: _through(ca(depth=1), depth=0),
-    "RSA 2048": lambda: signed_by(ca(key=_rsa()), key=_rsa(number=1)),
-    "RSA 1024": lambda: signed_by(ca(key=_rsa(1024)), key=_rsa(1024, 1)),
-    "RSA-PSS": lambda: signed_by(ca(key=_rsa()), rsa_padding=_PSS),
+    "RSA 2048": lambda: signed_by(ca(key=rsa_key()), key=rsa_key(number=1)),
+    "RSA 1024": lambda: signed_by(ca(key=rsa_key(1024)), key=rsa_key(1024, 1)),
+    "RSA-PSS": lambda: signed_by(ca(key=rsa_key()), rsa_padding=PSS),
     "P-521 with SHA-512": lambda: signed_by(ca(key=ec.generate_private_key(ec.SECP521R1())), digest=hashes.SHA512()),
     "a CA with P-224": lambda: signed_by(ca(key=ec.generate_private_key(ec.SECP224R1()))),
     "Ed25519": lambda: signed_by(
@@ -292,16 +304,18 @@ ACCEPTED: dict[str, Callable[[], Setup]] = {
     "a name in capitals": lambda: signed_by(ca(), hosts=["LocalHost"]),
     "a wildcard": lambda: signed_by(ca(), host=SERVICE, hosts=["*.default.svc"]),
     "an invalid name beside the right one": lambda: signed_by(ca(), hosts=["a b", "*", HOST]),
-    "for any usage": lambda: signed_by(ca(), _for(Usage.ANY_EXTENDED_KEY_USAGE)),
+    "for any usage": lambda: signed_by(ca(), only_for(Usage.ANY_EXTENDED_KEY_USAGE)),
     "for clients and servers": lambda: signed_by(
-        ca(_for(Usage.SERVER_AUTH)), _for(Usage.CLIENT_AUTH, Usage.SERVER_AUTH)
+        ca(only_for(Usage.SERVER_AUTH)), only_for(Usage.CLIENT_AUTH, Usage.SERVER_AUTH)
     ),
-    "a server that may sign certificates": lambda: signed_by(ca(), _key_usage(signs_certificates=True)),
-    "an unknown extension": lambda: signed_by(ca(_UNKNOWN), _UNKNOWN),
-    "a permitted name": lambda: signed_by(ca(_names(only="svc")), host=SERVICE, hosts=[SERVICE]),
-    "a permitted subdomain": lambda: signed_by(ca(_names(only=".default.svc")), host=SERVICE, hosts=[SERVICE]),
-    "a permitted address": lambda: signed_by(ca(_names(only="127.0.0.0/8")), host=_IP, hosts=[_IP, HOST]),
-    "a constraint on subjects": lambda: signed_by(ca(_DIRECTORY)),
+    "a server that may sign certificates": lambda: signed_by(ca(), key_usage(signs_certificates=True)),
+    "an unknown extension": lambda: signed_by(ca(UNKNOWN_EXTENSION), UNKNOWN_EXTENSION),
+    "a permitted name": lambda: signed_by(ca(name_constraints(only="svc")), host=SERVICE, hosts=[SERVICE]),
+    "a permitted subdomain": lambda: signed_by(
+        ca(name_constraints(only=".default.svc")), host=SERVICE, hosts=[SERVICE]
+    ),
+    "a permitted address": lambda: signed_by(ca(name_constraints(only="127.0.0.0/8")), host=_IP, hosts=[_IP, HOST]),
+    "a constraint on subjects": lambda: signed_by(ca(SUBJECT_CONSTRAINT)),
 }
 REJECTED: dict[str, tuple[Callable[[], Setup], str]] = {
     "another CA": (lambda: Setup(ca(name="other").pem, [server(ca())]), _UNKNOWN_CA),
@@ -309,30 +323,33 @@ REJECTED: dict[str, tuple[Callable[[], Setup], str]] = {
     "another CA, which the server sends": (_sends_its_own_root, _UNKNOWN_CA),
     "self-signed, with the CA's name": (lambda: Setup(ca().pem, [server(None, name="ca")]), _UNKNOWN_CA),
     "another pinned certificate": (lambda: Setup(server(None).pem, [server(None)]), _UNKNOWN_CA),
-    "pinned, for another name": (lambda: _pinned(server(None, hosts=["other"])), "is valid for other, not localhost"),
-    "pinned, expired": (lambda: _pinned(server(None, days=(-9, -1))), _EXPIRED),
-    "pinned, only for clients": (lambda: _pinned(server(None, _for(Usage.CLIENT_AUTH))), _USAGE),
+    "pinned, for another name": (lambda: pinned(server(None, hosts=["other"])), "is valid for other, not localhost"),
+    "pinned, expired": (lambda: pinned(server(None, days=(-9, -1))), _EXPIRED),
+    "pinned, only for clients": (lambda: pinned(server(None, only_for(Usage.CLIENT_AUTH))), _USAGE),
     "signed by a pinned server": (lambda: signed_by(server(None, name="pinned")), _UNKNOWN_CA),
     "signed by another server": (_signed_by_a_server, _UNKNOWN_CA),
     "an intermediate that is no CA": (_intermediate_without_constraints, _UNKNOWN_CA),
     "an intermediate of version 1": (lambda: _old_intermediate(1), _UNKNOWN_CA),
     "an intermediate of version 2": (lambda: _old_intermediate(2), _UNKNOWN_CA),
     "version 1, with a CA's extension": (lambda: _old_intermediate(1, x509.BasicConstraints(True, None)), _UNKNOWN_CA),
-    "an intermediate that may not sign": (lambda: _through(ca(), _key_usage(signs_certificates=False)), _UNKNOWN_CA),
-    "signed by another RSA key": (lambda: _forged(_rsa(), _rsa(number=1)), _UNKNOWN_CA),
-    "signed by another RSA key, with PSS": (lambda: _forged(_rsa(), _rsa(number=1), rsa_padding=_PSS), _UNKNOWN_CA),
+    "an intermediate that may not sign": (lambda: _through(ca(), key_usage(signs_certificates=False)), _UNKNOWN_CA),
+    "signed by another RSA key": (lambda: _forged(rsa_key(), rsa_key(number=1)), _UNKNOWN_CA),
+    "signed by another RSA key, with PSS": (
+        lambda: _forged(rsa_key(), rsa_key(number=1), rsa_padding=PSS),
+        _UNKNOWN_CA,
+    ),
     "signed by another Ed25519 key": (
         lambda: _forged(ed25519.Ed25519PrivateKey.generate(), ed25519.Ed25519PrivateKey.generate()),
         _UNKNOWN_CA,
     ),
-    "signed by another kind of key": (lambda: _forged(ed25519.Ed25519PrivateKey.generate(), _rsa()), _UNKNOWN_CA),
+    "signed by another kind of key": (lambda: _forged(ed25519.Ed25519PrivateKey.generate(), rsa_key()), _UNKNOWN_CA),
     "a CA that is commented out": (lambda: _laid_out(_BEGIN, b"# " + _BEGIN), _UNKNOWN_CA),
     "a CA that is indented": (lambda: _laid_out(_BEGIN, b" " + _BEGIN), _UNKNOWN_CA),
     "a CA with a PEM header": (lambda: _laid_out(_BEGIN, _BEGIN + b"Retired: yes\n"), _UNKNOWN_CA),
     "a CA in another kind of block": (lambda: _laid_out(b"CERTIFICATE", b"OLD CERTIFICATE"), _UNKNOWN_CA),
     "a missing intermediate": (lambda: _through(ca(), sends=False), _UNKNOWN_CA),
     "intermediates in a loop": (_cross_signed_loop, _UNKNOWN_CA),
-    "a CA that may not sign": (lambda: signed_by(ca(_key_usage(signs_certificates=False))), _UNKNOWN_CA),
+    "a CA that may not sign": (lambda: signed_by(ca(key_usage(signs_certificates=False))), _UNKNOWN_CA),
     "path length 0, one intermediate": (lambda: _through(ca(depth=0)), "too many intermediates"),
     "path length 0, an intermediate of the same name": (
         lambda: _through(ca(name="intermediate", depth=0)),
@@ -350,27 +367,33 @@ REJECTED: dict[str, tuple[Callable[[], Setup], str]] = {
     "only a wildcard": (lambda: signed_by(ca(), hosts=["*"]), "is valid for *, not"),
     "a wildcard for two labels": (lambda: signed_by(ca(), host=SERVICE, hosts=["*.svc"]), "is valid for *.svc, not"),
     "a partial wildcard": (lambda: signed_by(ca(), host=SERVICE, hosts=["h*.default.svc"]), "is valid for h*."),
-    "only for clients": (lambda: signed_by(ca(), _for(Usage.CLIENT_AUTH)), _USAGE),
-    "a CA only for clients": (lambda: signed_by(ca(_for(Usage.CLIENT_AUTH)), _for(Usage.SERVER_AUTH)), _USAGE),
-    "an intermediate only for mail": (lambda: _through(ca(), _for(Usage.EMAIL_PROTECTION)), _USAGE),
-    "an unknown critical extension": (lambda: signed_by(ca(), critical=[_UNKNOWN]), _CRITICAL),
-    "a CA with an unknown critical extension": (lambda: signed_by(ca(critical=[_UNKNOWN])), _CRITICAL),
-    "a critical constraint on subjects": (lambda: signed_by(ca(critical=[_DIRECTORY])), _CRITICAL),
-    "a name that is not permitted": (lambda: signed_by(ca(_names(only="host"))), _NOT_FOR_NAME),
-    "a second name that is not permitted": (lambda: signed_by(ca(_names(only=HOST)), hosts=[HOST, "b"]), _NOT_FOR_NAME),
-    "a name that an intermediate excludes": (lambda: _through(ca(), _names(never=HOST)), _NOT_FOR_NAME),
+    "only for clients": (lambda: signed_by(ca(), only_for(Usage.CLIENT_AUTH)), _USAGE),
+    "a CA only for clients": (lambda: signed_by(ca(only_for(Usage.CLIENT_AUTH)), only_for(Usage.SERVER_AUTH)), _USAGE),
+    "an intermediate only for mail": (lambda: _through(ca(), only_for(Usage.EMAIL_PROTECTION)), _USAGE),
+    "an unknown critical extension": (lambda: signed_by(ca(), critical=[UNKNOWN_EXTENSION]), _CRITICAL),
+    "a CA with an unknown critical extension": (lambda: signed_by(ca(critical=[UNKNOWN_EXTENSION])), _CRITICAL),
+    "a critical constraint on subjects": (lambda: signed_by(ca(critical=[SUBJECT_CONSTRAINT])), _CRITICAL),
+    "a name that is not permitted": (lambda: signed_by(ca(name_constraints(only="host"))), _NOT_FOR_NAME),
+    "a second name that is not permitted": (
+        lambda: signed_by(ca(name_constraints(only=HOST)), hosts=[HOST, "b"]),
+        _NOT_FOR_NAME,
+    ),
+    "a name that an intermediate excludes": (lambda: _through(ca(), name_constraints(never=HOST)), _NOT_FOR_NAME),
     "an excluded name with a trailing dot": (
-        lambda: signed_by(ca(_names(never="b")), hosts=[HOST, "b."]),
+        lambda: signed_by(ca(name_constraints(never="b")), hosts=[HOST, "b."]),
         _NOT_FOR_NAME,
     ),
     "a wildcard over an excluded name": (
-        lambda: signed_by(ca(_names(never=SERVICE)), host=SERVICE, hosts=["*.default.svc"]),
+        lambda: signed_by(ca(name_constraints(never=SERVICE)), host=SERVICE, hosts=["*.default.svc"]),
         _NOT_FOR_NAME,
     ),
-    "an excluded address": (lambda: signed_by(ca(_names(never="127.0.0.0/8")), host=_IP, hosts=[_IP]), _NOT_FOR_NAME),
+    "an excluded address": (
+        lambda: signed_by(ca(name_constraints(never="127.0.0.0/8")), host=_IP, hosts=[_IP]),
+        _NOT_FOR_NAME,
+    ),
     "a required policy that is missing": (lambda: _through(ca(), x509.PolicyConstraints(0, None)), "invalid policies"),
     "SHA-1": (_sha1_server, "insecure algorithm"),
-    "SHA-224": (lambda: signed_by(ca(key=_rsa()), digest=hashes.SHA224()), _UNKNOWN_CA),
+    "SHA-224": (lambda: signed_by(ca(key=rsa_key()), digest=hashes.SHA224()), _UNKNOWN_CA),
     "a CA with Ed448": (lambda: signed_by(ca(key=ed448.Ed448PrivateKey.generate())), _UNKNOWN_CA),
     "a negative serial number": (lambda: _serial_number(b"\xff"), "negative serial number"),
 }

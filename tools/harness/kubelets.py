@@ -7,7 +7,7 @@ import signal
 import subprocess
 import sys
 import tempfile
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -110,7 +110,9 @@ def shield_sysctls(folder: Path) -> None:
 
 
 @contextmanager
-def upstream_kubelet(programs: Path, folder: Path) -> Iterator[RunningKubelet]:
+def upstream_kubelet(
+    programs: Path, folder: Path, settings: Mapping[str, object] | None = None
+) -> Iterator[RunningKubelet]:
     """`programs` has kube-apiserver and kubelet. The processes end with the machine."""
     shield_sysctls(folder)
     (folder / "kube-apiserver").symlink_to(programs / "kube-apiserver")
@@ -126,7 +128,7 @@ def upstream_kubelet(programs: Path, folder: Path) -> Iterator[RunningKubelet]:
     ctr(config.socket, "images", "import", "-", stdin=pause_archive(host_architecture()))
     _load_images(config.socket)
     endpoint = {"containerRuntimeEndpoint": f"unix://{config.socket}"}
-    (folder / "kubelet.json").write_text(json.dumps(_CONFIGURATION | _OF_UPSTREAM | endpoint))
+    (folder / "kubelet.json").write_text(json.dumps(_CONFIGURATION | _OF_UPSTREAM | endpoint | dict(settings or {})))
     with control_planes.upstream(folder, schedules=False, controls=False, server_flags=_SERVER_FLAGS) as plane:
         options = (f"--config={folder / 'kubelet.json'}", f"--kubeconfig={plane.kubeconfig}", "--v=2")
         agent = _Daemon(folder / "kubelet.log", str(programs / "kubelet"), *options)

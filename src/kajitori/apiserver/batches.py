@@ -8,12 +8,12 @@ from typing import Any
 from kajitori.api.batches import METHODS, PATH, WRITE_BYTES_MAX, WRITES_MAX, joined, write_path
 from kajitori.api.errors import BadRequest
 from kajitori.api.kinds.journal import SIMULATOR
-from kajitori.apiserver.authn.x509 import client_name
 from kajitori.apiserver.http.protocol import Application
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.responses import status_response
 from kajitori.apiserver.requests.types import Request
+from kajitori.client.server_certificates.certificate import parse_certificate
 
 _NO_QUERY = Query()
 
@@ -70,6 +70,6 @@ def _is_from_component(batch: Request) -> bool:
 @lru_cache(maxsize=16)
 def _is_simulator(certificate: bytes) -> bool:
     try:
-        return client_name(certificate) == SIMULATOR
-    except Exception:  # the parser raises many kinds of errors for malformed fields
+        return parse_certificate(certificate).common_name == SIMULATOR
+    except ValueError:
         return False

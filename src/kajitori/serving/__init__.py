@@ -2,4 +2,5 @@
 
 `port` is the server, `about` has /statusz and /flagz, and `profiles` has /debug/pprof/. `guard` authenticates and
 authorizes requests through the API server (`reviews`), and `renewed_tls` reloads the serving certificate.
+`handshake` and `client_certificates` get and verify the certificates of clients, also for the API server.
 """

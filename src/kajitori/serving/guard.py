@@ -5,15 +5,13 @@ A client certificate of the cluster or a bearer token identifies the caller; wit
 """
 
 import json
-from collections.abc import Mapping
 from http import HTTPStatus
-from typing import Any
 
 from kajitori.api.errors import Forbidden, InternalError, StatusError, Unauthorized
 from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.clock import Clock
 from kajitori.kit.http_messages import Request, Response
-from kajitori.serving.reviews import Caller, Reviews, certified
+from kajitori.serving.reviews import Caller, Reviews
 
 OPEN_PATHS = ("/healthz", "/readyz", "/livez")
 """Upstream's default of --authorization-always-allow-paths; a path that ends with * stands for all below it."""
@@ -26,21 +24,21 @@ class Guard:
         self._reviews = Reviews(client, clock)
         self._open_paths = open_paths
 
-    async def rejection(self, request: Request, certificate: Mapping[str, Any] | None) -> Response | None:
-        """None when the request may proceed; `certificate` is what `getpeercert` gives."""
+    async def rejection(self, request: Request, certified: Caller | None) -> Response | None:
+        """None when the request may proceed; `certified` is the user of a verified client certificate."""
         try:
-            await self._admit(request, certificate)
+            await self._admit(request, certified)
         except StatusError as error:
             return rejected(error)
         return None
 
-    async def _admit(self, request: Request, certificate: Mapping[str, Any] | None) -> None:
+    async def _admit(self, request: Request, certified: Caller | None) -> None:
         """Raises StatusError."""
         path, verb = request.path, request.method.lower()
         if self._is_open(path):
             return
         try:
-            caller = await self._caller(request, certificate)
+            caller = await self._caller(request, certified)
             attributes = {"path": path, "verb": verb}
             if caller.is_master or await self._reviews.allows(caller, nonResourceAttributes=attributes):
                 return
@@ -55,9 +53,9 @@ class Guard:
             path.startswith(allowed[:-1]) if allowed.endswith("*") else path == allowed for allowed in self._open_paths
         )
 
-    async def _caller(self, request: Request, certificate: Mapping[str, Any] | None) -> Caller:
-        if (known := certified(certificate)) is not None:
-            return known
+    async def _caller(self, request: Request, certified: Caller | None) -> Caller:
+        if certified is not None:
+            return certified
         if not (token := request.bearer_token):
             return ANONYMOUS
         if (caller := await self._reviews.bearer(token)) is None:

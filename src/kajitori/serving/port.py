@@ -23,6 +23,7 @@ from kajitori.kit.health import Health
 from kajitori.kit.http_messages import Request, Response, read_request, send_response
 from kajitori.kit.http_parser import BadMessage
 from kajitori.serving.about import About
+from kajitori.serving.certified_callers import CertifiedCallers
 from kajitori.serving.guard import Guard, rejected
 
 log = logging.getLogger(__name__)
@@ -45,6 +46,7 @@ class StatusPort:
         metrics: Metrics,
         *,
         guard: Guard | None = None,
+        callers: CertifiedCallers | None = None,
         about: About | None = None,
         pages: Mapping[str, Page] | None = None,
     ) -> None:
@@ -52,6 +54,7 @@ class StatusPort:
         self._health = health
         self._metrics = metrics
         self._guard = guard
+        self._callers = callers
         self._about = about
         self._pages = pages or {}
         self._serving: set[asyncio.Task[None]] = set()
@@ -101,8 +104,8 @@ class StatusPort:
             await send_response(writer, Response(str(error).encode(), status=HTTPStatus.BAD_REQUEST))
             return
         if request is not None:
-            peer = writer.get_extra_info("ssl_object")
-            rejection = await self._guard.rejection(request, peer and peer.getpeercert()) if self._guard else None
+            certified = self._callers.identify(writer.get_extra_info("ssl_object")) if self._callers else None
+            rejection = await self._guard.rejection(request, certified) if self._guard else None
             await send_response(writer, rejection or await self.respond(request))
 
     async def respond(self, request: Request) -> Response:

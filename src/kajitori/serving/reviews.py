@@ -4,11 +4,10 @@ Its responses are cached for a while, so that a scraper costs a query now and th
 """
 
 import json
-import ssl
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from hashlib import sha256
-from typing import Any, Generic, TypeVar
+from typing import Generic, TypeVar
 
 from kajitori.api.kinds.authentication import TOKEN_REVIEW
 from kajitori.api.kinds.authorization import SUBJECT_ACCESS_REVIEW
@@ -16,7 +15,6 @@ from kajitori.api.meta import Object, status_of
 from kajitori.api.resource import Resource
 from kajitori.client.interface import Client
 from kajitori.kit.cache import BoundedCache
-from kajitori.kit.ciphers import STRONG
 from kajitori.kit.clock import Clock
 
 T = TypeVar("T")
@@ -37,24 +35,6 @@ class Caller:
     def is_master(self) -> bool:
         """Cluster administrators may do everything, even while the API server is away."""
         return MASTERS in self.groups
-
-
-def asks_for_certificates(context: ssl.SSLContext) -> ssl.SSLContext:
-    """Ask clients for a certificate without requiring one; a certificate that is sent must be signed by a CA of
-    the context."""
-    context.minimum_version = ssl.TLSVersion.TLSv1_2
-    context.set_ciphers(STRONG)
-    context.verify_mode = ssl.CERT_OPTIONAL
-    context.set_alpn_protocols(["http/1.1"])
-    return context
-
-
-def certified(certificate: Mapping[str, Any] | None) -> Caller | None:
-    """The user named by a verified certificate, as `getpeercert` returns it."""
-    subject = [pair for part in (certificate or {}).get("subject") or () for pair in part]
-    name = next((value for key, value in subject if key == "commonName"), "")
-    groups = tuple(value for key, value in subject if key == "organizationName")
-    return Caller(name, groups) if name else None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

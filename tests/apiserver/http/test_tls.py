@@ -166,21 +166,21 @@ async def shown(port, folder, name=None):
     return x509.load_der_x509_certificate(der).subject.rfc4514_string()
 
 
-async def test_verified_client_chain_is_available(folder):
+async def test_the_certificates_that_a_client_sends_are_available(folder):
     async with serving_with(serving(folder)) as port:
-        assert await fetch(port, client_context(folder, "jane")) == "CN=jane CN=ours"
-        assert await fetch(port, client_context(folder, "deep")) == "CN=deep CN=between CN=ours"
+        assert await fetch(port, client_context(folder, "jane")) == "CN=jane"
+        assert await fetch(port, client_context(folder, "deep")) == "CN=deep CN=between"
         assert await fetch(port, client_context(folder)) == "nobody"
 
 
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
 @pytest.mark.parametrize("name", ["mallory", "namesake", "itself", "below", "serving"])
-async def test_untrusted_client_connects_without_a_chain(folder, name, version):
+async def test_untrusted_client_connects_and_is_left_to_authentication(folder, name, version):
     async with serving_with(serving(folder)) as port:
         context = client_context(folder, name)
         context.minimum_version = context.maximum_version = version
-        assert await fetch(port, context) == "nobody"
-        assert await fetch(port, client_context(folder, "jane")) == "CN=jane CN=ours"
+        assert await fetch(port, context) == f"CN={name}"
+        assert await fetch(port, client_context(folder, "jane")) == "CN=jane"
 
 
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
@@ -197,7 +197,7 @@ async def test_reconnecting_client_is_verified_again(folder, version):
             ):
                 tls.sendall(b"GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
                 response = b"".join(iter(lambda tls=tls: tls.recv(4096), b""))
-                assert response.endswith(b"CN=jane CN=ours")
+                assert response.endswith(b"CN=jane")
                 assert not tls.session_reused
                 session = tls.session
 
@@ -207,7 +207,7 @@ async def test_reconnecting_client_is_verified_again(folder, version):
 
 async def test_expired_client_certificate_connects_and_gets_an_error_message(folder):
     async with serving_with(serving(folder)) as port:
-        assert await fetch(port, client_context(folder, "late")) == "CN=late CN=ours"
+        assert await fetch(port, client_context(folder, "late")) == "CN=late"
 
 
 async def test_changed_files_apply_to_new_connections(folder, tmp_path):
@@ -217,7 +217,7 @@ async def test_changed_files_apply_to_new_connections(folder, tmp_path):
     tls = serving(tmp_path)
 
     async with serving_with(tls) as port:
-        assert await fetch(port, client_context(folder, "jane")) == "CN=jane CN=ours"
+        assert await fetch(port, client_context(folder, "jane")) == "CN=jane"
         assert await shown(port, folder) == "CN=server"
         (tmp_path / "server.crt").write_bytes((folder / "other.crt").read_bytes())
         with pytest.raises(ssl.SSLError):  # the key does not match the certificate yet
@@ -227,8 +227,7 @@ async def test_changed_files_apply_to_new_connections(folder, tmp_path):
         (tmp_path / "ca.crt").write_bytes((folder / "theirs.crt").read_bytes())
         tls.reload()
         assert await shown(port, folder) == "CN=other"
-        assert await fetch(port, client_context(folder, "mallory")) == "CN=mallory CN=theirs"
-        assert await fetch(port, client_context(folder, "jane")) == "nobody"
+        assert tls.cas() == [ssl.PEM_cert_to_DER_cert((folder / "theirs.crt").read_text())]
 
 
 async def test_sni_names_get_their_own_certificate(folder):

@@ -14,6 +14,7 @@ from kajitori.kubelet.images import loaded
 from kajitori.kubelet.images.peer_images import ASKED_MAX, Peer, PeerImages, peers
 from kajitori.kubelet.server.access import Access
 from kajitori.kubelet.server.loaded_images import LoadedImages
+from kajitori.serving.reviews import Caller
 from kajitori.testing.node import fake_node, pod_object
 
 LOADED, PULLED = "docker.io/library/notes-web:1", "docker.io/library/busybox:1"
@@ -96,7 +97,7 @@ async def test_another_node_gets_loaded_images_and_nothing_else(path: str, allow
         async def create(self, *_: object) -> dict[str, Any]:
             return {"status": {"allowed": False}}
 
-    subject = {"subject": ((("commonName", "system:node:b"),), (("organizationName", "system:nodes"),))}
+    subject = Caller("system:node:b", ("system:nodes",))
     access = Access(cast(Any, Rejecting()), VirtualClock(), "node-a")
     asked = access.admit(Request("GET", path, {}, ()), subject)
     if allowed:

@@ -10,6 +10,7 @@ from kajitori.client.interface import Disconnected
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.http_messages import Failure, Request
 from kajitori.kubelet.server.access import ALLOWED_S, KNOWN_S, REJECTED_S, Access
+from kajitori.serving.reviews import Caller
 
 SCRAPER = {"username": "system:serviceaccount:monitoring:scraper", "groups": ["system:serviceaccounts"]}
 
@@ -37,7 +38,7 @@ class ApiServer:
 
 
 def certificate(name, *groups):
-    return {"subject": ((("commonName", name),), *((("organizationName", group),) for group in groups))}
+    return Caller(name, groups)
 
 
 def request(path, token="", method="GET"):

@@ -17,10 +17,11 @@ from kajitori.kubelet.server import server as node_server
 from kajitori.kubelet.server.loaded_images import LoadedImages
 from kajitori.kubelet.server.passthrough import pass_through
 from kajitori.kubelet.server.server import NodeServer, forwarded_ports
+from kajitori.serving.reviews import Caller
 from kajitori.testing.node import fake_node, pod_object
 from tests.support.doubles import running, stub, write_files
 
-API_SERVER = {"subject": ((("commonName", "kube-apiserver-kubelet-client"),),)}
+API_SERVER = Caller("kube-apiserver-kubelet-client")
 UPGRADE = "Connection: Upgrade\r\nUpgrade: SPDY/3.1\r\n"
 
 
@@ -28,8 +29,10 @@ async def get(node, path, headers="", certificate=API_SERVER):
     """Returns the status code, which is 0 for a stream, and the body."""
     reader, sent = asyncio.StreamReader(), bytearray()
     reader.feed_data(f"GET {path} HTTP/1.1\r\nHost: node\r\n{headers}\r\n".encode())
-    writer = Mock(write=sent.extend, drain=AsyncMock(), get_extra_info=lambda _: Mock(getpeercert=lambda: certificate))
-    await NodeServer(node.kubelet, node.clock)._serve(reader, writer)
+    writer = Mock(write=sent.extend, drain=AsyncMock())
+    server = NodeServer(node.kubelet, node.clock)
+    server._callers = Mock(identify=lambda _: certificate)
+    await server._serve(reader, writer)
     return int(sent[9:12] or 0), sent.partition(b"\r\n\r\n")[2].decode()
 
 

@@ -38,10 +38,10 @@ _SETTLING_S = 15.0
 
 Errors = dict[tuple[str, str], str]
 """The error of each case, by its role and habit or by "certificate" and its form; empty for a success."""
-Start = Callable[[Mapping[str, Path]], AbstractContextManager[ControlPlane]]
+Start = Callable[[Mapping[str, object]], AbstractContextManager[ControlPlane]]
 
 
-def start_kajitori(flags: Mapping[str, Path]) -> AbstractContextManager[ControlPlane]:
+def start_kajitori(flags: Mapping[str, object]) -> AbstractContextManager[ControlPlane]:
     return own_server(*(f"--{name}={value}" for name, value in flags.items()))
 
 

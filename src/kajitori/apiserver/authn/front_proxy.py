@@ -8,12 +8,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from urllib.parse import unquote
 
-from kajitori.apiserver.authn.anchors import Anchors, Period
-from kajitori.apiserver.authn.x509 import REMEMBERED_MAX, client_name
+from kajitori.apiserver.authn.anchors import Anchors
 from kajitori.apiserver.requests.interfaces import Credentials, User
-from kajitori.kit import shortcuts
-from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
+from kajitori.serving.client_certificates import ClientVerifier
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -68,35 +66,23 @@ class FrontProxies:
     """Trusted authenticating proxies. An empty `allowed` accepts every certificate that the CAs signed."""
 
     def __init__(self, anchors: Anchors, allowed: tuple[str, ...], names: HeaderNames, clock: Clock) -> None:
-        self._anchors = anchors
         self._allowed = frozenset(allowed)
         self._names = names.lowered()
         self._clock = clock
-        self._remembered: BoundedCache[bytes, Period] = BoundedCache(
-            shortcuts.cache_size("credentials", REMEMBERED_MAX)
-        )
+        self.trust(anchors)
 
     def trust(self, anchors: Anchors) -> None:
         """Replaces the trusted CAs."""
-        self._anchors = anchors
-        self._remembered.clear()
+        self._verifier = ClientVerifier(self._clock, anchors.pem, lambda certificate: certificate.common_name)
 
     def user_of(self, credentials: Credentials) -> User | None:
         """The user that a proxy names. None if the request is not from a trusted proxy or names no user."""
         certificate, headers = credentials.certificate, credentials.headers
         if certificate is None or not any(headers.get(name) for name in self._names.user):
             return None
-        period = self._remembered.get(certificate) or self._verify(certificate, credentials.chain)
-        if period is None or not period[0] <= self._clock.now() <= period[1]:
+        name = self._verifier.identify(credentials.chain)
+        if name is None or credentials.chain[0] != certificate:
+            return None
+        if self._allowed and name not in self._allowed:
             return None
         return self._names.user_of(headers)
-
-    def _verify(self, certificate: bytes, chain: tuple[bytes, ...]) -> Period | None:
-        try:
-            name, period = client_name(certificate), self._anchors.period_of(chain)
-        except Exception:  # the parser raises many kinds of errors for malformed fields
-            return None
-        if period is None or chain[0] != certificate or (self._allowed and name not in self._allowed):
-            return None
-        self._remembered[certificate] = period
-        return period

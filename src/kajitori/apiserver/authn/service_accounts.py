@@ -21,11 +21,11 @@ from kajitori.api.resource import Resource
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.api.well_known import LABEL_TOKEN_INVALID_SINCE, LABEL_TOKEN_LAST_USED
 from kajitori.apiserver.authn.keyring import Keyring, SigningKey
-from kajitori.apiserver.authn.x509 import CREDENTIAL_ID
 from kajitori.apiserver.requests.interfaces import Objects, User
 from kajitori.kit import shortcuts
 from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
+from kajitori.serving.client_certificates import CREDENTIAL_ID
 from kajitori.storage.interface import StorageError
 
 LEGACY_ISSUER = "kubernetes/serviceaccount"

@@ -15,13 +15,13 @@ from kajitori.apiserver.http.outgoing import TRANSPORT_BYTES, Outgoing
 from kajitori.apiserver.http.partial_request import Incoming
 from kajitori.apiserver.http.request_reader import RequestReader, RequestRules
 from kajitori.apiserver.http.sink import ResponseSink, SharedChunk
-from kajitori.apiserver.http.tls import verified_chain
 from kajitori.apiserver.http.transport import TakenOver, as_streams, keep_alive
 from kajitori.apiserver.memory_budget import EXHAUSTED, SMALL_BYTES, Account, MemoryBudget
 from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response
 from kajitori.apiserver.requests.types import Request
 from kajitori.kit.activity import working_on
 from kajitori.kit.clock import Clock, Timer
+from kajitori.serving.handshake import sent_chain
 
 log = logging.getLogger(__name__)
 
@@ -440,7 +440,7 @@ class HttpConnection(RequestReader, asyncio.Protocol):
 
     @property
     def chain(self) -> tuple[bytes, ...]:
-        self._chain = self._chain or verified_chain(self._transport.get_extra_info("ssl_object"))
+        self._chain = self._chain or sent_chain(self._transport.get_extra_info("ssl_object"))
         return self._chain
 
     async def take(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:

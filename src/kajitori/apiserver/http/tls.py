@@ -2,7 +2,7 @@
 use.
 
 A client certificate that is expired or has an unknown CA is accepted here, and rejected later
-(`unverified_clients`).
+(`serving.handshake`).
 """
 
 import ssl
@@ -13,11 +13,7 @@ from typing import Any
 
 from kajitori.apiserver.http.ciphers import openssl_names
 from kajitori.apiserver.http.server_names import ServerNames
-from kajitori.apiserver.http.unverified_clients import admit_any_certificate
-from kajitori.kit.ciphers import STRONG
-
-# X509_V_FLAG_NO_CHECK_TIME of OpenSSL, for which Python's ssl has no name: authentication checks the times itself.
-_TIMES_UNCHECKED = 0x200000
+from kajitori.serving.handshake import ask_for_certificates, new_server_context
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,9 +51,8 @@ def server_context(certificate: Path, key: Path, client_ca: Path | None = None) 
 
 def context_of(settings: TlsSettings) -> ssl.SSLContext:
     """Raises OSError (which includes ssl.SSLError) and ValueError for files and names that cannot be used."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context = new_server_context()
     context.minimum_version = settings.minimum
-    context.set_ciphers(STRONG)
     if settings.ciphers:
         names = openssl_names(settings.ciphers)
         if names:
@@ -65,15 +60,10 @@ def context_of(settings: TlsSettings) -> ssl.SSLContext:
         else:  # the suites of TLS 1.3 cannot be chosen
             context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.load_cert_chain(settings.shown.certificate, settings.shown.key)
-    context.set_alpn_protocols(["http/1.1"])
-    context.options |= ssl.OP_NO_TICKET  # a resumed session lacks the client's chain
-    context.num_tickets = 0  # a ticket costs a tenth of the handshake
     for ca in settings.cas:
         context.load_verify_locations(ca)
     if settings.cas:
-        context.verify_mode = ssl.CERT_OPTIONAL
-        context.verify_flags |= ssl.VerifyFlags(ssl.VERIFY_X509_PARTIAL_CHAIN | _TIMES_UNCHECKED)
-        admit_any_certificate(context)
+        ask_for_certificates(context)
     return context
 
 
@@ -118,15 +108,3 @@ def certified_names(certificate: Path) -> tuple[str, ...]:
     dns = [name.value for name in names_of(found) if isinstance(name, x509.DNSName)]
     common = found.subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
     return tuple(dns) or tuple(str(attribute.value) for attribute in common)
-
-
-def verified_chain(handshake: Any) -> tuple[bytes, ...]:
-    """The peer's certificate and those that verified it, in DER, the trusted one last. Empty if there is no
-    certificate, or it was not verified."""
-    if handshake is None:
-        return ()
-    if hasattr(handshake, "get_verified_chain"):  # Python 3.13
-        return tuple(handshake.get_verified_chain() or ())
-    inner: Any = getattr(handshake, "_sslobj", None)  # python 3.10 to 3.12 have the same method here
-    chain = inner.get_verified_chain() if hasattr(inner, "get_verified_chain") else None
-    return tuple(ssl.PEM_cert_to_DER_cert(certificate.public_bytes()) for certificate in chain or ())

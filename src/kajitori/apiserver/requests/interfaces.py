@@ -28,8 +28,8 @@ ANONYMOUS = User("system:anonymous", ("system:unauthenticated",))
 
 @dataclass(frozen=True, slots=True)
 class Credentials:
-    """Proofs of identity that a connection and a request bring. `certificate` is the client's in DER, `chain` how TLS
-    verified it, itself first, and empty where it could not. `headers` may name the user, from an authenticating
+    """Proofs of identity that a connection and a request bring. `certificate` is the client's in DER, `chain` all that
+    it has sent, itself first. Neither is verified yet. `headers` may name the user, from an authenticating
     proxy."""
 
     certificate: bytes | None = None

@@ -27,7 +27,7 @@ class Connection(Protocol):
 
     @property
     def chain(self) -> tuple[bytes, ...]:
-        """The client's certificate and those that TLS has verified it with, in DER; empty without one."""
+        """The client's certificate and the others that it has sent, in DER and unverified; empty without one."""
 
     async def take(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]: ...
 

@@ -25,11 +25,12 @@ from kajitori.kit.health import Health
 from kajitori.kit.http_messages import Request, Response
 from kajitori.kit.version import build_info, served_version
 from kajitori.serving.about import About
+from kajitori.serving.certified_callers import CertifiedCallers
 from kajitori.serving.guard import OPEN_PATHS, Guard
+from kajitori.serving.handshake import ask_for_certificates, new_server_context
 from kajitori.serving.port import Page, StatusPort
 from kajitori.serving.profiles import Profiles
 from kajitori.serving.renewed_tls import renewed_context
-from kajitori.serving.reviews import asks_for_certificates
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -69,11 +70,12 @@ class Status:
             await asyncio.Event().wait()
         guard = Guard(self.client, clock, settings.open_paths)
         tls = _tls(settings, lambda: access_of(options, identity))
+        callers = _callers(settings, lambda: access_of(options, identity), clock)
         about = About(
             clock, self.name, served_version(), self.flags, ("/healthz", "/livez", "/metrics", "/readyz", *self.pages)
         )
         pages = {**self.pages, **Profiles(clock).pages()}
-        port = StatusPort(clock, self.health, self.metrics, guard=guard, about=about, pages=pages)
+        port = StatusPort(clock, self.health, self.metrics, guard=guard, callers=callers, about=about, pages=pages)
         await port.run(settings.address or _address(options), settings.port, tls)
 
 
@@ -101,13 +103,20 @@ def _ca(access: Callable[[], ClusterAccess]) -> bytes:
         raise ValueError(str(error)) from error
 
 
+def _callers(settings: PortSettings, access: Callable[[], ClusterAccess], clock: Clock) -> CertifiedCallers:
+    if settings.client_cas:
+        return CertifiedCallers.trusting(clock, settings.client_cas)
+    origin = access().origin
+    return CertifiedCallers(clock, origin.files if origin else (), lambda: _ca(access))
+
+
 def _tls(settings: PortSettings, access: Callable[[], ClusterAccess]) -> ssl.SSLContext:
     """The TLS settings, which follow their files. Without a given certificate the component signs its own, as
     upstream's components do."""
     own = None if settings.certificate else certificate_with_key()
 
     def make() -> ssl.SSLContext:
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context = new_server_context()
         if own is None:
             assert settings.certificate is not None
             context.load_cert_chain(settings.certificate, settings.key)
@@ -118,7 +127,8 @@ def _tls(settings: PortSettings, access: Callable[[], ClusterAccess]) -> ssl.SSL
             context.load_verify_locations(settings.client_cas)
         elif ca := _ca(access):
             context.load_verify_locations(cadata=ca.decode())
-        return asks_for_certificates(context)
+        ask_for_certificates(context)
+        return context
 
     given = [file for file in (settings.certificate, settings.key, settings.client_cas) if file]
     origin = access().origin

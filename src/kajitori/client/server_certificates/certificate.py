@@ -1,5 +1,6 @@
 """Reads bundles and certificates as Go does, but decodes only the fields that verification uses."""
 
+import hashlib
 import logging
 import re
 import ssl
@@ -20,7 +21,7 @@ _TIME = re.compile(r"\d{12}(\d\d)?(Z|[+-]\d{4})")
 
 
 class Untrusted(ssl.SSLCertVerificationError):
-    """A server's certificate is rejected. The message has Go's wording, because users search for it."""
+    """A certificate is rejected. The message has Go's wording, because users search for it."""
 
     def __init__(self, reason: str) -> None:
         super().__init__(ssl.SSL_ERROR_SSL, f"x509: {reason}")
@@ -43,6 +44,8 @@ class Certificate:
     """The part that the signature covers, which has all the fields above."""
     signature_algorithm: bytes
     signature: bytes
+    sha256: str
+    """The fingerprint, in hexadecimal."""
 
 
 def read_bundle(pem: bytes, log_level: int = logging.WARNING) -> list[Certificate]:
@@ -94,18 +97,25 @@ def parse_certificate(der: bytes) -> Certificate:
         signed=signed,
         signature_algorithm=algorithm,
         signature=signature[1:],
+        sha256=hashlib.sha256(der).hexdigest(),
     )
 
 
 def _read_common_name(subject: bytes) -> str:
     """Return the subject's last Common Name, or "" if it has none."""
-    name = ""
+    names = read_attributes(subject, _COMMON_NAME)
+    return names[-1] if names else ""
+
+
+def read_attributes(subject: bytes, oid: str) -> list[str]:
+    """Return the values of one attribute of a subject, in their order. Raises ValueError."""
+    values = []
     for attributes in Reader(subject).enter_each(SET):
         for attribute in attributes.enter_each():
-            if attribute.read_oid() == _COMMON_NAME:
+            if attribute.read_oid() == oid:
                 tag, text = attribute.read_any()
-                name = text.decode(_ENCODINGS.get(tag, "utf-8"))
-    return name
+                values.append(text.decode(_ENCODINGS.get(tag, "utf-8")))
+    return values
 
 
 def _read_time(validity: Reader) -> datetime:

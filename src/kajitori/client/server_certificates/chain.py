@@ -1,19 +1,19 @@
-"""Decides whether a server's certificates lead to a trusted CA, and are valid for its name. Pure."""
+"""Decides whether a peer's certificates lead to a trusted CA, and are valid for its name and purpose. Pure."""
 
 from collections.abc import Iterable, Sequence
 from datetime import datetime
 
 from kajitori.client.server_certificates import names
 from kajitori.client.server_certificates.certificate import Certificate, Untrusted, parse_certificate
-from kajitori.client.server_certificates.extensions import Name
+from kajitori.client.server_certificates.extensions import Name, Usage
 from kajitori.client.server_certificates.signatures import WRONG_SIGNATURE, check_signature, load_key
 
 SIGNATURES_MAX = 100
-"""How many signatures one server may make the client check, as in Go."""
+"""How many signatures are checked for one peer, as in Go."""
 _UNKNOWN_CA = "certificate signed by unknown authority"
 
 Path = tuple[Certificate, ...]
-"""The server's certificate, followed by the issuer of each."""
+"""The peer's certificate, followed by the issuer of each."""
 
 
 class Pool:
@@ -44,10 +44,7 @@ def verify_server(
         matches_by_common_name = accepts_common_name and names.is_only_common_name(leaf, host)
         if not matches_by_common_name:
             names.check_host(leaf, host)
-        if leaf in trusted:  # the server's own certificate is in the CA bundle, so it needs no chain
-            _check_usage(leaf)
-        else:
-            _Search(trusted, Pool(intermediates), now).complete((leaf,))
+        _Search(trusted, Pool(intermediates), now, Usage.SERVER).find_path(leaf)
     except Untrusted:
         raise
     except ValueError as error:
@@ -55,16 +52,32 @@ def verify_server(
     return leaf
 
 
+def verify_client(sent: Sequence[bytes], trusted: Pool, now: datetime) -> Path:
+    """Return a path from the client's certificate, the first of `sent`, to a trusted one. Raises ValueError."""
+    leaf, *intermediates = map(parse_certificate, sent)
+    _check_validity(leaf, now)
+    load_key(leaf)
+    return _Search(trusted, Pool(intermediates), now, Usage.CLIENT).find_path(leaf)
+
+
 class _Search:
     """Tries every issuer of the right name, depth first, until a path to a trusted certificate is valid."""
 
-    def __init__(self, trusted: Pool, intermediates: Pool, now: datetime) -> None:
+    def __init__(self, trusted: Pool, intermediates: Pool, now: datetime, usage: Usage) -> None:
         self._trusted = trusted
         self._intermediates = intermediates
         self._now = now
+        self._usage = usage
         self._signatures_left = SIGNATURES_MAX
 
-    def complete(self, path: Path) -> None:
+    def find_path(self, leaf: Certificate) -> Path:
+        """Return a valid path from `leaf` to a trusted certificate. Raises Untrusted."""
+        if leaf in self._trusted:  # the peer's own certificate is in the CA bundle, so it needs no chain
+            _check_usage(leaf, self._usage)
+            return (leaf,)
+        return self._complete((leaf,))
+
+    def _complete(self, path: Path) -> Path:
         """Extend `path` with issuers until it is a valid chain to a trusted CA.
 
         If no issuer leads to one, raise Untrusted with the most informative of their errors.
@@ -79,8 +92,7 @@ class _Search:
                 raise Untrusted("signature check attempts limit reached while verifying certificate chain")
             self._signatures_left -= 1
             try:
-                self._continue_with(issuer, path)
-                return
+                return self._continue_with(issuer, path)
             except Untrusted as reason:
                 reasons.append(reason)
         # A wrong signature usually means only that the candidate is a namesake of the real issuer.
@@ -89,7 +101,7 @@ class _Search:
             raise informative[0]
         raise reasons[0] if reasons else Untrusted(_UNKNOWN_CA)
 
-    def _continue_with(self, issuer: Certificate, path: Path) -> None:
+    def _continue_with(self, issuer: Certificate, path: Path) -> Path:
         """Check that `issuer` has signed the last certificate of `path`, and complete the chain from there."""
         is_trusted = issuer in self._trusted
         try:
@@ -102,10 +114,11 @@ class _Search:
                 f'{_UNKNOWN_CA} (possibly because of "{reason}" while trying to verify candidate authority '
                 f'certificate "{issuer.common_name}")'
             ) from None
-        if is_trusted:
-            _check_whole_path((*path, issuer))
-        else:
-            self.complete((*path, issuer))
+        longer = (*path, issuer)
+        if not is_trusted:
+            return self._complete(longer)
+        _check_whole_path(longer, self._usage)
+        return longer
 
 
 def _check_validity(certificate: Certificate, now: datetime) -> None:
@@ -134,12 +147,12 @@ def _check_path_length(issuer: Certificate, intermediates: int) -> None:
         raise Untrusted("too many intermediates for path length constraint")
 
 
-def _check_whole_path(path: Path) -> None:
+def _check_whole_path(path: Path, usage: Usage) -> None:
     """Checks the limits that each CA puts on all certificates below it."""
-    # The path begins at the server's certificate, so each CA comes after the certificates that it limits.
+    # The path begins at the peer's certificate, so each CA comes after the certificates that it limits.
     names_below: list[Name] = []
     for certificate in path:
-        _check_usage(certificate)
+        _check_usage(certificate, usage)
         extensions = certificate.extensions
         if extensions.permitted or extensions.excluded:
             names.check_constraints(names_below, extensions.permitted, extensions.excluded)
@@ -148,6 +161,6 @@ def _check_whole_path(path: Path) -> None:
         raise Untrusted("invalid policies: a certificate that requires an explicit policy is not supported")
 
 
-def _check_usage(certificate: Certificate) -> None:
-    if not certificate.extensions.is_for_servers:
+def _check_usage(certificate: Certificate, usage: Usage) -> None:
+    if usage not in certificate.extensions.usages:
         raise Untrusted("certificate specifies an incompatible key usage")

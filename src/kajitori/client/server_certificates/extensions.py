@@ -18,6 +18,13 @@ class Kind(StrEnum):
     IP = "IP address"
 
 
+class Usage(StrEnum):
+    """The extended key usages that are checked."""
+
+    SERVER = "1.3.6.1.5.5.7.3.1"
+    CLIENT = "1.3.6.1.5.5.7.3.2"
+
+
 class Name(NamedTuple):
     """A subject alternative name, or a name constraint."""
 
@@ -33,7 +40,7 @@ class Extensions:
     is_ca: bool = False
     path_length: int | None = None
     may_sign: bool = True
-    is_for_servers: bool = True
+    usages: frozenset[Usage] = frozenset(Usage)
     names: list[Name] | None = None
     permitted: list[Name] = field(default_factory=list)
     excluded: list[Name] = field(default_factory=list)
@@ -42,7 +49,7 @@ class Extensions:
 
 
 _KINDS = {IMPLICIT + 1: Kind.EMAIL, IMPLICIT + 2: Kind.DNS, IMPLICIT + 6: Kind.URI, IMPLICIT + 7: Kind.IP}
-_FOR_SERVERS = {"1.3.6.1.5.5.7.3.1", "2.5.29.37.0"}  # serverAuth, anyExtendedKeyUsage
+_ANY_USAGE = "2.5.29.37.0"
 _KEY_CERT_SIGN = 0x04
 _UNUSED = ("2.5.29.31", "2.5.29.32", "2.5.29.33", "2.5.29.54")
 """CRL distribution points and three extensions about policies. They may be critical, but change no verdict."""
@@ -85,7 +92,7 @@ def _decode(oid: str, value: Reader, into: Extensions) -> bool:
         case "2.5.29.36":  # policyConstraints
             into.requires_policy = value.enter().is_at(IMPLICIT)
         case "2.5.29.37":  # extendedKeyUsage
-            into.is_for_servers = _allows_servers(value.enter())
+            into.usages = _read_usages(value.enter())
         case _:
             return oid in _UNUSED
     return True
@@ -99,11 +106,13 @@ def _decode_basic_constraints(fields: Reader, into: Extensions) -> None:
             raise ValueError("negative path length")
 
 
-def _allows_servers(elements: Reader) -> bool:
+def _read_usages(elements: Reader) -> frozenset[Usage]:
     usages = set()
     while not elements.is_at_end:
         usages.add(elements.read_oid())
-    return not usages or not usages.isdisjoint(_FOR_SERVERS)
+    if not usages or _ANY_USAGE in usages:
+        return frozenset(Usage)
+    return frozenset(usage for usage in Usage if usage in usages)
 
 
 def _read_names(elements: Reader) -> list[Name]:

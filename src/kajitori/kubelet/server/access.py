@@ -8,17 +8,16 @@ finer subresources).
 """
 
 import ssl
-from collections.abc import Mapping
 from http import HTTPStatus
 from pathlib import Path
-from typing import Any
 
 from kajitori.api.errors import StatusError
 from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.clock import Clock
 from kajitori.kit.http_messages import Failure, Request
+from kajitori.serving.handshake import ask_for_certificates, new_server_context
 from kajitori.serving.renewed_tls import renewed_context
-from kajitori.serving.reviews import Caller, ResponseLives, Reviews, asks_for_certificates, certified
+from kajitori.serving.reviews import Caller, ResponseLives, Reviews
 
 API_SERVER = "kube-apiserver-kubelet-client"
 KNOWN_S, ALLOWED_S, REJECTED_S = 120.0, 300.0, 30.0
@@ -44,14 +43,14 @@ _FOR_NODES, _NODES = frozenset({"loadedImages"}), "system:nodes"
 
 
 def server_context(certificate: Path, key: Path, client_ca: Path) -> ssl.SSLContext:
-    """A TLS context that asks for a client certificate; one that is sent must be signed by the cluster's CA. It
-    follows its files."""
+    """A TLS context that asks for a client certificate, and follows its files."""
 
     def make() -> ssl.SSLContext:
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context = new_server_context()
         context.load_cert_chain(certificate, key)
         context.load_verify_locations(client_ca)
-        return asks_for_certificates(context)
+        ask_for_certificates(context)
+        return context
 
     return renewed_context((certificate, key, client_ca), make)
 
@@ -62,10 +61,13 @@ class Access:
         self._reviews = Reviews(client, clock, lives)
         self._node_name = node_name
 
-    async def admit(self, request: Request, certificate: Mapping[str, Any] | None) -> None:
-        """Raises Failure: 401 or 403, or 500 when the API server cannot be asked."""
+    async def admit(self, request: Request, shown: Caller | None) -> None:
+        """Check a request. `shown` is the user of its verified client certificate.
+
+        Raises Failure: 401 or 403, or 500 when the API server cannot be asked.
+        """
         try:
-            shown, token = certified(certificate), request.bearer_token
+            token = request.bearer_token
             if shown is not None and shown.name == API_SERVER:  # a token may belong to any user of that name
                 return
             caller = shown or (await self._reviews.bearer(token) if token else None)

@@ -41,6 +41,7 @@ from kajitori.kubelet.server.node_view import NetworkLog, NodeView
 from kajitori.kubelet.server.passthrough import pass_through
 from kajitori.kubelet.server.system_logs import SYSTEM_LOGS, chunks, open_log
 from kajitori.serving.about import About
+from kajitori.serving.certified_callers import CertifiedCallers
 from kajitori.serving.port import status_page
 from kajitori.serving.profiles import Profiles
 
@@ -59,6 +60,7 @@ class NodeServer:
         self._node = node
         self._clock = clock
         self._access = Access(node.client, clock, node.config.node_name)
+        self._callers = CertifiedCallers.trusting(clock, node.config.client_ca)
         self._lookup = Lookup(node, clock)
         self._measurements = Measurements(node, clock)
         self._profiles = Profiles(clock)
@@ -153,7 +155,7 @@ class NodeServer:
             return
         try:
             peer = writer.get_extra_info("ssl_object")
-            await self._access.admit(request, peer.getpeercert() if peer else None)
+            await self._access.admit(request, self._callers.identify(peer))
             await self._route(request, reader, writer)
         except Failure as failure:
             await send_response(writer, Response(failure.message.encode(), status=failure.status))

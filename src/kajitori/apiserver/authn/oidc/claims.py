@@ -5,8 +5,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from kajitori.api.meta import Object
-from kajitori.apiserver.authn.x509 import CREDENTIAL_ID
 from kajitori.apiserver.requests.interfaces import User
+from kajitori.serving.client_certificates import CREDENTIAL_ID
 
 Expression = Callable[[Mapping[str, Any]], Any]
 """A compiled CEL expression over variables. Raises ValueError."""

@@ -1,0 +1,41 @@
+"""Identifies the callers of a component's port by their certificates, with CAs that follow their files."""
+
+from collections.abc import Callable, Sequence
+from functools import cached_property
+from pathlib import Path
+from typing import Any
+
+from kajitori.kit.clock import Clock
+from kajitori.kit.reread import Reread
+from kajitori.serving.handshake import Chain, sent_chain
+from kajitori.serving.reviews import Caller
+
+
+class CertifiedCallers:
+    """`read_cas` returns the CAs in PEM. It is called again when one of `files` has changed."""
+
+    def __init__(self, clock: Clock, files: Sequence[Path], read_cas: Callable[[], bytes]) -> None:
+        self._clock = clock
+        self._files = files
+        self._read_cas = read_cas
+
+    @staticmethod
+    def trusting(clock: Clock, bundle: Path | None) -> "CertifiedCallers":
+        """Trust the CAs of one file, or none."""
+        if bundle is None:
+            return CertifiedCallers(clock, (), bytes)
+        return CertifiedCallers(clock, (bundle,), bundle.read_bytes)
+
+    def identify(self, connection: Any) -> Caller | None:
+        """Return the user of a TLS connection, or None if it has no certificate that is valid now."""
+        chain = sent_chain(connection)
+        if not chain:
+            return None
+        return self._verifiers.current()(chain)
+
+    @cached_property
+    def _verifiers(self) -> Reread[Callable[[Chain], Caller | None]]:
+        # The controllers load `cryptography` only if a client sends a certificate.
+        from kajitori.serving.client_certificates import ClientVerifier, read_caller
+
+        return Reread(self._files, lambda: ClientVerifier(self._clock, self._read_cas(), read_caller).identify)
