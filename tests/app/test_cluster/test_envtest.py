@@ -1,5 +1,6 @@
 """The programs for controller-runtime's envtest, started as it starts them."""
 
+import io
 import json
 import os
 import ssl
@@ -10,11 +11,13 @@ import urllib.error
 import urllib.request
 from contextlib import closing
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 from kajitori.app.flags.apiserver import APISERVER
 from kajitori.app.settings.runtime_config import read_runtime_config
+from kajitori.app.test_cluster.envtest import _store_of
 from kajitori.app.test_cluster.server_flags import checked, flags_of
 from kajitori.client.blocking import BlockingClient
 from kajitori.client.kubeconfig import ClusterAccess
@@ -178,3 +181,11 @@ def test_another_value_of_version_is_reported_as_ignored(value, assets, tmp_path
     command = (assets / "kube-apiserver", f"--version={value}", f"--cert-dir={tmp_path}", "--secure-port=0")
     done = subprocess.run(command, capture_output=True, text=True, timeout=60)
     assert (done.stdout, done.stderr.splitlines()[0]) == ("", "ignored: --version")
+
+
+def test_the_api_server_waits_for_a_stand_in_that_does_not_listen_yet(monkeypatch):
+    closed = urllib.error.URLError(ConnectionRefusedError())
+    opener = Mock(open=Mock(side_effect=[closed, closed, io.BytesIO(b"/data")]))
+    monkeypatch.setattr(urllib.request, "build_opener", lambda _: opener)
+    monkeypatch.setattr(time, "sleep", Mock())
+    assert _store_of("http://127.0.0.1:1") == "sqlite:/data/store.db"

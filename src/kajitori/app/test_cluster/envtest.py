@@ -13,6 +13,7 @@ import json
 import os
 import sys
 import tempfile
+import time
 import urllib.request
 from collections.abc import Mapping, Sequence
 from ipaddress import ip_address
@@ -30,6 +31,7 @@ PROGRAMS = {"etcd": "etcd_main", "kube-apiserver": "apiserver_main"}
 """The function of this module that each program calls."""
 _FLAGS_FILE = "kube-apiserver-flags.json"
 _DATA_DIR_PATH = "/kajitori/data-dir"
+_ETCD_START_S = 20.0
 _LOOPBACK = ("", "127.0.0.1", "localhost")
 _OWN = ("advertise-address", "bind-address", "cert-dir", "endpoint-reconciler-type", "etcd-servers", "secure-port")
 """Flags that have no option of the same name."""
@@ -136,11 +138,18 @@ def _store_of(servers: str) -> str:
     if not servers:
         return "memory"
     without_proxy = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    try:
-        with without_proxy.open(servers.split(",")[0] + _DATA_DIR_PATH, timeout=10) as response:
-            return f"sqlite:{response.read().decode()}/store.db"
-    except OSError:
-        return "etcd://" + ",".join(urlsplit(server).netloc for server in servers.split(","))
+    deadline_s = time.monotonic() + _ETCD_START_S
+    while time.monotonic() < deadline_s:
+        try:
+            with without_proxy.open(servers.split(",")[0] + _DATA_DIR_PATH, timeout=10) as response:
+                return f"sqlite:{response.read().decode()}/store.db"
+        except OSError as error:
+            # Some callers start both programs at once, so a closed port says nothing yet. A stand-in has one address.
+            is_closed = isinstance(getattr(error, "reason", None), ConnectionRefusedError)
+            if not is_closed or "," in servers:
+                break
+        time.sleep(0.05)
+    return "etcd://" + ",".join(urlsplit(server).netloc for server in servers.split(","))
 
 
 def etcd_main() -> None:
