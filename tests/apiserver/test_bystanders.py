@@ -4,6 +4,9 @@ import asyncio
 import threading
 from collections import Counter
 
+import pytest
+
+from kajitori.api.kinds.coordination import LEASE
 from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.apiserver.admission.costly_expressions import CostlyExpressions
 from kajitori.apiserver.bootstrap.flowcontrol import flow_control
@@ -33,6 +36,27 @@ async def test_writes_that_wait_for_admission_take_a_third_of_the_seats():
         results = await asyncio.gather(*flood, return_exceptions=True)
         assert Counter(type(each).__name__ for each in results) == {"dict": 200, "TooManyRequests": 410}
         assert await create("a")
+
+
+@pytest.mark.parametrize("slow_namespaces", [1, 3, 50])
+async def test_an_operator_writes_its_lease_while_its_other_writes_wait_for_admission(slow_namespaces):
+    async with ControlPlane() as plane:
+        for resource, obj in flow_control():
+            await plane.client.create(resource, obj)
+        await plane.settle()
+        webhooks = [SilentIn(plane, f"slow-{number}") for number in range(slow_namespaces)]
+        groups = ("system:serviceaccounts", "system:authenticated")
+        operator = plane.client_of(User("system:serviceaccount:own:operator", groups))
+        new = {"metadata": {"generateName": "a"}}
+        flood = asyncio.gather(*(operator.create(CONFIG_MAP, new, f"slow-{n % slow_namespaces}") for n in range(400)))
+        await plane.virtual.advance(3)
+        lease = asyncio.ensure_future(operator.create(LEASE, new, "own"))
+        await plane.settle()
+        assert lease.result()
+        assert 200 <= sum(each.calls for each in webhooks) < 250
+        for each in webhooks:
+            each.responds.set()
+        assert all(await flood)
 
 
 async def test_a_namespace_evaluates_one_costly_expression_at_a_time():

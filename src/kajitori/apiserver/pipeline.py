@@ -222,9 +222,10 @@ class Pipeline:
         mutating = info.verb in _MUTATING
         width = self._flow.width_of(flow, resource, query) if info.verb in _WIDE and resource is not None else 1
         NAMESPACE.set(info.namespace)
-        owner = flow.owner if mutating else None
-        if owner and not self._flow.writes.try_acquire(owner):
-            await self._flow.wait_for_share(flow)
+        slots = flow.writes if mutating else None
+        target = (info.namespace, info.resource)
+        if slots and not slots.try_acquire(target, info.resource):
+            await self._flow.wait_for_share(flow, target, info.resource)
         try:
             waited = None if self._flow.enter(flow, width, mutating) else await self._flow.wait(flow, width, mutating)
             try:
@@ -235,8 +236,8 @@ class Pipeline:
                 self._flow.leave(flow, width, mutating, waited)
                 raise
         finally:
-            if owner:
-                self._flow.writes.release(owner)
+            if slots:
+                slots.release(target, info.resource)
         if response.document_bytes > SEATED_FROM_BYTES and response.stream is not None:
             response.stream = SeatedStream(self._flow, self._clock, flow, width, waited).over(response.stream)
         else:

@@ -62,8 +62,8 @@ class SharedSlots:
             self._shares.count(1, owner, group)
         return is_allowed
 
-    def count_waiting(self, owner: Hashable) -> int:
-        return len(self._waiting.get((owner, ""), ()))
+    def count_waiting(self) -> int:
+        return sum(map(len, self._waiting.values()))
 
     async def acquire(self, owner: Hashable, group: str = "") -> None:
         if self.try_acquire(owner, group):

@@ -14,13 +14,14 @@ import math
 from collections.abc import Callable
 from contextlib import nullcontext, suppress
 from functools import partial
+from weakref import WeakValueDictionary
 
 from kajitori.api.errors import TooManyRequests
 from kajitori.api.meta import name_of
 from kajitori.api.resource import Resource
 from kajitori.apiserver.flow.configuration import Configuration, level_name
 from kajitori.apiserver.flow.counters import SchemaCounters
-from kajitori.apiserver.flow.level import UNLIMITED, Level
+from kajitori.apiserver.flow.level import Level
 from kajitori.apiserver.flow.limits import allocate
 from kajitori.apiserver.flow.matching import distinguisher
 from kajitori.apiserver.flow.queues import QueuedRequest, deal
@@ -34,7 +35,7 @@ from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock, Timer
 from kajitori.kit.deadlines import Deadlines
 from kajitori.kit.numbers import unsigned
-from kajitori.kit.shares import SharedSlots
+from kajitori.kit.shares import SharedSlots, spare_for
 
 WAIT_S_MAX = 15.0
 """Longest wait for a seat, a quarter of upstream's request timeout; then the request is rejected."""
@@ -44,7 +45,7 @@ POLL_S = 0.002
 """While requests wait, a worker checks this often for seats that other workers have returned."""
 OBJECTS_A_SEAT, LIST_WIDTH_MAX = 100, 10
 WRITES_OF_ONE_MIN = 200
-"""One namespace or user can have a third of the server's seats for its writes in a level, and at least this many."""
+"""A flow's writes of one kind in one namespace can have a third of the server's seats, and at least this many."""
 _HALF_LIFE_S = 300.0
 _REMEMBERED_MAX = 4096
 """Most remembered flows: requests of one user and kind share an entry. When this is reached, all are forgotten and
@@ -57,12 +58,12 @@ Future = asyncio.Future[None]
 class Flow:
     """Requests that are treated alike: those of one schema, from one user or for one namespace."""
 
-    __slots__ = ("counters", "headers", "identity", "level", "lines", "owner")
+    __slots__ = ("counters", "headers", "identity", "level", "lines", "writes")
 
     def __init__(self, level: Level, counters: SchemaCounters, identity: str, schema_uid: str) -> None:
         self.level, self.counters, self.identity = level, counters, identity
-        self.owner = None if level.exempt else (level.name, identity.partition("\0")[2])
-        """Whose share of the writes this flow uses: its level, and its namespace or user."""
+        self.writes: SharedSlots | None = None
+        """The slots of this user or namespace, unless the level is exempt. A write takes one before its seat."""
         self.headers = (
             ("X-Kubernetes-PF-FlowSchema-UID", schema_uid),
             ("X-Kubernetes-PF-PriorityLevel-UID", level.uid),
@@ -89,9 +90,9 @@ class FlowControl:
         self._table = worker_group.seats if worker_group is not None else None
         self._count_of = count_of
         self._writes_of_one = max(total // 3, WRITES_OF_ONE_MIN)
-        self.writes = SharedSlots(self._writes_of_one, UNLIMITED)
-        """A write takes one of these before its seat. Fair queuing only decides who gets a seat that becomes free, but
-        writes that wait for a webhook free none, and would borrow all that the other levels can lend."""
+        self._writes: WeakValueDictionary[tuple[str, str], SharedSlots] = WeakValueDictionary()
+        """By level, and user or namespace. Fair queuing only decides who gets a seat that becomes free, but writes
+        that wait for a webhook free none, and would borrow all that the other levels can lend."""
         self._flows: BoundedCache[tuple[object, ...], Flow] = BoundedCache(
             shortcuts.cache_size("access-decisions", _REMEMBERED_MAX)
         )
@@ -142,8 +143,13 @@ class FlowControl:
         counters = self.schema_counters.get((level.name, name))
         if counters is None:
             counters = self.schema_counters[level.name, name] = SchemaCounters()
-        identity = f"{name}\0{distinguisher(schema['spec'], asked)}"
-        return Flow(level, counters, identity, schema["metadata"].get("uid", ""))
+        owner = distinguisher(schema["spec"], asked)
+        flow = Flow(level, counters, f"{name}\0{owner}", schema["metadata"].get("uid", ""))
+        if not level.exempt:
+            # The spare slots let an operator renew its Lease while its other writes wait for a webhook.
+            new_slots = SharedSlots(self._writes_of_one, spare_for(self._writes_of_one))
+            flow.writes = self._writes.setdefault((level.name, owner), new_slots)
+        return flow
 
     def width_of(self, flow: Flow, resource: Resource, query: Query) -> int:
         """Seats of a LIST, or of a WATCH that begins with one, according to the number of objects of the kind."""
@@ -211,12 +217,13 @@ class FlowControl:
         self._count(counters, width, mutating)
         return waiting
 
-    async def wait_for_share(self, flow: Flow) -> None:
-        """Waits for a slot of `writes`, after `try_acquire` found none. Raises TooManyRequests."""
-        if self.writes.count_waiting(flow.owner) >= 2 * self._writes_of_one:
+    async def wait_for_share(self, flow: Flow, target: tuple[str, str], resource: str) -> None:
+        """Waits for a slot of `flow.writes`, after `try_acquire` found none. Raises TooManyRequests."""
+        assert flow.writes is not None
+        if flow.writes.count_waiting() >= 2 * self._writes_of_one:
             raise self._reject(flow, "queue-full")
         try:
-            await self._share_deadlines.within(self.writes.acquire(flow.owner))
+            await self._share_deadlines.within(flow.writes.acquire(target, resource))
         except TimeoutError:
             raise self._reject(flow, "time-out") from None
 
