@@ -100,3 +100,11 @@ async def test_an_unchanged_status_is_written_only_every_five_minutes_as_upstrea
         await node.advance(wait_s)
         versions.append((await node.client.get(NODE, node.config.node_name))["metadata"]["resourceVersion"])
     assert versions[0] == versions[1] != versions[2]
+
+
+async def test_the_runtimes_order_of_images_and_names_does_not_change_the_status(node, machine):
+    def list_images(order):
+        images = [Mock(id=name, size_bytes=1, digests=[], tags=[f"{name}:{tag}" for tag in order]) for name in order]
+        return node_status(machine, node.config, Mock(), images, None, Pressure(), {}, 0, "")["images"]
+
+    assert list_images("abc") == list_images("cab")

@@ -154,7 +154,8 @@ def node_status(
         reported["runtimeHandlers"] = [_handler(name, health.handlers[name]) for name in sorted(health.handlers)]
     if health is not None and health.strict_groups is not None:
         reported["features"] = {"supplementalGroupsPolicy": health.strict_groups}
-    largest = sorted(images, key=lambda image: image.size_bytes, reverse=True)[:IMAGES_MAX]
+    # The order of images varies too, so their IDs break ties.
+    largest = sorted(images, key=lambda image: (image.size_bytes, image.id), reverse=True)[:IMAGES_MAX]
     return {
         "capacity": capacity(machine, config),
         "allocatable": allocatable(machine, config),
@@ -180,7 +181,7 @@ def node_status(
         },
         **declared_features(),
         "images": [
-            {"names": [*image.digests, *image.tags], "sizeBytes": image.size_bytes}
+            {"names": [*sorted(image.digests), *sorted(image.tags)], "sizeBytes": image.size_bytes}
             for image in largest
             if image.tags or image.digests
         ],
