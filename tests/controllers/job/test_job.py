@@ -154,6 +154,9 @@ def test_restarts_of_an_init_container_count_against_the_limit() -> None:
 def test_the_deadline_is_waited_for_and_kept() -> None:
     job = make_job(activeDeadlineSeconds=60) | {"status": {"startTime": timestamp(NOW_S - 20)}}
     assert plan_for(job, [pod("a")], NOW_S).again_s == 40
+    just_before = plan_for(job, [pod("a")], NOW_S + 39)
+    assert condition_of({"status": just_before.status}, "FailureTarget") is None
+    assert not just_before.drop and just_before.again_s == 1
     late = plan_for(job, [pod("a")], NOW_S + 40)
     target = condition_of({"status": late.status}, "FailureTarget")
     assert target is not None and target["reason"] == "DeadlineExceeded" and late.drop
