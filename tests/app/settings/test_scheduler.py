@@ -8,7 +8,9 @@ import pytest
 
 from kajitori.app.commands.options import UpOptions
 from kajitori.app.commands.up import record_of
+from kajitori.app.components.controllers import _with_shared_address
 from kajitori.app.settings.scheduler import (
+    configuration_of,
     leading_options,
     load_document,
     reaching,
@@ -207,3 +209,10 @@ def test_master_without_a_kubeconfig_is_anonymous(tmp_path: Path) -> None:
     assert access_of(options, "scheduler") == ClusterAccess(server="http://127.0.0.1:8001")
     with pytest.raises(CommandError, match="--master ftp://x: is not the address of an API server"):
         access_of(replace(options, master="ftp://x"), "scheduler")
+
+
+@pytest.mark.parametrize("address", ["127.0.0.1", ""])
+def test_the_scheduler_beside_the_controllers_listens_on_their_address(tmp_path, address):
+    options = ComponentOptions(data_dir=tmp_path, controllers=("--secure-port=0", f"--bind-address={address}"))
+    port, _ = read_serving(_with_shared_address(options).scheduler, configuration_of({}))
+    assert (port.address, port.port) == (address, 10259)

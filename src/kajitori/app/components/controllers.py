@@ -82,6 +82,12 @@ def _acts(options: ComponentOptions) -> bool:
     return not options.elsewhere or Flags(options.controllers).flag("use-service-account-credentials", False)
 
 
+def _with_shared_address(options: ComponentOptions) -> ComponentOptions:
+    """The scheduler in this process listens on the controllers' --bind-address too."""
+    address = Flags(options.controllers).text("bind-address")
+    return replace(options, scheduler=renewed([f"--bind-address={address}"], options.scheduler))
+
+
 def _trim(options: ComponentOptions) -> Trim:
     """No built-in component reads managedFields, but the plugins and extenders of a scheduler's configuration may."""
     return Compactor(keeps_managers=bool(options.scheduler_config))
@@ -135,7 +141,7 @@ async def run_controllers(options: ComponentOptions, stopping: asyncio.Event) ->
         if (record := require_record(Layout(options.data_dir))).has_switch:
             services.append(_label_own_node(client, record, clock))
     if "scheduler" not in options.disable:
-        services += Scheduling(manager.cache, clock, options).services(keep_leading, stops)
+        services += Scheduling(manager.cache, clock, _with_shared_address(options)).services(keep_leading, stops)
     await run_until(stopping, *services)
 
 
