@@ -262,7 +262,10 @@ async def test_failed_compaction_is_repeated_by_a_later_write(etcd):
 
 async def test_copy_is_not_completed_if_another_program_writes_to_the_target(etcd):
     await (source := MemoryStorage()).commit(Put("/a", b""))
-    etcd.responses = {"Range": [pb.RangeResponse(), pb.RangeResponse(), pb.RangeResponse(count=2)], "Txn": [DONE]}
+    etcd.responses = {
+        "Range": [pb.RangeResponse(), pb.RangeResponse(), pb.RangeResponse(count=2, header=DONE.header)],
+        "Txn": [DONE],
+    }
     with pytest.raises(CannotOpen):
         await etcd.finish(copy_to_etcd(source, etcd.store))
     assert [op.request_put.key for each in etcd.list_requests("Txn") for op in each.body.success] == [b"/p/a"]
@@ -294,3 +297,40 @@ async def test_a_learner_is_left_for_another_member(etcd, code):
     etcd.responses["Range"] = [build_error("etcdserver: rpc not supported for learner", code), pb.RangeResponse()]
     await etcd.finish(etcd.store.read("/a"))
     assert [each.member for each in etcd.list_requests("Range")[:2]] == ["one:1", "two:1"]
+
+
+async def test_a_write_below_an_earlier_revision_is_not_acknowledged_and_ends_the_store(etcd):
+    etcd.store.calls.on_rollback = notified = Mock()
+    etcd.responses = {"Range": [build_range(DONE.header.revision + 1)], "Txn": [DONE]}
+    for _ in range(2):
+        with pytest.raises(OutcomeUnknown, match="went back from 21 to 20"):
+            await etcd.finish(etcd.store.commit(Put("/a", b"")))
+    assert len(etcd.list_requests("Txn")) == notified.call_count == 1
+
+
+async def test_a_lagging_member_or_a_late_response_is_no_rollback(etcd):
+    async def respond_late():
+        await etcd.clock.sleep(1)
+        return build_range(5)
+
+    etcd.responses = {"Range": [build_range(5), respond_late, build_range(9)], "Status": [pb.StatusResponse(dbSize=7)]}
+    await etcd.store.offset()
+    await etcd.finish(asyncio.gather(etcd.store.read("/a"), etcd.store.read("/b")))
+    assert await etcd.store.size_bytes() == 7
+    etcd.streams = [[pb.WatchResponse(created=True, header={"revision": 3}), build_events(10)]]
+    assert await etcd.finish(collect(etcd.store.watch("/", after=9), 1)) == [10]
+    assert etcd.store.calls.rollback is None
+
+
+@pytest.mark.parametrize("mark", [b"ours", b"another write"])
+async def test_a_resumed_watch_notices_a_rollback_although_the_revision_has_caught_up(etcd, mark):
+    seen = build_events(7, key=b"/p.revision", value=b"ours")
+    etcd.streams = [[seen], [pb.WatchResponse(created=True), build_events(8)]]
+    stored = build_range(9, key=b"/p.revision", value=mark, create_revision=7, mod_revision=7)
+    etcd.responses["Range"] = [build_range(6), build_range(9), stored]
+    watching = etcd.finish(collect(etcd.store.watch("/", after=6), 1))
+    if mark == b"ours":
+        assert await watching == [8]
+    else:
+        with pytest.raises(Unavailable, match="lost the write of revision 7"):
+            await watching

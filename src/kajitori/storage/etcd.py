@@ -4,7 +4,8 @@ Objects have the keys `<prefix>/...`. The store also has keys of its own, which 
 
 - `<prefix>.revision` is written in the same transaction as each change, so that its revision is that of our newest
   change, whatever else is kept in the same etcd.
-- `<prefix>.offset` is added to all of etcd's revisions. A store that was moved here goes on counting where it was.
+- `<prefix>.offset` is added to all of etcd's revisions. A store that was moved here goes on counting where it was,
+  and one that was restored continues above the lost revisions.
 - `<prefix>.turn.<task>` says when a periodic task was last done.
 - `<prefix>.fence` is written to invalidate transactions whose response was lost; see `etcd_writes`.
 """
@@ -62,6 +63,8 @@ LARGE_BACKLOG_REVISIONS = 32
 BACKOFF = Backoff(initial_s=0.1, max_s=1.0)
 # The first character of every key.
 _SLASH = "/"
+# The value of the revision key in the transaction that changes the offset.
+_NEW_OFFSET = b"offset"
 
 
 class _FellBehind(Exception):
@@ -77,6 +80,8 @@ class EtcdStorage:
         self._prefix = address.prefix
         self._revision_key = f"{address.prefix}.revision".encode()
         self._offset: Revision | None = None
+        self._last_watched: pb.KeyValue | None = None
+        """The newest write of the revision key that a watch has shown. No other write has its value."""
         self._clock = clock
         self._newest = Latest(self._ask_revision, SHARED_MAX_S)
         self._history_revisions = history_revisions
@@ -227,8 +232,52 @@ class EtcdStorage:
         """The difference between the store's revisions and etcd's, which never changes while the store is in use."""
         if self._offset is None:
             response = await self.calls.range(pb.RangeRequest(key=offset_key(self._prefix)), SOON_S)
-            self._offset = int(response.kvs[0].value) if response.kvs else 0
+            self._offset = _offset_in(response)
         return self._offset
+
+    async def skip_revisions(self, old_offset: Revision, new_offset: Revision) -> None:
+        """Give all objects revisions above `new_offset`, and expire the watches from earlier ones.
+
+        This changes nothing if another server has already replaced `old_offset`. Running servers notice the change as
+        a rollback. Call it before the store is used.
+        """
+        key = offset_key(self._prefix)
+        stored = await self.calls.range(pb.RangeRequest(key=key))
+        if _offset_in(stored) == old_offset:
+            # The compaction comes first, so that an interruption cannot leave a history that old clients resume. An
+            # empty etcd has nothing to compact before a write.
+            mark = pb.PutRequest(key=self._revision_key, value=_NEW_OFFSET)
+            written = await self.calls.ask("KV/Put", mark, pb.PutResponse.FromString)
+            await self.compact(written.header.revision + await self.offset())
+            values = {key: str(new_offset).encode(), self._revision_key: _NEW_OFFSET}
+            puts = [pb.RequestOp(request_put=pb.PutRequest(key=each, value=value)) for each, value in values.items()]
+            is_unchanged = _is_at(key, stored.kvs[0].mod_revision if stored.kvs else ABSENT)
+            request = pb.TxnRequest(compare=[is_unchanged], success=puts)
+            await self.calls.ask("KV/Txn", request, pb.TxnResponse.FromString)
+        self._offset = None
+
+    async def _check_history(self) -> None:
+        """Raise the error of a rollback unless etcd still has the history that this store has seen.
+
+        A restore breaks every watch, so each new stream checks this. Revisions alone would not show it, because other
+        servers may have written as many again.
+        """
+        stored = await self.calls.range(pb.RangeRequest(key=offset_key(self._prefix)), SOON_S)
+        if _offset_in(stored) != self._offset:
+            raise self.calls.report_rollback("its revisions were renumbered")
+        seen = self._last_watched
+        if seen is None:
+            return
+        try:
+            found = await self.calls.range(pb.RangeRequest(key=seen.key, revision=seen.mod_revision), SOON_S)
+            is_lost = list(found.kvs) != [seen]
+        except FutureRevision:
+            is_lost = True
+        except Compacted:
+            # A watch from there expires too, and its reader lists again.
+            is_lost = False
+        if is_lost:
+            raise self.calls.report_rollback(f"it has lost the write of revision {seen.mod_revision}")
 
     @property
     def _known_offset(self) -> Revision:
@@ -318,6 +367,8 @@ class EtcdStorage:
         arrived: list[pb.WatchEvent] = []
         async with aclosing(self.calls.watched(self._revision_key, end, after - self._known_offset)) as responses:
             async for response in responses:
+                if is_live and response.created:
+                    await self._check_history()
                 if response.compact_revision:
                     raise Compacted(after, response.compact_revision + self._known_offset)
                 if response.canceled:
@@ -332,6 +383,11 @@ class EtcdStorage:
                     last_write = changes[-1].kv
                     if events and last_write.key == self._revision_key:
                         events[0].note = note_in(last_write.value)
+                    # A deletion of the revision key has no value.
+                    if is_live and last_write.key == self._revision_key and last_write.value:
+                        self._last_watched = last_write
+                        if last_write.value == _NEW_OFFSET:
+                            await self._check_history()
                     yield _revision_of(changes[0]) + self._known_offset, events
                 if is_live and transactions and not response.fragment:
                     lag = self.calls.newest - _revision_of(transactions[0][0])
@@ -359,6 +415,10 @@ class EtcdStorage:
 
 def offset_key(prefix: str) -> bytes:
     return f"{prefix}.offset".encode()
+
+
+def _offset_in(response: pb.RangeResponse) -> Revision:
+    return int(response.kvs[0].value) if response.kvs else 0
 
 
 def _revision_of(event: pb.WatchEvent) -> Revision:

@@ -38,6 +38,8 @@ FILES_CHECK_S = 5.0
 """How often a client in use checks whether its certificates have changed."""
 HOME_POLL_S, HOME_RESPONSE_S = 2.0, 1.0
 """After a failover: how often the first ("home") member is polled, and how long it has to respond."""
+_LINEARIZABLE = ("KV/Range", "KV/Txn", "KV/Put")
+"""Even a lagging member responds to these with at least every revision that was known before the request."""
 # A member that has lost the others ends the watch instead of falling silent.
 _WITH_LEADER = (("hasleader", "true"),)
 # gRPC's errors for a request that etcd did not carry out: it rejected the caller, or the request was never sent.
@@ -78,6 +80,9 @@ class Calls:
         self.prefix = address.prefix
         self.newest: Revision = 0
         self.closed: Unavailable | None = None
+        self.rollback: OutcomeUnknown | None = None
+        """The error of every call after etcd has returned to earlier data."""
+        self.on_rollback: Callable[[], None] = lambda: None
         self._clock = clock
         self._streams: dict[Any, str] = {}
         """The open watch streams, each with the address of its member."""
@@ -102,10 +107,27 @@ class Calls:
         await self._wait_for_failover()
         if self.closed is not None:
             raise self.closed
+        reached = self.newest
         call = self.members.call(f"/etcdserverpb.{method}", request, response, timeout_s)
         reply = await self.translated(call, at=getattr(request, "revision", LATEST))
-        self.newest = max(self.newest, reply.header.revision)  # type: ignore[attr-defined]
+        revision = reply.header.revision  # type: ignore[attr-defined]
+        if method in _LINEARIZABLE and revision < reached:
+            raise self.report_rollback(f"its revision went back from {reached} to {revision}")
+        if self.rollback is not None:
+            raise self.rollback
+        self.newest = max(self.newest, revision)
         return reply
+
+    def report_rollback(self, evidence: str) -> OutcomeUnknown:
+        """Reject all further calls, because what their callers have read before is void. Returns their error."""
+        if self.rollback is None:
+            self.rollback = self.closed = OutcomeUnknown(
+                f"etcd {self.members.chosen} has other data than before, as after a restore: {evidence}; "
+                "the API server must restart"
+            )
+            logger.error("%s", self.rollback)
+            self.on_rollback()
+        return self.rollback
 
     async def ask(
         self, method: str, request: Any, response: Callable[[bytes], T], timeout_s: float = CALL_TIMEOUT_S
@@ -334,7 +356,7 @@ class Calls:
         return at
 
     async def close(self) -> None:
-        if self.closed is not None:
+        if self.closed is not None and self.closed is not self.rollback:
             return
         self.closed = Unavailable("the store is closed")
         if self._returning is not None:
