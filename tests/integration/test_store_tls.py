@@ -6,6 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from kajitori.app.commands.preflight import check_server_files
+from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.kit.errors import CommandError
 from tests.support.cluster.etcd_cluster import EtcdCluster
 from tests.support.cluster.store_load import ApiProcess
 from tools.harness.cluster import LIMIT_S
@@ -80,3 +83,17 @@ def test_server_without_a_client_certificate_reports_what_it_needs(
     assert server.process.wait(LIMIT_S) == 1
     line = server.errors.read_text().strip().splitlines()[-1]
     assert line.startswith("kajitori: ") and reported in line, line
+
+
+def test_a_restart_first_tries_each_file_on_etcd(etcd: EtcdCluster, tmp_path: Path):
+    layout = ApiProcess(tmp_path / "data", etcd.url).layout
+    valid = {"cafile": "ca.pem", "certfile": "client.pem", "keyfile": "client.key"}
+
+    def check(files):
+        options = tuple(f"--etcd-{option}={tmp_path}/{name}" for option, name in files.items())
+        check_server_files(layout, ClusterRecord(nodes=0, store=etcd.url, apiserver=options))
+
+    check(valid)
+    for option in valid:
+        with pytest.raises(CommandError, match="etcd"):
+            check(valid | {option: "other-ca.pem" if option == "cafile" else "names"})

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from kajitori.api.values.pem import certificate_blocks
 from kajitori.apiserver.authn.chain import Anonymous, TokenAuthenticator
 from kajitori.apiserver.authn.static_tokens import StaticTokens
 from kajitori.apiserver.authn.trust import TrustSettings
@@ -179,6 +180,13 @@ class OidcFlags:
     algorithms: tuple[str, ...] = ("RS256",)
 
 
+def _read_cas(file: Path) -> bytes:
+    text = read_file(file)
+    if text and not certificate_blocks(text):
+        raise BadConfiguration(f"--oidc-ca-file {file}: contains no PEM certificate: specify a CA bundle")
+    return text
+
+
 def issuer_of_flags(flags: OidcFlags) -> Any:
     """Makes the issuer that the --oidc-* options describe. Raises BadConfiguration."""
     from kajitori.apiserver.authn.oidc.claims import Mapped, Mappings, Rule
@@ -197,7 +205,7 @@ def issuer_of_flags(flags: OidcFlags) -> Any:
     return Issuer(
         url=flags.issuer_url,
         audiences=(flags.client_id,),
-        ca=read_file(flags.ca_file) if flags.ca_file else b"",
+        ca=_read_cas(flags.ca_file) if flags.ca_file else b"",
         algorithms=flags.algorithms,
         mappings=Mappings(
             username=Mapped(flags.username_claim, "" if prefix == "-" else prefix),

@@ -4,7 +4,7 @@ import asyncio
 from pathlib import Path
 
 from kajitori.app.settings.apiserver_processes import check_processes
-from kajitori.app.settings.features import checked_features
+from kajitori.app.settings.features import checked_features, features_of
 from kajitori.app.settings.machine_addresses import check_new_virtual_ip, warn_of_other_servers
 from kajitori.app.settings.node_options import check_node_options
 from kajitori.app.settings.pod_capacity import pod_capacity
@@ -85,6 +85,16 @@ def check_settings(layout: Layout, record: ClusterRecord) -> None:
         from kajitori.cluster.nodes.proxy_settings import read_settings as read_proxy_settings
 
         read_proxy_settings(record.proxy)
+
+
+def check_server_files(layout: Layout, record: ClusterRecord) -> None:
+    """Load every file as the API server will. That takes too long for `up`, which has no running server to lose."""
+    if not record.role.is_server:
+        return
+    from kajitori.app.components.server_files import try_server_files
+
+    with using(features_of((*record.apiserver, *record.controllers), record)):
+        asyncio.run(try_server_files(layout, record, SystemClock()))
 
 
 def _check_runtime_config(record: ClusterRecord, features: Features) -> None:

@@ -10,7 +10,7 @@ from typing import Any
 from kajitori import __version__
 from kajitori.app.commands.down import stop_supervisor
 from kajitori.app.commands.options import UpOptions
-from kajitori.app.commands.preflight import check_host, check_settings
+from kajitori.app.commands.preflight import check_host, check_server_files, check_settings
 from kajitori.app.commands.up import require_system, up, wanted_record
 from kajitori.app.commands.volume_place import check_volumes
 from kajitori.app.settings.machine_addresses import reject_isolating_move
@@ -47,6 +47,7 @@ def restart(data_dir: Path, given: Mapping[str, Any]) -> None:
     reject_isolating_move(layout, record, wanted)
     check_host(layout, wanted)
     reject_skew(layout, record)
+    check_server_files(layout, wanted)
     stop_supervisor(layout, record)
     progress(f"restarting with Kajitori {__version__}")
     up(options)

@@ -3,19 +3,17 @@
 import asyncio
 import logging
 from collections.abc import Mapping
-from contextlib import suppress
+from contextlib import AbstractAsyncContextManager, nullcontext
 from dataclasses import replace
 from pathlib import Path
-from urllib.parse import urlencode
 
 from kajitori.api.registry import Registry
 from kajitori.apiserver import wiring
-from kajitori.apiserver.audit.settings import build_auditor
 from kajitori.apiserver.authn import pki, pki_files
 from kajitori.apiserver.bootstrap.joining import JoiningFacts
 from kajitori.apiserver.bootstrap.server_registration import ServerRegistration
 from kajitori.apiserver.discovery.etcd_members import member_handlers
-from kajitori.apiserver.http.tls import ServingTls, TlsSettings
+from kajitori.apiserver.http.tls import ServingTls
 from kajitori.apiserver.journal.config import IN_MEMORY_BYTES_MAX, JournalConfig
 from kajitori.apiserver.journal.file import JournalFile
 from kajitori.apiserver.requests.types import Handler
@@ -29,7 +27,7 @@ from kajitori.app.components.encrypted_store import encrypted_storage
 from kajitori.app.components.join_check import join_check_paths
 from kajitori.app.components.reloads import Reloads
 from kajitori.app.components.server_address import endpoint_of, place_of
-from kajitori.app.components.signing import signing_cas
+from kajitori.app.components.server_files import connect_to_etcd, external_store_url, load_security
 from kajitori.app.settings.apiserver import ServerSettings, read_settings
 from kajitori.app.settings.apiserver_processes import memory_per_process
 from kajitori.app.settings.audit_policy import upgrade_audit_policy
@@ -89,12 +87,14 @@ async def run_apiserver(options: ComponentOptions, stopping: asyncio.Event) -> N
                 if is_leading(links.worker_group if links else None):
                     maintenance = _start_etcd_maintenance(layout, storage, clock)
             elif record.store.startswith("etcd://"):
-                # The connection may take as long to open as two reads wait. The second one reports any failure.
-                with suppress(Unavailable):
-                    await storage.revision()
+                from kajitori.app.components.etcd_rollback import skip_lost_revisions
+
+                await connect_to_etcd(storage)
+                await skip_lost_revisions(layout, storage)
             paths = _etcd_paths(storage) if record.store == ETCD else {}
             record = replace(record, apiserver=arguments)
-            await _serve(layout, record, settings, used, clock, stopping, links, began_s, paths)
+            async with _watch_for_rollback(record, storage, str(where), stopping, clock):
+                await _serve(layout, record, settings, used, clock, stopping, links, began_s, paths)
         finally:
             if maintenance is not None:
                 maintenance.cancel()
@@ -109,12 +109,19 @@ def _where(layout: Layout, record: ClusterRecord, options: ComponentOptions) -> 
         return layout.store
     if record.store == ETCD:
         return store_url(layout)
-    flags = Flags(options_of(layout, record.apiserver, options.apiserver))
-    files = {"ca": flags.text("etcd-cafile"), "cert": flags.text("etcd-certfile"), "key": flags.text("etcd-keyfile")}
-    query = urlencode({name: file for name, file in files.items() if file})
-    if not query or not record.store.startswith("etcd://"):
+    if not record.store.startswith("etcd://"):
         return record.store
-    return f"{record.store}{'&' if '?' in record.store else '?'}{query}"
+    return external_store_url(record, Flags(options_of(layout, record.apiserver, options.apiserver)))
+
+
+def _watch_for_rollback(
+    record: ClusterRecord, storage: Storage, where: str, stopping: asyncio.Event, clock: Clock
+) -> AbstractAsyncContextManager[None]:
+    if not record.store.startswith(ETCD):
+        return nullcontext()
+    from kajitori.app.components.etcd_rollback import exiting_on_rollback
+
+    return exiting_on_rollback(storage, stopping.set, "" if record.store == ETCD else where, clock)
 
 
 def _start_etcd_maintenance(layout: Layout, storage: Storage, clock: Clock) -> asyncio.Task[None]:
@@ -153,16 +160,6 @@ async def _leases_given_back(layout: Layout) -> None:
     state = read_state(layout, "controllers")
     if state is not None and is_component(state, layout):
         await process_end(state.pid, LEASES_S)
-
-
-def _tls(settings: TlsSettings) -> ServingTls:
-    try:
-        return ServingTls(settings)
-    except (OSError, ValueError) as error:
-        files = ", ".join(map(str, settings.files))
-        raise BadConfiguration(
-            f"cannot serve TLS ({error}): provide matching certificates and keys: {files}"
-        ) from error
 
 
 def _joining(record: ClusterRecord, ca: bytes) -> JoiningFacts | None:
@@ -218,7 +215,6 @@ async def _serve(
     if links is not None:
         await links.bootstrapped()
     keys = pki_files.ensure(layout.pki, alternative_names(record), clock.now())
-    tls = _tls(settings.tls.settings(layout, settings.authentication.trust))
     loops = server_loops(record.controllers)
     network = cluster_network(record)
     has_dns = bool(record.nodes) or not ("dns" in record.disable or record.is_copy)
@@ -237,22 +233,16 @@ async def _serve(
         has_volumes=bool(record.nodes or record.runs_simulator) and not record.is_copy,
         has_local_volumes=not layout.kind.is_dir(),  # kind provisions hostPath volumes
         signing_s=loops.signing_s,
-        signing_cas=signing_cas(loops.cas),
         others_do=loops.others_do,
         administrators=record.administrators if record.administrators != MASTERS else "",
         components=component_checks(layout, record, server.health.live["etcd"], clock),
         joining=_joining(record, keys.ca.certificate),
         worker_group=worker_group,
     )
-    config = settings.applied(own)
     reloads = Reloads(settings, encrypted, clock)
     for family in reloads.families:
         server.metrics.register(family)
-    if settings.audit is not None:
-        auditor = build_auditor(settings.audit, clock, worker_group.lock if worker_group is not None else None)
-        auditor.measure(server.metrics)
-        config = replace(config, auditor=auditor)
-    guard = wiring.build(config, server.objects, registry, clock)
+    guard, tls = load_security(layout, record, settings, own, server, registry, clock)
     paths = {**paths, **join_check_paths(layout, record, server.objects, clock)}
     server.install(replace(guard.extension, path_handlers={**guard.path_handlers, **paths}))
     await guard.start()
