@@ -25,7 +25,7 @@ jobs:
       matrix:
         command:
           - test
-          - slow tests site other-systems minimal newest-python
+          - slow tests site other-systems minimal newest-python wheels
           - slow browser
           - slow clusters
           - slow machines

@@ -40,5 +40,5 @@ kubectl -n notes get pods,services,ingress -o wide >&2
 port=${HTTP_PORT:-$(kajitori status -o json | sed -n 's/.*"http_port": *\([0-9]*\).*/\1/p')}
 [ "$port" = 80 ] && url=http://notes.localhost/ || url=http://notes.localhost:$port/
 curl --silent --show-error --fail --retry 20 --retry-delay 1 --retry-all-errors --max-time 10 \
-    --resolve "notes.localhost:$port:127.0.0.1" "$url" >/dev/null
+    --noproxy '*' --resolve "notes.localhost:$port:127.0.0.1" "$url" >/dev/null
 printf '%s\n' "$url"

@@ -23,8 +23,9 @@ def test_the_demo_the_tests_and_the_quick_start_work_one_after_another(tmp_path:
     trial, install, quick_start = shell_blocks(ROOT / "README.md")
     # The machine has no network, so it uses this checkout and environment. `./run test` would run this test again.
     instead = {
-        trial[0]: trial[0].replace("uvx --from . ", f"{sys.prefix}/bin/"),
-        'pipx install ".[node]"': f". {shlex.quote(sys.prefix)}/bin/activate",
+        trial[0]: f"{sys.prefix}/bin/{trial[0].partition('--from . ')[2]}",
+        ".venv/bin/kajitori down": f"{sys.prefix}/bin/kajitori down",
+        quick_start[0]: f". {shlex.quote(sys.prefix)}/bin/activate",
         "./run demo": "url=$(./run demo | tail -n 1); curl -fsS --resolve notes.localhost:80:127.0.0.1 $url",
         "./run test": f"./run e2e -p no:cacheprovider --basetemp {tmp_path}/tests {FIRST_TEST}",
         "kajitori dashboard": OPEN_DASHBOARD,

@@ -59,9 +59,8 @@ def installation(request, wheel):
 def test_the_first_command_and_the_quick_start_lead_to_a_running_pod(installation, tmp_path):
     [trial], _, quick_start = shell_blocks(ROOT / "README.md")
     instead = {
-        trial: trial.removeprefix("uvx --from . "),
-        'pipx install ".[node]"': "python -c 'import kajitori; print(kajitori)'",
-        "kajitori down": "",  # no demo has run
+        trial: trial.partition("--from . ")[2],
+        quick_start[0]: "python -c 'import kajitori; print(kajitori)'",
         "kajitori kubectl get nodes": f"kajitori kubectl get nodes; {RUN_A_POD}",
         "kajitori dashboard": OPEN_DASHBOARD,
     }

@@ -34,8 +34,6 @@ def write_script() -> str:
         "cd kajitori",
     ]
     for line in (*trial, *install, *quick_start):
-        if line.startswith("pipx "):
-            steps.append("as_root apt-get install -q -y --no-install-recommends pipx")
         if line == "./run demo":
             steps += [f"must_with_packages {shlex.quote(line)}", "check_page"]
         elif line == "./run test":

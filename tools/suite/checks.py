@@ -10,7 +10,7 @@ from kajitori.kit.system.users import is_root
 from tools.suite.commands import BIN, end_to_end_tests, parallel_tests, python
 from tools.suite.phases import Command, Phase, Report
 
-CHECKS = ("site", "other-systems", "minimal", "newest-python")
+CHECKS = ("site", "other-systems", "minimal", "newest-python", "wheels")
 OTHER_SYSTEMS = Phase("mypy for macOS and Windows", [python("tools.lint.platforms")])
 _STOPPING_TEST = "tests/e2e/test_leftovers.py::test_down_leaves_nothing_active_and_keeps_the_data"
 
@@ -18,6 +18,7 @@ _STOPPING_TEST = "tests/e2e/test_leftovers.py::test_down_leaves_nothing_active_a
 def prepare_checks(report: Report, names: Collection[str], wheels: Path) -> list[Phase]:
     """Build the wheel if one of these checks needs it. Returns their phases."""
     phases = {"site": Phase("documentation site", [python("tools.site")]), "other-systems": OTHER_SYSTEMS}
+    phases["wheels"] = Phase("wheels of the dependencies", [python("tools.lint.wheels")])
     if "minimal" in names or "newest-python" in names:
         report.run([build_wheel(wheels)])
         phases["minimal"] = check_minimal_installation(wheels, with_node=is_root())
