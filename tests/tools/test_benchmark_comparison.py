@@ -16,5 +16,5 @@ def test_a_change_is_shown_with_its_spread():
 
 @pytest.mark.parametrize("commit", ["no-such-commit", "--list"])
 def test_an_unknown_commit_is_rejected(commit):
-    with pytest.raises(SystemExit, match=f"cannot read {commit}"), export_source(commit):
+    with pytest.raises(SystemExit, match=f"(?i)not a valid object name:? {commit}"), export_source(commit):
         pass

@@ -178,3 +178,13 @@ def test_the_core_stays_when_all_else_is_left_out():
     ):
         assert any(expected in test for test in core)
     assert any("test_self_healing.py" in test for test in budgeted), "its fixture `cluster` is not the shared one"
+
+
+def test_a_checkout_of_another_user_is_read_and_a_damaged_one_is_an_error(commit, monkeypatch):
+    commit("first", 1)
+    commit("second", 9)
+    monkeypatch.setenv("GIT_TEST_ASSUME_DIFFERENT_OWNER", "1")
+    assert find_changed_files() == ["second"]
+    Path(".git/index").write_text("damaged")
+    with pytest.raises(SystemExit, match=r"git diff .* failed: .*index"):
+        find_changed_files()

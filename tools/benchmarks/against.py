@@ -26,6 +26,7 @@ from tools.benchmarks.apiserver.load import Load
 from tools.benchmarks.controlplane.scale_load import load_on, say
 from tools.harness.cluster import ROOT
 from tools.harness.connection import Target
+from tools.harness.git import run_git
 from tools.harness.measured_cluster import running
 from tools.harness.ports import free_port
 
@@ -75,11 +76,8 @@ CASES: dict[str, Callable[[Path, tuple[str, ...]], Rates]] = {
 def export_source(commit: str) -> Iterator[Path]:
     """The `src` folder of a commit, with this checkout's copy of the API's schemas, which git does not have."""
     with tempfile.TemporaryDirectory(prefix="kajitori-against-") as folder:
-        command = ("git", "-C", str(ROOT), "archive", "--end-of-options", commit, "src")
-        archive = subprocess.run(command, capture_output=True, check=False)
-        if archive.returncode:
-            sys.exit(f"bench: cannot read {commit}: {archive.stderr.decode(errors='replace').strip()}")
-        subprocess.run(("tar", "-x", "-C", folder), input=archive.stdout, check=True)
+        archive = run_git(ROOT, "archive", "--end-of-options", commit, "src")
+        subprocess.run(("tar", "-x", "-C", folder), input=archive, check=True)
         source = Path(folder, "src")
         if SCHEMAS.is_dir() and (source / "kajitori/upstream").is_dir():
             shutil.copytree(SCHEMAS, source / "kajitori/upstream" / SCHEMAS.name)

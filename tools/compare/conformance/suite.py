@@ -22,6 +22,7 @@ from tools.compare.conformance.count import NOT_RUN, outcomes, table
 from tools.compare.conformance.page import write_block
 from tools.harness import ordinary_user
 from tools.harness.cluster import ROOT
+from tools.harness.git import run_git
 from tools.harness.machines import laboratory
 
 _LABEL = "Conformance"
@@ -75,15 +76,15 @@ def _run_suite(account: Account, arguments: argparse.Namespace) -> int:
 
 def _setup() -> str:
     """The versions and the hardware of the run."""
-    commit, kajitori, containerd = (
+    commit = run_git(ROOT, "describe", "--always", "--dirty", "--abbrev=8").decode().strip()
+    kajitori, containerd = (
         subprocess.check_output(command, text=True, cwd=ROOT).split()
         for command in (
-            ("git", "describe", "--always", "--dirty", "--abbrev=8"),
             (Path(sys.executable).with_name("kajitori"), "--version"),
             ("containerd", "--version"),
         )
     )
-    return f"Kajitori {kajitori[-1]} ({commit[0]}), containerd {containerd[2]}, {os.cpu_count()} cores."
+    return f"Kajitori {kajitori[-1]} ({commit}), containerd {containerd[2]}, {os.cpu_count()} cores."
 
 
 def _parse() -> argparse.Namespace:
