@@ -224,3 +224,33 @@ def test_an_invalid_ignore_file_fails_only_a_build_that_applies_it(capsys):
 def test_an_exclusion_that_cannot_work_is_rejected(entry, message):
     with pytest.raises(CommandError, match=message):
         build_files(entry)
+
+
+@pytest.mark.parametrize(
+    ("setting", "advice"),
+    [
+        ('exclude = ["tls.key"]', ['add "**/.env" to the end', "add `dockerignore = true` to its entry"]),
+        ("dockerignore = true", ['add `exclude = ["**/.env"]` to its entry']),
+    ],
+)
+def test_the_advice_keeps_what_an_entry_already_excludes(setting, advice, capsys):
+    for name in (".env", "tls.key", "log"):
+        write(f"app/{name}")
+    Path("app/.dockerignore").write_text("log")
+    build_files(f'app = {{ to = "/app", {setting} }}')
+    warnings = capsys.readouterr().err
+    assert all(each in warnings for each in advice) and "as the target" not in warnings
+
+
+def test_source_date_epoch_replaces_only_later_times(monkeypatch):
+    def build(modified_s):
+        os.utime("main.py", (modified_s, modified_s))
+        return build_files('"main.py" = "/"')
+
+    write("main.py")
+    monkeypatch.setenv("SOURCE_DATE_EPOCH", "1000")
+    assert build(2000).read_bytes() == build(3000).read_bytes()
+    assert [read_entries(build(each))["main.py"].mtime for each in (999, 1001)] == [999, 1000]
+    monkeypatch.setenv("SOURCE_DATE_EPOCH", "today")
+    with pytest.raises(CommandError, match="SOURCE_DATE_EPOCH=today: must be a number"):
+        build(0)

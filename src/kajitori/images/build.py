@@ -18,7 +18,7 @@ from kajitori.images.file_layers import Files, split_into_layers, write_layer
 from kajitori.images.files import place_files
 from kajitori.images.mirrors import host_sources, keyring_options
 from kajitori.images.oci import Layer, describe_image, write_image
-from kajitori.images.sources import Sources, find_unwanted, read_files
+from kajitori.images.sources import Sources, find_unwanted, read_files, read_source_date
 from kajitori.images.spec import ImageDefinition, read_definition
 from kajitori.kit.console import progress, warn
 from kajitori.kit.errors import CommandError
@@ -42,7 +42,7 @@ def build_image(
     cache.mkdir(parents=True, exist_ok=True)
     digests = FileDigests(cache / f"digests-{project}.json", time.time())
     with waiting_for(f"the files of {definition.name} to be read"):
-        sources = [(copy, read_files(copy, digests)) for copy in definition.files]
+        sources = [(copy, read_files(copy, digests, read_source_date())) for copy in definition.files]
     for copy, files in sources:
         _warn(str(definition_path), find_unwanted(copy, files))
     if is_large := sum(file.size for _, files in sources for file in files) >= LARGE_BYTES_MIN:

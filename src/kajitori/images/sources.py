@@ -79,12 +79,23 @@ class _Filter:
         return self._results[path]
 
 
-def read_files(copy: Copy, digests: FileDigests) -> list[SourceFile]:
+def read_files(copy: Copy, digests: FileDigests, latest_s: int | None = None) -> list[SourceFile]:
     """Return the source and what is copied from below it, parents first. Only a link that is the source is followed."""
     filters = [_Filter(Patterns(copy.exclude))] if copy.exclude else []
     if copy.applies_ignore_files:
         filters += [_Filter.read(each, copy.source) for each in copy.ignore_files]
-    return _read(str(copy.source.resolve()), "", filters, digests)
+    files = _read(str(copy.source.resolve()), "", filters, digests)
+    if latest_s is None:
+        return files
+    return [file._replace(modified_s=min(file.modified_s, latest_s)) for file in files]
+
+
+def read_source_date() -> int | None:
+    """Return the time in `SOURCE_DATE_EPOCH`, after which no file of a reproducible image is dated."""
+    text = os.environ.get("SOURCE_DATE_EPOCH", "")
+    if text and not text.isdecimal():
+        raise CommandError(f"SOURCE_DATE_EPOCH={text}: must be a number of seconds, as from `git log -1 --format=%ct`")
+    return int(text) if text else None
 
 
 def _read(path: str, relative: str, filters: Sequence[_Filter], digests: FileDigests) -> list[SourceFile]:
@@ -113,10 +124,11 @@ def find_unwanted(copy: Copy, files: Sequence[SourceFile]) -> Iterator[str]:
         yield f"nothing is copied to {copy.target}, because {copy.source} itself is excluded or a socket"
     if private := [each.relative for each in files if posixpath.basename(each.relative) in _PRIVATE]:
         patterns = ", ".join(sorted({f'"**/{posixpath.basename(each)}"' for each in private}))
-        yield (
-            f"the image gets {_list_paths(copy, private)}, which may hold secrets: "
-            f'write {{ to = "{copy.target}", exclude = [{patterns}] }} as the target'
-        )
+        if copy.exclude:
+            advice = f"add {patterns} to the end of its entry's `exclude`"
+        else:
+            advice = _advise_setting(copy, f"exclude = [{patterns}]")
+        yield f"the image gets {_list_paths(copy, private)}, which may hold secrets: {advice}"
     for ignore_file in () if copy.applies_ignore_files else copy.ignore_files:
         try:
             patterns_of_file = _Filter.read(ignore_file, copy.source)
@@ -129,8 +141,15 @@ def find_unwanted(copy: Copy, files: Sequence[SourceFile]) -> Iterator[str]:
         if outermost := sorted(each for each in found if not each or posixpath.dirname(each) not in found):
             yield (
                 f"the image gets {_list_paths(copy, outermost)}, which {ignore_file} excludes: "
-                f'write {{ to = "{copy.target}", dockerignore = true }} as the target, or false to keep them'
+                f"{_advise_setting(copy, 'dockerignore = true')}, or false to keep them"
             )
+
+
+def _advise_setting(copy: Copy, setting: str) -> str:
+    """A whole new target would drop what the entry already excludes."""
+    if copy.exclude or copy.applies_ignore_files:
+        return f"add `{setting}` to its entry"
+    return f'write {{ to = "{copy.target}", {setting} }} as the target'
 
 
 def _list_paths(copy: Copy, paths: Sequence[str]) -> str:
