@@ -14,6 +14,15 @@ IN_CLOEXEC, IN_NONBLOCK = 0o2000000, 0o4000
 EVENTS_BYTES = 64 * 1024
 
 
+def has_free_instances(count: int) -> bool:
+    """Whether this user can open so many more instances. The kernel does not report how many are in use."""
+    descriptors = [libc().inotify_init1(IN_CLOEXEC) for _ in range(count)]
+    opened = [each for each in descriptors if each >= 0]
+    for descriptor in opened:
+        os.close(descriptor)
+    return len(opened) == count
+
+
 class DirectoryWatch:
     """`wait` returns once for any number of changes since the last call."""
 

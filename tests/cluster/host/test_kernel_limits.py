@@ -27,6 +27,7 @@ def changes(tmp_path, monkeypatch):
     reroot(monkeypatch, kernel_limits, write_files(tmp_path, DEFAULTS))
     monkeypatch.setattr("os.geteuid", lambda: 0)
     stub(monkeypatch, kernel_limits, "in_user_namespace", False)
+    stub(monkeypatch, kernel_limits, "has_free_instances", False)
     return lambda: {name: text for name, was in DEFAULTS.items() if (text := (tmp_path / name).read_text()) != was}
 
 
@@ -54,8 +55,22 @@ def test_a_rootless_cluster_gets_the_command(monkeypatch, changes, uid, in_names
 
 def test_the_command_lowers_nothing_either(tmp_path, monkeypatch):
     monkeypatch.setattr("os.geteuid", lambda: 1000)
-    write_files(tmp_path, {INSTANCES: "8192", "proc/sys/kernel/keys/maxbytes": "999999"})
+    write_files(
+        tmp_path,
+        {INSTANCES: "8192", "proc/sys/kernel/keys/maxbytes": "999999", "proc/key-users": "1000: 1 1/1 190/200 9/9"},
+    )
     assert "`sudo sysctl -w kernel.keys.maxkeys=1024`" in raise_limits(110)
+
+
+@pytest.mark.parametrize(
+    ("usage", "is_near"),
+    [("", False), ("170/200 17000/20000", False), ("171/200 9/20000", True), ("1/200 17001/20000", True)],
+)
+def test_a_rootless_start_asks_for_sudo_only_near_a_limit(tmp_path, monkeypatch, usage, is_near):
+    monkeypatch.setattr("os.geteuid", lambda: 1000)
+    kernel_limits.has_free_instances.return_value = True
+    write_files(tmp_path, {"proc/key-users": f"11000: 9 9/9 200/200 9/9\n 1000: 9 9/9 {usage}\n"})
+    assert ("sudo" in raise_limits(110)) == is_near
 
 
 def test_root_gets_the_command_if_the_sysctls_are_read_only(monkeypatch):

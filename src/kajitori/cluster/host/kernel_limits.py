@@ -5,17 +5,22 @@ notice OOM kills. The kernel's defaults then last for about 55 and 100 pods.
 """
 
 import os
+import re
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.cluster.reports import Finding
+from kajitori.kit.inotify import has_free_instances
 from kajitori.kit.system.users import is_root
 from kajitori.kit.user_namespace import in_user_namespace
 from kajitori.kubelet.cgroups.files import is_unified
 
 SYSCTLS, CGROUPS = Path("/proc/sys"), Path("/sys/fs/cgroup")
+KEY_USERS = Path("/proc/key-users")
+FREE_CONTAINERS_MIN = 30
+"""`up` warns only if fewer containers and sandboxes fit. Most clusters never have `maxPods` pods."""
 INOTIFY, KEYS = "inotify", "kernel keys"
 INSTANCES_BASE, KEYS_BASE = 128, 200
 """The kernel's defaults, which stay available to the user's other programs."""
@@ -53,7 +58,8 @@ def needed_limits(pods: int, *, rootless: bool, cgroup_v2: bool) -> list[Limit]:
     """The lowest values with which this many pods fit on a machine."""
     containers = pods * CONTAINERS_PER_POD
     instances = _round_up(INSTANCES_BASE + (containers * INSTANCES_PER_CONTAINER if cgroup_v2 else 0))
-    keys, prefix = _round_up(KEYS_BASE + containers), "kernel.keys." if rootless else "kernel.keys.root_"
+    keys = _round_up(KEYS_BASE + containers)
+    prefix = "kernel.keys." if rootless else "kernel.keys.root_"
     return [
         Limit(INOTIFY, "fs.inotify.max_user_instances", instances),
         Limit(KEYS, f"{prefix}maxkeys", keys),
@@ -80,7 +86,7 @@ def _remedy(limits: Iterable[Limit]) -> str:
 
 
 def raise_limits(pods: int) -> str:
-    """Raise the limits that are too low, if this is root. Returns a warning about those that stay too low, or "".
+    """Raise the limits that are too low, if this is root. Returns a warning if one that stays too low is near, or "".
 
     Nothing lowers them again, because other programs may have come to depend on them.
     """
@@ -90,7 +96,24 @@ def raise_limits(pods: int) -> str:
             with suppress(OSError):
                 limit.path.write_text(str(limit.needed))
     too_low = [limit for limit in limits if limit.is_too_low()]
-    return f"the kernel's limits are too low for {pods} pods: {_remedy(too_low)}" if too_low else ""
+    if not any(_is_near(limit) for limit in too_low):
+        return ""
+    return f"the kernel's limits are nearly reached, and too low for {pods} pods: {_remedy(too_low)}"
+
+
+def _is_near(limit: Limit) -> bool:
+    """Whether what the user's programs have left is too little for a small application."""
+    if limit.check == INOTIFY:
+        return not has_free_instances(FREE_CONTAINERS_MIN)
+    # The lines are "UID: USAGE KEYS/INSTANTIATED KEYS/MAXKEYS BYTES/MAXBYTES". A user without keys has none.
+    usage = None
+    with suppress(OSError):
+        usage = re.search(rf"^ *{os.geteuid()}:.* (\d+)/\d+ (\d+)/\d+$", KEY_USERS.read_text(), re.MULTILINE)
+    used_keys, used_bytes = map(int, usage.groups()) if usage else (0, 0)
+    maximum = limit.read() or 0
+    if limit.sysctl.endswith("maxkeys"):
+        return maximum - used_keys < FREE_CONTAINERS_MIN
+    return maximum - used_bytes < FREE_CONTAINERS_MIN * BYTES_PER_KEY
 
 
 def findings(pods: int) -> list[Finding]:
