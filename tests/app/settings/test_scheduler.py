@@ -11,6 +11,7 @@ from kajitori.app.commands.up import record_of
 from kajitori.app.components.controllers import _with_shared_address
 from kajitori.app.settings.scheduler import (
     configuration_of,
+    document_of,
     leading_options,
     load_document,
     reaching,
@@ -214,5 +215,5 @@ def test_master_without_a_kubeconfig_is_anonymous(tmp_path: Path) -> None:
 @pytest.mark.parametrize("address", ["127.0.0.1", ""])
 def test_the_scheduler_beside_the_controllers_listens_on_their_address(tmp_path, address):
     options = ComponentOptions(data_dir=tmp_path, controllers=("--secure-port=0", f"--bind-address={address}"))
-    port, _ = read_serving(_with_shared_address(options).scheduler, configuration_of({}))
+    port, _ = read_serving(_with_shared_address(options).scheduler, configuration_of(document_of(options)))
     assert (port.address, port.port) == (address, 10259)
