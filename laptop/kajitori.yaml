@@ -10,6 +10,13 @@ mounts:
   - location: ~/kajitori
     mountPoint: /mnt/kajitori
 
+# On Apple silicon, Rosetta runs images that exist only for amd64. On an Intel Mac, Lima skips it with a warning.
+vmOpts:
+  vz:
+    rosetta:
+      enabled: true
+      binfmt: true
+
 # Each node starts its own containerd.
 containerd:
   system: false

@@ -111,7 +111,7 @@ class Kubelet:
             Containerd(replace(config.containerd, cdi_dir=config.cdi_dir), clock) if runtime is None else None
         )
         self.metrics = AgentMetrics()
-        self._runtime = runtime or _cri_runtime(config, self.metrics, around_pull)
+        self._runtime = runtime or _cri_runtime(config, clock, self.metrics, around_pull)
         self._pods = cache.informer(POD, field_selector=f"spec.nodeName={config.node_name}")
         self._services = cache.informer(SERVICE)
         self._nodes = cache.informer(NODE, field_selector=f"metadata.name={config.node_name}")
@@ -513,10 +513,15 @@ class Kubelet:
             yield {**worker.state.pod, "status": worker.state.reported or worker.state.pod.get("status") or {}}
 
 
-def _cri_runtime(config: KubeletConfig, metrics: AgentMetrics, around_pull: AroundPull | None) -> Runtime:
+def _cri_runtime(config: KubeletConfig, clock: Clock, metrics: AgentMetrics, around_pull: AroundPull | None) -> Runtime:
     from kajitori.kubelet.runtime.cri_runtime import CriRuntime
+    from kajitori.kubelet.runtime.emulated_images import EmulatedImages
 
     runtime: Runtime = CriRuntime(
-        str(config.containerd.socket), metrics, around_pull, has_cgroups=config.containerd.has_cgroups
+        str(config.containerd.socket),
+        metrics,
+        around_pull,
+        has_cgroups=config.containerd.has_cgroups,
+        emulated=EmulatedImages(config.containerd, clock),
     )
     return runtime

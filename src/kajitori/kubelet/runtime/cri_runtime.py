@@ -25,6 +25,7 @@ from kajitori.kubelet.runtime.cri_messages import (
     sandbox_config,
     sandbox_record,
 )
+from kajitori.kubelet.runtime.emulated_images import NO_VARIANT, EmulatedImages
 from kajitori.kubelet.runtime.interface import (
     AroundPull,
     ContainerConfig,
@@ -108,12 +109,14 @@ class CriRuntime:
         around_pull: AroundPull | None = None,
         *,
         has_cgroups: bool = True,
+        emulated: EmulatedImages | None = None,
     ) -> None:
         """`metrics` count the calls and their failures. Without cgroups, containerd would report the usage of the whole
         session for each container, so only that of disks is passed on."""
         self._has_cgroups = has_cgroups
         self._metrics = metrics or AgentMetrics()
         self._around_pull = around_pull
+        self._emulated = emulated
         self._channel = Channel(f"unix:{quote(socket_path)}")
 
     async def close(self) -> None:
@@ -258,8 +261,19 @@ class CriRuntime:
 
     async def pull_image(self, name: str, credential: Credential | None = None) -> str:
         if self._around_pull is None:
+            return await self._pull_any_variant(name, credential)
+        return await self._around_pull(lambda: self._pull_any_variant(name, credential))
+
+    async def _pull_any_variant(self, name: str, credential: Credential | None) -> str:
+        try:
             return await self._pull(name, credential)
-        return await self._around_pull(lambda: self._pull(name, credential))
+        except RuntimeFailure as error:
+            if self._emulated is None or NO_VARIANT not in str(error):
+                raise
+            image_id = await self._emulated.pull(name, lambda variant: self._pull(variant, credential), self.image)
+            if image_id is None:
+                raise
+            return image_id
 
     async def _pull(self, name: str, credential: Credential | None) -> str:
         auth = None
