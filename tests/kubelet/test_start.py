@@ -51,7 +51,7 @@ async def test_an_own_containerd_is_ready_before_the_servers_start(monkeypatch):
     ]
     containerd.assert_called_once_with(replace(config.containerd, cdi_dir=config.cdi_dir), clock)
     cri.assert_called_once_with(
-        str(config.containerd.socket), agent.metrics, print, has_cgroups=config.containerd.has_cgroups
+        str(config.containerd.socket), agent.metrics, print, has_cgroups=config.containerd.has_cgroups, emulated=ANY
     )
     share.assert_called_once_with(config.root_dir, config.root_links)
     api.assert_called_once_with(agent, clock)

@@ -34,7 +34,7 @@ _ON_LOOPBACK = re.compile(r"(localhost|127(\.\d+){3}|\[::1\])[:/]")
 
 
 class Variant(NamedTuple):
-    index: str
+    name: str
     """The full name of the image that was requested."""
     manifest: str
     """The name, with a digest, of its manifest for the emulated architecture."""
@@ -56,14 +56,14 @@ class EmulatedImages:
         if variant is None:
             return None
         image_id = await pull(variant.manifest)
-        await asyncio.to_thread(_run_ctr, self._containerd, "images", "tag", "--force", variant.manifest, variant.index)
+        await asyncio.to_thread(_run_ctr, self._containerd, "images", "tag", "--force", variant.manifest, variant.name)
         # The CRI plugin learns of the new name through an event.
         for _ in range(_NAMING_POLLS):
             record = await find(name)
             if record is not None and record.id == image_id:
                 return image_id
             await self._clock.sleep(_NAMING_POLL_S)
-        raise RuntimeFailure(f"containerd does not list {variant.manifest} as {variant.index}")
+        raise RuntimeFailure(f"containerd does not list {variant.manifest} as {variant.name}")
 
 
 def find_emulated_variant(containerd: ContainerdConfig, name: str) -> Variant | None:
