@@ -43,6 +43,14 @@ def test_the_fix_of_a_probe(probe, error, says):
     assert fixes(web, event(web, "Unhealthy", f"{probe} probe failed: {error}")).startswith(says)
 
 
+def test_a_grpc_probe_of_another_port():
+    web = pod("web", "ports: [{containerPort: 80}], livenessProbe: {grpc: {port: 81}}", exit_code=137)
+    error = (
+        'Liveness probe failed: timeout: failed to connect service "10.0.0.1:81" within 1s: context deadline exceeded'
+    )
+    assert fixes(web, event(web, "Unhealthy", error)) == "probe port 80"
+
+
 def test_an_owner_that_a_rootless_node_cannot_map():
     web = pod("web")
     waiting = {

@@ -33,7 +33,13 @@ def cases(*objects):
 
 @pytest.mark.parametrize(
     ("address", "expected"),
-    [("biling:80", ["misspelled"]), ("billing:81", ["port"]), ("billing:80", []), ("assistant:80", [])],
+    [
+        ("biling:80", ["misspelled"]),
+        ("billing:443", ["port"]),
+        ("https://billing", []),
+        ("billing:80", []),
+        ("assistant:80", []),
+    ],
 )
 def test_only_a_near_miss_of_a_service_needs_no_error(address, expected):
     found = scan(*served("billing"), pod("orders", calling(address)))

@@ -18,6 +18,7 @@ from kajitori.why.facts.logs import NETWORK_ERROR
 from kajitori.why.facts.names import elsewhere, listed, services_elsewhere, similar_object
 from kajitori.why.facts.network_log import failures_of
 from kajitori.why.facts.services import intended_port, pods_of, port_numbers, port_of, ready_endpoints, selector_of
+from kajitori.why.facts.settings import read_program
 from kajitori.why.facts.severity import is_error
 from kajitori.why.facts.status import state_since
 from kajitori.why.gate.risks import Risk
@@ -86,7 +87,8 @@ async def find(pod: Object, view: View) -> Findings:
                 "namespace": each.namespace,
             }
             # The port of a URL may only be implied, and replaced by another setting.
-            is_near_miss = found.case == "misspelled" or (found.case == "port" and each.port not in (80, 443))
+            is_implied = each.port in (80, 443) and f"{each.host}:" not in await read_program(each.container, view)
+            is_near_miss = found.case == "misspelled" or (found.case == "port" and not is_implied)
             yield replace(
                 found,
                 parameters={**about, **found.parameters},

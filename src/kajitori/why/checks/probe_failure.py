@@ -218,7 +218,9 @@ async def _check_form(probe: _Probe, view: View) -> Finding | None:
 async def _check_port(probe: _Probe, view: View) -> Finding | None:
     container = probe.container
     port = port_number(container.spec, probe.target.get("port", 0))
-    if not probe.target or (port and any(re.search(words, probe.error) for words in _ERRORS.values())):
+    # A gRPC probe reports a closed port as a timeout.
+    is_explained = "failed to connect" not in probe.error and any(re.search(e, probe.error) for e in _ERRORS.values())
+    if not probe.target or (port and is_explained):
         return None
     sockets = await sockets_of(container.pod, view)
     if probe.is_killing and not (sockets and (sockets.reachable or sockets.local)):  # it is between two runs
