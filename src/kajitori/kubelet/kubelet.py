@@ -8,6 +8,7 @@ import logging
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
+from typing import TYPE_CHECKING
 
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds.core import NODE, PERSISTENT_VOLUME, POD, SERVICE
@@ -59,11 +60,13 @@ from kajitori.kubelet.pods.worker import PodWorker
 from kajitori.kubelet.runtime.containerd import Containerd
 from kajitori.kubelet.runtime.containerd_config import read_host_traits
 from kajitori.kubelet.runtime.interface import AroundPull, ContainerRecord, Runtime, SandboxRecord
-from kajitori.kubelet.server.node_view import NetworkLog
 from kajitori.kubelet.volumes.content import Contents
 from kajitori.kubelet.volumes.image import CtrImageMounter
 from kajitori.kubelet.volumes.pod_certificates import PodCertificates
 from kajitori.kubelet.volumes.trust_bundles import TrustBundles
+
+if TYPE_CHECKING:  # the playground has no kubelet API
+    from kajitori.kubelet.server.node_view import NetworkLog
 
 logger = logging.getLogger(__name__)
 
@@ -89,7 +92,7 @@ class Kubelet:
         volumes_changed: Callable[[], None] = lambda: None,
         component_pods: ComponentPods | None = None,
         services_ready: asyncio.Event | None = None,
-        network_log: NetworkLog | None = None,
+        network_log: "NetworkLog | None" = None,
     ) -> None:
         """`cache` must be run by the caller, who may share it with other components of the node.
 
