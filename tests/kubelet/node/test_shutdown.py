@@ -69,6 +69,19 @@ async def test_critical_pods_stop_last_and_new_pods_are_rejected():
         task.cancel()
 
 
+async def test_a_pod_that_waits_only_for_its_sidecar_keeps_its_success(node):
+    node.runtime.ignores_sigterm.add("proxy")
+    sidecar = {"name": "proxy", "image": "init:1", "restartPolicy": "Always"}
+    await node.create(pod_object(restartPolicy="Never", initContainers=[sidecar]))
+    node.runtime.exit(node.runtime.running("main").id, 0)
+    await node.advance(1)
+    announced = Announced()
+    announced.said.put_nowait(True)
+    async with running(Shutdown(announced, node.clock, STAGES, node.kubelet.workers.values, lambda _: None).run()):
+        await node.advance(40)
+    assert (await node.pod())["status"]["phase"] == "Succeeded"
+
+
 def test_pods_stop_by_priority_if_configured():
     """Upstream's groups: a pod belongs to the highest one that its priority reaches, and to the first if it reaches
     none."""

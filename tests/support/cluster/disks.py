@@ -165,7 +165,9 @@ class Sequence:
         self.back_up(volumes=True)
         steps = [self.write, self.move, self.copy, self.swap] * 2
         steps += [self.back_up, self.unmount, self.make_read_only, self.lose_disk, self.lose_system, self.roll_back]
-        steps += [self.restart, self.purge, self.rename_host, self.replace_host, self.damage_pages, self.add_claim]
+        steps += [self.restart, self.purge]
+        if any(option.name == "keep_volumes" for option in restore.params):  # releases without marks lack it
+            steps += [self.rename_host, self.replace_host, self.damage_pages, self.add_claim]
         for step in self.random.choices(steps, k=STEPS):
             self.note(step.__name__)
             step()
