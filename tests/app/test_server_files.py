@@ -124,3 +124,8 @@ def test_static_manifests_need_their_gate_and_valid_files(try_restart, broken):
     assert str(broken) in try_restart(apiserver=options, controllers=[GATE])
     broken.unlink()
     assert try_restart(apiserver=options, controllers=[GATE]) == ""
+
+
+def test_the_certificate_that_a_start_issues_again_may_be_missing(try_restart, layout):
+    (layout.pki / "apiserver.crt").unlink()
+    assert try_restart() == ""

@@ -80,6 +80,10 @@ async def try_server_files(layout: Layout, record: ClusterRecord, clock: Clock) 
     """Assemble this record's API server on an empty datastore in memory, and discard it. Raises CommandError."""
     arguments = placed(layout, record.apiserver)
     settings = read_settings(arguments, record.cluster_domain)
+    if settings.tls.shown is None:
+        # A start issues the cluster's own pair again if it is missing or damaged, so only its CA must be usable.
+        ca = KeyPair(layout.pki / "ca.crt", layout.pki / "ca.key")
+        settings = replace(settings, tls=replace(settings.tls, shown=ca))
     signer = settings.signing_endpoint
     if signer.startswith("/") and not Path(signer).is_socket():  # noqa: ASYNC240 - nothing else runs
         raise CommandError(f"--service-account-signing-endpoint {signer}: there is no socket: start the signer first")
