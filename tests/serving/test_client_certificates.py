@@ -106,3 +106,14 @@ async def test_a_rejected_chain_is_verified_once_a_second(monkeypatch):
             assert verifier.identify(chain_of(client_forms()["self-signed"])) is None
         assert verify.call_count == expected_calls
         await clock.advance(2 * REJECTED_S)
+
+
+def test_a_bundle_that_is_being_replaced_leaves_the_earlier_cas_in_force(tmp_path):
+    form = client_forms()["no extensions"]
+    connection = Mock(getpeercert=lambda **_: chain_of(form)[0], get_unverified_chain=lambda: chain_of(form))
+    bundle = tmp_path / "ca.crt"
+    callers = CertifiedCallers.trusting(SystemClock(), bundle)
+    assert callers.identify(connection) is None
+    for content in (form.setup.bundle, b"", form.setup.bundle[:100]):
+        bundle.write_bytes(content)
+        assert callers.identify(connection).name == "ann"
