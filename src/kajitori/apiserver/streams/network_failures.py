@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Iterable
+from contextlib import suppress
 from operator import itemgetter
 from urllib.parse import urlencode
 
@@ -81,7 +82,12 @@ async def _ask(kubelets: Kubelets, node: str, rest: str) -> Object:
         async with asyncio.timeout(_TIMEOUT_S):
             response = await relay(kubelets.address_of(node), "GET", f"/{KUBELET_PATH}{rest}", {})
             body = await read_all(response.stream) if response.stream is not None else b""
-        # An older kubelet, or upstream's, has no such route; or its debugging handlers are off, as for logs.
-        return _NOT_RECORDED if response.status in (404, 405) else dict(orjson.loads(body))
-    except (TimeoutError, orjson.JSONDecodeError):
+    except TimeoutError:
         raise ServiceUnavailable(f"node {node} sent no record within {_TIMEOUT_S:g} s") from None
+    # An older kubelet, or upstream's, has no such route; or its debugging handlers are off, as for logs.
+    if response.status in (404, 405):
+        return _NOT_RECORDED
+    if response.status == 200:
+        with suppress(orjson.JSONDecodeError):
+            return dict(orjson.loads(body))
+    raise ServiceUnavailable(f"node {node} responded with status {response.status} and no record")
