@@ -207,3 +207,63 @@ async def test_a_url_is_followed_through_the_forwards_of_a_sandbox(cluster):
     as_table = {"accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
     _, _, table = await cluster.client.raw("GET", networking.INGRESS.path("default"), headers=as_table)
     assert b'"shop.test","127.0.0.1","18080"' in table
+
+
+async def run_on_host(cluster):
+    """Make the cluster one on the host's own network, without the built-in Ingress. Returns a node's address."""
+    node = (await cluster.client.list(core.NODE)).items[0]
+    patch = {"metadata": {"annotations": {INGRESS_PORTS: "none"}}}
+    await cluster.client.patch(core.NODE, node["metadata"]["name"], patch)
+    return node["status"]["addresses"][0]["address"]
+
+
+async def test_a_port_that_needs_no_exposure_is_not_called_closed(cluster):
+    ip = await run_on_host(cluster)
+    api_port = (await cluster.client.get(core.SERVICE, "kubernetes", "default"))["spec"]["ports"][0]["targetPort"]
+    assert (await explain_url(cluster.client, f"https://{ip}:{api_port}/")).hops[0].state == "unknown"
+    assert await outline(cluster.client, f"http://{ip}:{api_port}/") == "Host:NotExposed!"
+    assert await outline(cluster.client, f"http://{ip}:9100/") == "Host:NotExposed!"
+    await cluster.apply([pod("exporter", hostNetwork=True)])
+    await cluster.advance(2)
+    assert await outline(cluster.client, f"http://{ip}:9100/") == "Host:NotExposed?"
+
+
+async def expose_proxy(cluster):
+    """Run another controller's proxy behind a Service at 192.0.2.1:80, and an unrelated server at port 81."""
+    await run_on_host(cluster)
+    for name, port in {"proxy": 80, "unrelated": 81}.items():
+        exposed = service(name, "http", app=name)
+        exposed["spec"] |= {"externalIPs": ["192.0.2.1"], "ports": [{"port": port, "targetPort": 8080}]}
+        await cluster.apply([server(name), exposed])
+    await cluster.advance(2)
+
+
+async def test_a_rule_without_a_host_is_followed_behind_another_controllers_service(cluster):
+    other = {"apiVersion": "networking.k8s.io/v1", "kind": "IngressClass", "metadata": {"name": "traefik"}}
+    other["spec"] = {"controller": "traefik.io/ingress-controller"}
+    shop = ingress("shop", {"": ("gone", 80)}, ingressClassName="traefik")
+    del shop["spec"]["rules"][0]["host"]
+    await cluster.apply([other, shop])
+    await expose_proxy(cluster)
+    status = {"status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}}
+    await cluster.client.patch(networking.INGRESS, "shop", status, "default", subresource="status")
+    for url in ("http://192.0.2.1/", "http://shop.test/"):
+        assert (await explain_url(cluster.client, url, "default")).hops[-1].name == "gone", url
+    assert (await explain_url(cluster.client, "http://192.0.2.1:81/", "default")).hops[-1].name == "unrelated"
+
+
+async def test_a_route_is_followed_behind_another_controllers_service(cluster):
+    wanted = (kinds.GATEWAY.plural, kinds.HTTP_ROUTE.plural)
+    await cluster.apply([each for each in definitions() if each["spec"]["names"]["plural"] in wanted])
+    await expose_proxy(cluster)
+    gateway = {"gatewayClassName": "istio", "listeners": [{"name": "h", "port": 80, "protocol": "HTTP"}]}
+    route = {"parentRefs": [{"name": "shop"}], "rules": [{"backendRefs": [{"name": "gone", "port": 80}]}]}
+    for kind, spec in ((kinds.GATEWAY, gateway), (kinds.HTTP_ROUTE, route)):
+        await cluster.apply(
+            [{"apiVersion": kind.api_version, "kind": kind.kind, "metadata": {"name": "shop"}, "spec": spec}]
+        )
+    status = {"status": {"addresses": [{"value": "192.0.2.1"}]}}
+    await cluster.client.patch(kinds.GATEWAY, "shop", status, "default", subresource="status")
+    for url in ("http://192.0.2.1/", "http://shop.test/"):
+        assert (await explain_url(cluster.client, url, "default")).hops[-1].name == "gone", url
+    assert (await explain_url(cluster.client, "http://192.0.2.1:81/", "default")).hops[-1].name == "unrelated"

@@ -58,7 +58,8 @@ async def find_exposures(view: View, hosts: HostAddresses) -> AsyncIterator[Expo
         for port, target in (streams.get("data") or {}).items():
             if isinstance(stream := read_stream("TCP", port, target), Stream):
                 yield Exposure([Place(e.address, stream.port) for e in hosts.ingress], streams, backend=stream.backend)
-    for resource in (core.SERVICE, gateway.GATEWAY, core.POD):
+    # The Gateway of another controller has the address of its proxy's Service, and its routes say more.
+    for resource in (gateway.GATEWAY, core.SERVICE, core.POD):
         for obj in await view.some(resource):
             for each in of_object(obj, nodes, await view.some(gateway.LISTENER_SET)):
                 yield each

@@ -7,9 +7,11 @@ from dataclasses import replace
 from kajitori.api.gateway.kinds import GATEWAY
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, key_of, name_of, spec_of, status_of
+from kajitori.api.objects.components import is_component_pod
 from kajitori.api.objects.exposure import is_internal
-from kajitori.api.objects.forwarded_ports import LOOPBACK, HostAddresses
+from kajitori.api.objects.forwarded_ports import LOOPBACK, HostAddresses, Place
 from kajitori.api.objects.ingresses import class_names, class_of
+from kajitori.api.objects.pods import phase
 from kajitori.api.services import load_balancer_addresses
 from kajitori.client.interface import Client
 from kajitori.network.envoy.resources.clusters import Backend, service_named
@@ -92,12 +94,14 @@ async def _explain_closed(
     is_elsewhere = request.is_ip and not request.is_local and request.host not in own
     if is_elsewhere or (not hosts.forwards and await _is_for_other_controller(view, request)):
         return None
-    message = f"the cluster serves no {request.scheme.upper()} at port {request.port} of {request.host}"
+    message = f"no Service, route or hostPort serves {request.scheme.upper()} at port {request.port} of {request.host}"
     if hosts.forwards and request.is_ip and not request.is_local:
         message = f"the host cannot reach {request.host} in a named or rootless cluster"
     url = await _find_alternative(view, request, exposures, hosts, namespace)
     fix = f"use the URL {url}" if url else "see the addresses with `kubectl get services,ingresses -A`"
     state: State = "broken" if view.has_listed(core.SERVICE, "") and view.has_listed(core.POD, "") else "unknown"
+    if await _may_serve_unexposed(view, request, find_target(request, hosts)):
+        state = "unknown"
     notes = ["other programs on the host, such as kubectl port-forward, were not checked"] if request.is_local else []
     return Chain(request.url, [Hop("Host", "", "", state, "NotExposed", message, fix)], notes)
 
@@ -116,11 +120,26 @@ async def _find_inside(view: View, request: HttpRequest, own: str) -> Exposure |
     return Exposure([], backend=Backend(*key_of(found), str(request.port)))
 
 
-async def _is_for_other_controller(view: View, request: HttpRequest) -> bool:
-    """Whether the host has rules in an Ingress of another installed controller, whose own port is unknown."""
+async def _is_for_other_controller(view: View, request: HttpRequest, places: Sequence[Place] = ()) -> bool:
+    """Whether an Ingress of another installed controller has rules for the host, or is published at one of `places`."""
     classes = await view.some(networking.INGRESS_CLASS)
     others = set(map(name_of, classes)) - set(class_names(classes))
-    return bool(_paths(request, [each for each in await view.some(networking.INGRESS) if class_of(each) in others]))
+    ingresses = [each for each in await view.some(networking.INGRESS) if class_of(each) in others]
+    # Its status names no port, and Services share addresses. So only the standard ports count.
+    published = {Place(ip, port) for each in ingresses for ip in load_balancer_addresses(each) for port in (80, 443)}
+    return bool(_paths(request, ingresses)) or not published.isdisjoint(places)
+
+
+async def _may_serve_unexposed(view: View, request: HttpRequest, target: Place | None) -> bool:
+    """Whether the API server or a pod on the node's network may listen there. Neither has to declare its port."""
+    if target is None:
+        return False
+    api = [each for each in await view.some(core.SERVICE) if key_of(each) == ("default", "kubernetes")]
+    api_ports = [port["targetPort"] for each in api for port in each["spec"]["ports"]]
+    if target.port in api_ports:
+        return request.scheme == "https"
+    on_node = [each for each in await view.some(core.POD) if each["spec"].get("hostNetwork")]
+    return any(phase(each) == "Running" and not is_component_pod(each) for each in on_node)
 
 
 async def _find_alternative(
@@ -144,7 +163,7 @@ async def _follow_exposure(view: View, request: HttpRequest, exposure: Exposure 
     """`request` has the port in the cluster."""
     if exposure is None or exposure.scheme:
         return await _follow_routes(view, request, namespace, exposure)
-    if await _is_for_other_controller(view, request):
+    if await _is_for_other_controller(view, request, exposure.places):
         return await _follow_routes(view, request, namespace)
     chain = Chain(request.url)
     reader = Reader(view.client, chain.notes)
