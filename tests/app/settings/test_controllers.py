@@ -10,10 +10,10 @@ from kajitori.apiserver.authn import pki
 from kajitori.app.commands.options import UpOptions
 from kajitori.app.commands.up import record_of
 from kajitori.app.components.controllers_configz import in_force
-from kajitori.app.components.signing import signing_cas
 from kajitori.app.flags.controllers import CONTROLLERS, CONTROLLERS_OF_CLUSTER
 from kajitori.app.settings.controllers import read_settings
 from kajitori.app.settings.controllers_choice import SIGNERS, server_loops
+from kajitori.app.settings.signing import signing_cas
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord, read_record, write_record
 from kajitori.configuration.section import BadConfiguration

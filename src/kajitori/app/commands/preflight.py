@@ -91,7 +91,7 @@ def check_server_files(layout: Layout, record: ClusterRecord) -> None:
     """Load every file as the API server will. That takes too long for `up`, which has no running server to lose."""
     if not record.role.is_server:
         return
-    from kajitori.app.components.server_files import try_server_files
+    from kajitori.app.settings.server_files import try_server_files
 
     with using(features_of((*record.apiserver, *record.controllers), record)):
         asyncio.run(try_server_files(layout, record, SystemClock()))

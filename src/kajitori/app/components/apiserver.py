@@ -27,12 +27,12 @@ from kajitori.app.components.encrypted_store import encrypted_storage
 from kajitori.app.components.join_check import join_check_paths
 from kajitori.app.components.reloads import Reloads
 from kajitori.app.components.server_address import endpoint_of, place_of
-from kajitori.app.components.server_files import connect_to_etcd, external_store_url, load_security
 from kajitori.app.settings.apiserver import ServerSettings, read_settings
 from kajitori.app.settings.apiserver_processes import memory_per_process
 from kajitori.app.settings.audit_policy import upgrade_audit_policy
 from kajitori.app.settings.controllers_choice import server_loops
 from kajitori.app.settings.secure_defaults import ENCRYPTION, options_of
+from kajitori.app.settings.server_files import connect_to_etcd, external_store_url, load_security
 from kajitori.app.wiring.component_status import component_checks
 from kajitori.cluster.component_options import ComponentOptions
 from kajitori.cluster.credentials.prepare import alternative_names

@@ -10,10 +10,10 @@ from kajitori.apiserver import wiring
 from kajitori.apiserver.audit.settings import build_auditor
 from kajitori.apiserver.http.tls import KeyPair, ServingTls, TlsSettings
 from kajitori.apiserver.server import ApiServer
-from kajitori.app.components.signing import signing_cas
 from kajitori.app.settings.apiserver import ServerSettings, read_settings
 from kajitori.app.settings.controllers_choice import server_loops
 from kajitori.app.settings.secure_defaults import placed
+from kajitori.app.settings.signing import signing_cas
 from kajitori.cluster.datadir.flags import Flags
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord
