@@ -10,7 +10,7 @@
 name: Online Boutique
 description: >-
   The users multiply, four services have an HPA, and adservice is slow for a minute. The CPU times are assumptions.
-  gRPC keeps each connection on its pod, and waits for the ads. The mesh chooses a pod for each call, and has circuit breakers.
+  gRPC keeps each connection on its pod. The mesh chooses a pod for each call, and avoids pods that fail.
 duration: 5m
 scrapeInterval: 15s
 
@@ -129,4 +129,4 @@ policies:
         scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: frontend}
         maxReplicas: 10
         metrics: [{type: Resource, resource: {name: cpu, target: {type: Utilization, averageUtilization: 60}}}]
-- {name: mesh, autoscaler: *hpa, balance: [circuitbreaker, ewma]}
+- {name: mesh, autoscaler: *hpa, balance: [ejection, ewma]}

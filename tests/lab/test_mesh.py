@@ -187,3 +187,33 @@ def test_a_mistake_in_a_class_fails_the_run(method, function, message):
 def test_a_mistake_is_rejected_before_the_run(balance, message):
     with pytest.raises(lab.BadConfiguration, match=re.escape(message)):
         lab.load(mesh(balance))
+
+
+def test_a_circuit_breaker_that_rejects_calls_is_reported():
+    [warning] = simulated(mesh("circuitbreaker"), events=degraded(errorRate=1, pods=4)).warnings
+    assert "calls to db without trying a pod" in warning and "`ejection`" in warning
+    assert not simulated(mesh("circuitbreaker")).warnings
+
+
+def test_the_table_by_service_shows_the_bottleneck_and_failed_optional_calls():
+    calls = ["db", {"service": "ads", "optional": True, "timeout": "10ms", "retries": 1}]
+    web = {"requests": 20, "cpuLimit": "none", "calls": calls}
+    db = {"cpu": "100m", "cpuLimit": "250m", "replicas": 2, "cpuPerRequest": "20ms"}
+    results = lab.run(graph("1m", web=web, db=db, ads={"wait": "1s"}) | {"policies": ["fixed"]}, progress=False)
+    web, db, ads = (line.split()[2:] for line in repr(results).splitlines()[-3:])
+    assert (web[1], web[3], db[3], ads[3]) == ("-", "0.00", "0.00", "100.00")
+    assert float(db[1]) == pytest.approx(100 * int(db[0]) * 0.02 / (60 * 0.5), rel=0.02)
+    assert float(db[2]) > 10 * float(ads[2])
+    assert int(ads[0]) == pytest.approx(2 * int(web[0]), rel=0.02)
+    assert "CPU (% of limit)" in results._repr_html_()
+
+
+def test_the_graphs_of_all_policies_share_a_scale():
+    policies = ["fixed", {"name": "twice", "services": {"web": {"calls": ["db", "db"]}}}]
+    results = lab.run(mesh("random", wait="100ms") | {"policies": policies}, progress=False)
+    once, twice = (
+        max(shape.points[1, 0] - shape.points[0, 0] for shape in figure.drawing.shapes if shape.fill == "#cccccc")
+        for figure in results.figures()
+        if figure.name.startswith("graph")
+    )
+    assert twice == pytest.approx(2 * once, rel=0.01)

@@ -30,8 +30,13 @@ Edges = Mapping[tuple[str, str], Floats]
 """The attempts of each caller and callee, and those of them that failed or are unanswered."""
 
 
-def draw_graph(style: Presentation, title: str, runs: Sequence[RunResult]) -> Drawing:
-    """One row for each service, below all its callers, with the means over the runs."""
+def find_longest_ms(runs: Sequence[RunResult]) -> float:
+    """Return the length of the longest bar."""
+    return float(_mean_times_ms(runs).sum(axis=1).max())
+
+
+def draw_graph(style: Presentation, title: str, runs: Sequence[RunResult], full_ms: float) -> Drawing:
+    """One row for each service, below all its callers, with the means over the runs. `full_ms` fills a row."""
     drawing = Drawing(title, style.width, style.font_size)
     size, names, edges = style.font_size, runs[0].services["service"].tolist(), _edges(runs)
     times_ms = _mean_times_ms(runs)
@@ -47,7 +52,7 @@ def draw_graph(style: Presentation, title: str, runs: Sequence[RunResult]) -> Dr
         bars_x, bar_drop, bar_height = names_x, 1.1 * size, 0.8 * size
     ys = {name: top + row * (bar_drop + bar_height + 0.8 * size) for row, name in enumerate(shown)}
     room = max(size, style.width - bars_x - drawing.width_of(" 10,000 ms "))
-    scale = room / max(times_ms.sum(axis=1).max(), 1e-9)
+    scale = room / max(full_ms, 1e-9)
     _draw_arcs(drawing, {pair: each for pair, each in edges.items() if ys.keys() >= set(pair)}, dots_x, ys)
     for name, y in ys.items():
         drawing.shapes.append(_bar(dots_x - 0.2 * size, y, 0.4 * size, 0.4 * size, "#000000"))

@@ -176,7 +176,8 @@ def _balancing(experiment: Experiment) -> dict[str, str]:
         for policy in point.policies:
             services: defaultdict[str, list[str]] = defaultdict(list)
             for name, traffic in policy.traffic(point.services).items():
-                services[f"{traffic.balance.name}, {_SCOPES[traffic.balance.scope]}"].append(name)
+                kept = ", per connection" if traffic.balance.connections else ""
+                services[f"{traffic.balance.name}{kept}, {_SCOPES[traffic.balance.scope]}"].append(name)
             for rule, names in services.items():
                 policies[policy.name].append(rule if len(services) == 1 else f"{rule} ({', '.join(names)})")
     return {f"Balancing with {policy}": "; ".join(dict.fromkeys(rules)) for policy, rules in policies.items()}

@@ -12,7 +12,7 @@ from kajitori.lab.inputs.experiment import Experiment
 from kajitori.lab.inputs.presentation import FigureChoice
 from kajitori.lab.output.axes import linear_axis
 from kajitori.lab.output.charts import Line
-from kajitori.lab.output.graph_figure import CAPTION, SERVICES_MAX, draw_graph
+from kajitori.lab.output.graph_figure import CAPTION, SERVICES_MAX, draw_graph, find_longest_ms
 from kajitori.lab.output.intervals import estimate
 from kajitori.lab.output.plots import Figure, Plots, band_with_gaps
 from kajitori.lab.output.run_result import Floats, RunResult
@@ -139,10 +139,14 @@ class ServiceFigures:
     def _graphs(self, choice: FigureChoice) -> Iterator[Figure]:
         is_cut = len(self._experiment.services) > SERVICES_MAX
         caption = CAPTION + (f" Only the first {SERVICES_MAX} services are shown." if is_cut else "")
+        full_ms = max(map(find_longest_ms, self._runs.values()))  # all policies share the scale
         for policy, runs in self._runs.items():
             title = f"Where the time is spent, with {policy}"
             yield Figure(
-                f"{choice.name}-{policy}", title, caption, draw_graph(self._experiment.presentation, title, runs)
+                f"{choice.name}-{policy}",
+                title,
+                caption,
+                draw_graph(self._experiment.presentation, title, runs, full_ms),
             )
 
     def _by_service(self, kind: _ByService, choice: FigureChoice) -> Iterator[Figure]:
@@ -150,6 +154,7 @@ class ServiceFigures:
         size, x_axis = self._over_time.time_axis()
         rows = self._every[0].requests
         xs = (rows["time_s"] + rows["length_s"] / 2)[:: len(names)] / size
+        top = max(float(np.nan_to_num(run.requests[kind.column]).max()) for run in self._every)
         for policy, runs in self._runs.items():
             values = np.array([run.requests[kind.column].reshape(-1, len(names)) for run in runs])
             peaks = np.nan_to_num(values).max(axis=(0, 1))
@@ -157,7 +162,9 @@ class ServiceFigures:
             if lines := {names[at]: band_with_gaps(at, xs, list(values[:, :, at])) for at in sorted(highest)}:
                 named, axes = replace(choice, name=f"{choice.name}-{policy}"), (x_axis, kind.y_title)
                 title = f"{kind.subject}, with {policy}"
-                yield self._over_time.figure(named, title, kind.caption, axes, lines, self._over_time.outages(size))
+                yield self._over_time.figure(
+                    named, title, kind.caption, axes, lines, self._over_time.outages(size), top
+                )
 
     def _tradeoff(self, choice: FigureChoice) -> Iterator[Figure]:
         cost = self._cost_metric()

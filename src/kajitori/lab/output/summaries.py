@@ -1,13 +1,14 @@
 """The tables that sum up an experiment or a sweep, for the terminal and the report."""
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from kajitori.lab.inputs.experiment import REAL, Experiment
 from kajitori.lab.inputs.sweeps import described, label
 from kajitori.lab.output.differences import difference_table
 from kajitori.lab.output.model_error import HEADER, error_rows, ranking_text
+from kajitori.lab.output.run_result import Columns, RunResult
 from kajitori.lab.output.tables import ByPolicy, Table, as_text, comparison, merged, metric_column, shown_metrics
 
 Points = Sequence[tuple[Experiment, ByPolicy]]
@@ -20,6 +21,13 @@ _OF_OPERATIONS = (
     "latency_p50_ms",
     "latency_p99_ms",
 )
+_OF_SERVICES = ("requests", "cpu_limit_percent", "queue_ms", "failed_calls_percent")
+
+
+class _Row(NamedTuple):
+    keys: list[str]
+    samples: dict[str, list[float]]
+    """The values of each metric over the seeds."""
 
 
 class Summary(NamedTuple):
@@ -30,33 +38,56 @@ class Summary(NamedTuple):
 
 
 def summaries(points: Points) -> list[Summary]:
-    """The comparison of the policies. Where they apply, their differences, the operations, and the model's error."""
+    """The comparison of the policies. Where they apply, their differences, operations, services and model error."""
     errors = [summary for point in points for summary in _model_error(*point)]
-    return [*_comparisons(points), *_operations(points), *errors]
+    return [*_comparisons(points), *_operations(points), *_services(points), *errors]
 
 
 def _operations(points: Points) -> list[Summary]:
     """One row for each policy and each operation that clients send."""
-    names: list[list[str]] = []
-    samples: dict[str, list[list[float]]] = {metric: [] for metric in _OF_OPERATIONS}
+    rows = []
+    for keys, runs in _by_policy(points):
+        tables = [run.operations for run in runs if run.operations]
+        for row in range(len(tables[0]["service"]) if tables else 0):
+            if any(table["client_requests"][row] or table["client_violations_percent"][row] > 0 for table in tables):
+                operation = f"{tables[0]['service'][row]}/{tables[0]['operation'][row]}"
+                samples = {metric: _sample(tables, f"client_{metric}", row) for metric in _OF_OPERATIONS}
+                rows.append(_Row([*keys, operation], samples))
+    shown = [metric for metric in _OF_OPERATIONS if any(any(row.samples[metric]) for row in rows)]
+    return _tabulate(points, "operation", rows, shown, "The requests from outside the cluster, by operation.")
+
+
+def _services(points: Points) -> list[Summary]:
+    """One row for each policy and service, if there are several services with single requests."""
+    rows = []
+    for keys, runs in _by_policy(points):
+        tables = [run.services for run in runs if run.calls and len(run.services["service"]) > 1]
+        for row, name in enumerate(tables[0]["service"] if tables else ()):
+            rows.append(_Row([*keys, name], {metric: _sample(tables, metric, row) for metric in _OF_SERVICES}))
+    caption = "By service. Requests include retries. A call, also an optional one, has failed if its last attempt has."
+    return _tabulate(points, "service", rows, _OF_SERVICES, caption)
+
+
+def _by_policy(points: Points) -> Iterator[tuple[list[str], Sequence[RunResult]]]:
+    """Yield the runs of each point and policy, after the cells that name them."""
     for point, by_policy in points:
         for policy, runs in by_policy.items():
-            tables = [run.operations for run in runs if run.operations]
-            for row in range(len(tables[0]["service"]) if tables else 0):
-                if not any(
-                    table["client_requests"][row] or table["client_violations_percent"][row] > 0 for table in tables
-                ):
-                    continue
-                operation = f"{tables[0]['service'][row]}/{tables[0]['operation'][row]}"
-                names.append([*map(label, point.parameters.values()), policy, operation])
-                for metric, cells in samples.items():
-                    cells.append(list(filter(math.isfinite, (table[f"client_{metric}"][row] for table in tables))))
-    if not names:
+            yield [*map(label, point.parameters.values()), policy], runs
+
+
+def _sample(tables: Sequence[Columns], column: str, row: int) -> list[float]:
+    return list(filter(math.isfinite, (table[column][row] for table in tables)))
+
+
+def _tabulate(
+    points: Points, subject: str, rows: Sequence[_Row], metrics: Sequence[str], caption: str
+) -> list[Summary]:
+    if not rows:
         return []
-    header = [*points[0][0].parameters, "policy", "operation"]
-    columns = [metric_column(metric, cells) for metric, cells in samples.items() if any(map(any, cells))]
-    table = [[*keys, *cells] for keys, *cells in zip([header, *names], *columns, strict=True)]
-    return [Summary(table, len(header), "The requests from outside the cluster, by operation.")]
+    header = [*points[0][0].parameters, "policy", subject]
+    columns = [metric_column(metric, [row.samples[metric] for row in rows]) for metric in metrics]
+    table = [[*keys, *cells] for keys, *cells in zip([header, *(row.keys for row in rows)], *columns, strict=True)]
+    return [Summary(table, len(header), caption)]
 
 
 def _model_error(experiment: Experiment, runs: ByPolicy) -> list[Summary]:

@@ -40,6 +40,8 @@ _TITLES = {
     "cpu_used_hours": "used CPU hours",
     "memory_requested_gib_hours": "requested GiB hours",
     "memory_used_gib_hours": "used GiB hours",
+    "cpu_limit_percent": "CPU (% of limit)",
+    "queue_ms": "queue (ms)",
     "energy_kwh": "energy (kWh)",
 }
 _USUAL = (

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
 from kajitori.api.meta import Object, ObjectKey
-from kajitori.api.objects.pods import is_active, is_ready, node_name
+from kajitori.api.objects.pods import is_active, is_ready, node_name, pod_limits
 from kajitori.lab.services.service import Service, resources_of
 from kajitori.sim.demand.flows import Flow
 from kajitori.sim.demand.intervals import Totals, add_flows
@@ -25,6 +25,7 @@ class _Second:
     pods: int = 0
     endpoints: int = 0
     cpu_requested: float = 0.0
+    cpu_limit: float = 0.0
     memory_requested: float = 0.0
 
 
@@ -78,6 +79,7 @@ class RealMeter:
         second = self._seconds[key.name, until - 1]
         second.pods, second.endpoints = len(placed), sum(map(is_ready, placed))
         second.cpu_requested = sum(size.cpu_milli for size in sizes) / 1000
+        second.cpu_limit = sum(pod_limits(pod).get("cpu", math.inf) for pod in placed) / 1000
         second.memory_requested = sum(size.memory_bytes for size in sizes)
 
     def totals(self, key: ObjectKey, from_s: float, until_s: float) -> Totals:
@@ -88,6 +90,7 @@ class RealMeter:
             endpoints_s=sum(second.endpoints for second in seconds),
             cpu_used_s=sum(second.cpu_used_s for second in seconds),
             cpu_requested_s=sum(second.cpu_requested for second in seconds),
+            cpu_limit_s=sum(second.cpu_limit for second in seconds),
             memory_requested_s=sum(second.memory_requested for second in seconds),
         )
         add_flows(totals, [(second.flow, 1.0) for second in seconds], self._services[key.name].load)

@@ -27,7 +27,7 @@ _GIB = 2**30
 _SUMMED = (
     *("requests", "served", "failed", "ended", "pods_s", "cpu_used_s", "cpu_requested_s"),
     *("memory_used_s", "memory_requested_s", "memory_exceeded_s", "queued_s", "computing_s", "retries", "timeouts"),
-    *("waited_s", "rejected", "overdue_change"),
+    *("waited_s", "rejected", "overdue_change", "cpu_limit_s"),
 )
 UNFINISHED_SHARE_MAX = 0.01
 """A warning reports more unfinished requests than this, if there are at least `_FEW`. Some are always in flight."""
@@ -220,6 +220,8 @@ class Recorder:
         if self._is_measured:
             run.metrics["retries"] = sum(sums.amounts["retries"] for sums in self._calls.values())
             run.services |= _columns(sums.breakdown() for sums in self._sums.values())
+            run.services |= _columns(map(self._measure_strain, self._sums))
+            run.warnings += self._about_rejections()
             run.calls = _columns(
                 {"caller": caller, "service": name, **sums.of_calls()} for (caller, name), sums in self._calls.items()
             )
@@ -229,6 +231,27 @@ class Recorder:
             )
         run.requests = _columns(self._rows)
         run.warnings += _about_unfinished(clients.amounts["unfinished"], clients.amounts["ended"])
+
+    def _measure_strain(self, key: ObjectKey) -> dict[str, float]:
+        """Return a service's CPU use against its limit, and the share of the calls to it that have failed."""
+        own = self._sums[key].amounts
+        limit_s = own["cpu_limit_s"] if math.isfinite(own["cpu_limit_s"]) else 0.0
+        calls = [sums.amounts for (_, target), sums in self._calls.items() if target == key.name]
+        failed = sum(each["failed"] for each in calls)
+        return {
+            "cpu_limit_percent": 100 * _ratio(own["cpu_used_s"], limit_s),
+            "failed_calls_percent": 100 * _ratio(failed, sum(each["ended"] for each in calls)),
+        }
+
+    def _about_rejections(self) -> list[str]:
+        rejected = {pair: sums.amounts["rejected"] for pair, sums in self._calls.items() if sums.amounts["rejected"]}
+        if not rejected:
+            return []
+        services = ", ".join(sorted({target for _, target in rejected}))
+        return [
+            f"the balancer rejected {sum(rejected.values()):,.0f} calls to {services} without trying a pod, as a "
+            "client library's circuit breaker does. A mesh avoids only the failing pods: for that, use `ejection`"
+        ]
 
 
 def _about_unfinished(unfinished: float, ended: float) -> list[str]:

@@ -75,6 +75,7 @@ class Totals:
     overdue_change: float = 0.0
     waited_s: float = 0.0
     rejected: float = 0.0
+    cpu_limit_s: float = 0.0
 
     @property
     def ended(self) -> float:
@@ -121,6 +122,7 @@ def _add_usage(totals: Totals, interval: Interval, members: Members, span_s: flo
     totals.pods_s += len(members.serving) * span_s
     totals.endpoints_s += len(members.endpoints) * span_s
     totals.cpu_requested_s += members.cpu_requested * span_s
+    totals.cpu_limit_s += members.cpu_limit * span_s
     totals.memory_requested_s += members.memory_requested * span_s
     totals.cpu_used_s += float(interval.activity.cpu[members.slots].sum()) * span_s
     if members.load.memory:

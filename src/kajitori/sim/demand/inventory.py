@@ -261,6 +261,7 @@ class Inventory:
             serving=serving,
             endpoints=np.array([slot for pod, slot in pods.items() if pod.is_endpoint], np.intp),
             cpu_requested=float(self._containers.cpu_request[slots].sum()),
+            cpu_limit=float(self._containers.cpu_limit[slots].sum()),
             memory_requested=float(self._containers.memory_request[slots].sum()),
             memory_limits=self._containers.memory_limit[serving],
         )

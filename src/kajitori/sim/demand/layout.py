@@ -41,6 +41,8 @@ class Members(NamedTuple):
     endpoints: Indexes
     """Those of `serving` that get new requests."""
     cpu_requested: float
+    cpu_limit: float
+    """The sum over `slots`; infinite if one has no limit."""
     memory_requested: float
     memory_limits: Floats
     """The limit of each of `serving`."""

@@ -1,4 +1,4 @@
-"""The policies of a service mesh, which learn from each result. They use only what a user's own class can."""
+"""The policies of meshes and client libraries, which learn from results. They use only what a user's own class can."""
 
 import math
 from collections import Counter, deque
@@ -46,6 +46,7 @@ class CircuitBreaker(RandomChoice):
     """Rejects all calls to the service once `failure_share` of the latest `window` attempts have failed.
 
     While it is open, it lets one trial pass every `open_s`. It closes when a trial is served.
+    This is the breaker of a client library. A mesh avoids single pods instead: see `OutlierEjection`.
     """
 
     default_scope = CALLER
