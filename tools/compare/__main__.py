@@ -10,6 +10,7 @@ SUBJECTS = (
     "drain",
     "ingress",
     "kubectl",
+    "mesh",
     "node",
     "peers",
     "playground",
