@@ -50,10 +50,14 @@ class IdleEncoder:
     async def _follow(self, resource: Resource) -> None:
         """Encodes the kind's objects, and then the changed ones, for as long as it is in use."""
         kind = self._cache.kind(resource)
-        keys, changed = set(kind.held_keys()), asyncio.Event()
+        keys = set(kind.held_keys())
+        changed = asyncio.Event()
 
         def note_change(key: str) -> None:
-            (keys.discard if kind.get(key) is None else keys.add)(key)
+            if kind.get(key) is None:
+                keys.discard(key)
+            else:
+                keys.add(key)
             changed.set()
 
         kind.on_change.append(note_change)

@@ -9,6 +9,7 @@ import math
 from collections import Counter
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass
+from enum import Enum, auto
 from typing import Any, NamedTuple
 
 from kajitori.api.cel.errors import CelError
@@ -67,15 +68,22 @@ Solution = list[list[Pick]]
 """The picks of each claim."""
 
 
+class Step(Enum):
+    """What resuming the search for one request has led to."""
+
+    SATISFIED = auto()
+    PAUSED = auto()
+    EXHAUSTED = auto()
+
+
 class Search:
-    """Each generator yields True for every way to satisfy its part, and undoes that way when it is resumed. It yields
-    False to pause."""
+    """Each generator yields SATISFIED for every way to satisfy its part, and undoes that way when it is resumed."""
 
     def __init__(self, claims: Sequence[Claim], reach: Reach, usage: Usage, budget: Budget) -> None:
         self._claims, self._reach, self._usage, self._budget = claims, reach, usage, budget
         self._steps = 0
         self._requests: list[tuple[Claim, Sequence[Option], int]] = []
-        self._stack: list[Iterator[bool]] = []
+        self._stack: list[Iterator[Step]] = []
         self._picks: dict[Claim, list[Pick]] = {claim: [] for claim in claims}
         self._holders: dict[Device, list[Claim]] = {}
         self._consumed: Counter[tuple[DeviceId, str]] = Counter()
@@ -104,10 +112,12 @@ class Search:
                 return True
             self._stack.append(self._satisfy(*self._requests[0]))
         while self._stack:
-            is_satisfied = next(self._stack[-1], None)
-            if is_satisfied is None:
+            step = next(self._stack[-1], Step.EXHAUSTED)
+            if step is Step.EXHAUSTED:
+                # This request does not fit beside the earlier picks, so the previous request tries its next way.
                 self._stack.pop()
-            elif not is_satisfied:
+            elif step is Step.PAUSED:
+                # The stack keeps the position for the next call.
                 raise SearchPaused
             elif len(self._stack) == len(self._requests):
                 return True
@@ -137,15 +147,15 @@ class Search:
         selected = (device for device in self._reach.devices if self._is_selected(claim, option, device))
         return [device for device in selected if self._consumption(option, device) is not None]
 
-    def _satisfy(self, claim: Claim, options: Sequence[Option], room: int) -> Iterator[bool]:
+    def _satisfy(self, claim: Claim, options: Sequence[Option], room: int) -> Iterator[Step]:
         for option in options:
             count = self._count(option)
             if count and len(self._picks[claim]) + count <= room:
                 yield from self._take_all(claim, option, 0) if option.wants_all else self._take(claim, option, count, 0)
 
-    def _take_all(self, claim: Claim, option: Option, start: int) -> Iterator[bool]:
+    def _take_all(self, claim: Claim, option: Option, start: int) -> Iterator[Step]:
         if start == len(self._all[option]):
-            yield True
+            yield Step.SATISFIED
         elif pick := self._candidate(claim, option, self._all[option][start]):
             if not self._meets_constraints(claim, pick):
                 why = f"cannot add device {pick.device} because a claim constraint would not be satisfied"
@@ -154,13 +164,13 @@ class Search:
             yield from self._take_all(claim, option, start + 1)
             self._release(claim, pick)
 
-    def _take(self, claim: Claim, option: Option, count: int, start: int) -> Iterator[bool]:
+    def _take(self, claim: Claim, option: Option, count: int, start: int) -> Iterator[Step]:
         """Take `count` of the devices from position `start` on."""
         if not count:
-            yield True
+            yield Step.SATISFIED
             return
         if self._budget.steps < self._budget.pauses_at:
-            yield False
+            yield Step.PAUSED
         candidates = self._candidates(claim, option, start)
         failed: set[Hashable] = set()
         left: int | None = None
