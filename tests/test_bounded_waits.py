@@ -48,6 +48,26 @@ def awaits_something(loop):
     return ends and "sleep(" in ast.unparse(loop)
 
 
+def has_limit(loop):
+    """Whether the loop's condition, or that of a branch that leaves it, depends on the time."""
+    conditions = [loop.test]
+    for branch in ast.walk(loop):
+        if isinstance(branch, ast.If) and any(
+            isinstance(node, ast.Return | ast.Break | ast.Raise) for node in ast.walk(branch)
+        ):
+            conditions.append(branch.test)
+    return any(HAS_LIMIT.search(ast.unparse(each)) for each in conditions)
+
+
+def test_a_deadline_that_ends_nothing_is_no_limit():
+    for step, expected in (
+        ("print(deadline)", False),
+        ("if now > deadline: log()", False),
+        ("if now > deadline: break", True),
+    ):
+        assert has_limit(ast.parse(f"while waiting():\n {step}\n sleep(1)").body[0]) == expected
+
+
 def test_every_loop_that_awaits_something_has_a_deadline():
     unlimited = {
         name
@@ -55,6 +75,6 @@ def test_every_loop_that_awaits_something_has_a_deadline():
         for name, function in find_functions("sleep(", package)
         for loop in ast.walk(function)
         if isinstance(loop, ast.While) and awaits_something(loop)
-        if not HAS_LIMIT.search(ast.unparse(loop))
+        if not has_limit(loop)
     }
     assert unlimited == set(LOOPS_WITHOUT_LIMIT), "add a deadline, or give the reason in LOOPS_WITHOUT_LIMIT"
