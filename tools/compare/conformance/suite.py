@@ -124,7 +124,10 @@ def main() -> None:
     found = outcomes([json.loads(report)], every=arguments.labels != _LABEL)
     print(table(found))
     if found and NOT_RUN not in found.values() and not arguments.up and arguments.labels == _LABEL:
-        write_block("rootless suite" if rootless else "suite", f"{table(found)}\n\n{setup}")
+        if rootless:
+            write_block("rootless suite", f"{list(found.values()).count('passed')} of {len(found)} tests pass. {setup}")
+        else:
+            write_block("suite", f"{table(found)}\n\n{setup}")
     sys.exit(code)
 
 
