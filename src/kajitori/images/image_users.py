@@ -9,6 +9,7 @@ from kajitori.client.interface import Client
 from kajitori.cluster.credentials.administrator import ask
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.images.oci import canonical_name
+from kajitori.kit.lists import list_first
 
 NAMED_MAX = 10
 
@@ -55,8 +56,7 @@ def nodes_having(nodes: Iterable[Object], image: str) -> list[str]:
 
 
 def listed(names: list[str]) -> str:
-    more = len(names) - NAMED_MAX
-    return ", ".join(sorted(names)[:NAMED_MAX]) + (f" and {more} more" if more > 0 else "")
+    return list_first(sorted(names), NAMED_MAX)
 
 
 def _containers(pod: Object, image: str) -> Iterator[str]:

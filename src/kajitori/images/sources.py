@@ -11,6 +11,7 @@ from typing import NamedTuple
 from kajitori.images.dockerfile.ignore import Matches, Pattern, Patterns, read_ignore_file
 from kajitori.images.file_digests import FileDigests
 from kajitori.kit.errors import CommandError
+from kajitori.kit.lists import list_first
 
 _PRIVATE = (".env", ".git")
 _NAMED_MAX = 5
@@ -153,5 +154,4 @@ def _advise_setting(copy: Copy, setting: str) -> str:
 
 
 def _list_paths(copy: Copy, paths: Sequence[str]) -> str:
-    more = f" and {len(paths) - _NAMED_MAX} more" if len(paths) > _NAMED_MAX else ""
-    return ", ".join(str(copy.source / each) for each in paths[:_NAMED_MAX]) + more
+    return list_first((str(copy.source / each) for each in paths), _NAMED_MAX)

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from kajitori.kit.lists import list_first
 from kajitori.machines.facts import DIGEST, MachineFacts
 from kajitori.machines.model import Survey
 
@@ -194,5 +195,4 @@ def _group(values: Mapping[str, str]) -> dict[str, list[str]]:
 
 
 def _listed(names: Sequence[str]) -> str:
-    more = f" and {len(names) - _NAMED_MAX} more" if len(names) > _NAMED_MAX else ""
-    return ", ".join(names[:_NAMED_MAX]) + more
+    return list_first(names, _NAMED_MAX)

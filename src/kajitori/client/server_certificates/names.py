@@ -7,6 +7,7 @@ from urllib.parse import urlsplit
 
 from kajitori.client.server_certificates.certificate import Certificate, Untrusted
 from kajitori.client.server_certificates.extensions import Kind, Name, has_empty_label
+from kajitori.kit.lists import list_first
 
 _HOST_NAME = re.compile(r"\w[\w-]*(\.\w[\w-]*)+\.?", re.ASCII)
 _LISTED_MAX = 10
@@ -124,6 +125,4 @@ def _parse_address(host: str) -> IPv4Address | IPv6Address | None:
 
 
 def _listed(names: Iterable[str]) -> str:
-    names = list(names)
-    more = f" and {len(names) - _LISTED_MAX} more" if len(names) > _LISTED_MAX else ""
-    return ", ".join(names[:_LISTED_MAX]) + more
+    return list_first(names, _LISTED_MAX)

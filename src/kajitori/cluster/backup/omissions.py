@@ -18,6 +18,7 @@ from kajitori.cluster.datadir.options import FLAG_FIELDS, ClusterOptions
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.datadir.volume_copies import describe_unusable
 from kajitori.cluster.datadir.volume_inventory import Volume, take_inventory
+from kajitori.kit.lists import list_first
 
 NAMES_SHOWN = 20
 _OUTPUTS = ("backup_dir", "volume_dir", "decision_log", "--audit-log-path")
@@ -128,5 +129,4 @@ def _option_files(layout: Layout, record: ClusterRecord) -> list[str]:
 
 
 def _list(names: Sequence[str]) -> str:
-    more = f" and {len(names) - NAMES_SHOWN} more" if len(names) > NAMES_SHOWN else ""
-    return ", ".join(names[:NAMES_SHOWN]) + more
+    return list_first(names, NAMES_SHOWN)

@@ -15,6 +15,7 @@ from pathlib import Path
 from kajitori.cluster.datadir.layout import VOLUME_MARK, Layout
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
+from kajitori.kit.lists import list_first
 
 NAMES_SHOWN = 3
 
@@ -153,8 +154,7 @@ def link_command(volume: Volume, volumes: Iterable[Volume]) -> str:
 
 
 def list_titles(volumes: Sequence[Volume]) -> str:
-    more = f" and {len(volumes) - NAMES_SHOWN} more" if len(volumes) > NAMES_SHOWN else ""
-    return ", ".join(each.title for each in volumes[:NAMES_SHOWN]) + more
+    return list_first((each.title for each in volumes), NAMES_SHOWN)
 
 
 def reject_misplaced(volumes: Sequence[Volume]) -> None:

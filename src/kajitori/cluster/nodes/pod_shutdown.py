@@ -13,6 +13,7 @@ from kajitori.cluster.nodes.host_nodes import HostNode
 from kajitori.cluster.nodes.teardown import record_of_nodes, stop_node
 from kajitori.kit.clock import Clock, SystemClock
 from kajitori.kit.console import progress
+from kajitori.kit.lists import list_first
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.node.leftovers import task_ids
 
@@ -72,8 +73,7 @@ async def _report_waiting(state: "ShutdownProgress", clock: Clock) -> None:
 
 
 def _shortened(names: list[str]) -> str:
-    more = len(names) - _NAMES_MAX
-    return ", ".join(names[:_NAMES_MAX]) + (f" and {more} more" if more > 0 else "")
+    return list_first(names, _NAMES_MAX)
 
 
 def _report(line: str) -> None:
