@@ -2,7 +2,7 @@
 
 import difflib
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from itertools import islice, zip_longest
 
 from kajitori.api.kinds import core
@@ -88,7 +88,7 @@ def listed(names: Iterable[object]) -> str:
     return ", ".join(every[:_LISTED_MAX]) + more or "none"
 
 
-def pairs(labels: Object) -> str:
+def pairs(labels: Mapping[str, object]) -> str:
     return ",".join(f"{name}={value}" for name, value in labels.items())
 
 
