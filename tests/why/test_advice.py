@@ -4,7 +4,7 @@ import pytest
 
 from kajitori.why.scan import scan
 from kajitori.why.view import View
-from tests.why.catalogue.manifests import app, behave
+from tests.why.catalogue.manifests import PORT, app, behave, service
 from tests.why.snapshots import ask, event, pod
 
 
@@ -49,6 +49,15 @@ def test_a_grpc_probe_of_another_port():
         'Liveness probe failed: timeout: failed to connect service "10.0.0.1:81" within 1s: context deadline exceeded'
     )
     assert fixes(web, event(web, "Unhealthy", error)) == "probe port 80"
+
+
+@pytest.mark.parametrize(
+    ("target", "says"), [(3000, "set the containerPort"), (8080, "add a startupProbe"), ("http", "add a startupProbe")]
+)
+def test_a_refused_probe_is_no_slow_start_if_the_service_has_another_port(target, says):
+    web = pod("web", f"{PORT}, livenessProbe: {{httpGet: {{port: http}}}}", exit_code=137)
+    refused = event(web, "Unhealthy", "Liveness probe failed: connection refused")
+    assert fixes(web, refused, service(f"port: 80, targetPort: {target}")).startswith(says)
 
 
 def test_an_owner_that_a_rootless_node_cannot_map():

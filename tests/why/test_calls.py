@@ -101,6 +101,22 @@ def test_no_policy_is_blamed_for_a_wrong_target_port():
     assert cases(*billing, orders, DENY_ALL, policy()) == ["service-port/undeclared"]
 
 
+@pytest.mark.parametrize(
+    ("path", "case"),
+    [
+        ("/mnt/etc/host.yaml", "mounted-file/misspelled"),
+        ("/etc/hosts.yaml", "mounted-file/elsewhere"),
+        ("/mnt/etc/hosts.yaml", "dependency-address/port"),
+    ],
+)
+def test_a_default_address_follows_from_a_missed_file(path, case):
+    settings = doc("ConfigMap", "etc", "data: {hosts.yaml: 'billing: http://billing:80'}")
+    log = 'Get "http://billing:9001/": connection refused\n' * 3
+    web = pod("web", f"env: [{{name: HOSTS, value: {path}}}]", "volumes: [{name: etc, configMap: {name: etc}}]", log)
+    assert cases(*served("billing"), settings, web)[0] == case
+    assert [each.state for each in scan(*served("billing"), settings, web)].count("broken") == 1
+
+
 def test_another_namespace_is_advised_only_if_nothing_nearer_is_meant():
     def first_fix(*objects):
         return scan(doc("Namespace", "other"), *served("other/redis"), *objects)[0].fix

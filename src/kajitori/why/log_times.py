@@ -21,14 +21,21 @@ def split_time(line: str) -> tuple[float | None, str]:
 
 
 def select_lines(lines: list[bytes], since_s: float, now_s: float) -> list[bytes]:
-    """A line without a time has that of the line before it. A log without any is kept whole."""
+    """Each line gets its time as a prefix, or that of the line before it. A log without any is kept as it is."""
     times = [_read_time(line, now_s) for line in lines]
-    time_s = next(filter(None, times), now_s)
+    time_s = next(filter(None, times), None)
+    if time_s is None:
+        return lines
     kept = []
     for line, own_s in zip(lines, times, strict=True):
         time_s = own_s or time_s
         if time_s >= since_s:
-            kept.append(line)
+            stamp = (
+                datetime.fromtimestamp(min(max(time_s, 0), now_s), UTC)
+                .strftime("%Y-%m-%dT%H:%M:%S.000000000Z ")
+                .encode()
+            )
+            kept.append(line if _OF_RUNTIME.match(line.decode(errors="replace")) else stamp + line)
     return kept
 
 

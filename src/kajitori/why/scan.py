@@ -143,7 +143,7 @@ def _merge_repeated(ranked: list[Group]) -> list[Group]:
         main = first.setdefault(cause.root, group) if cause.root and is_shared else group
         # Two findings from the same side are two faults. Only that of a client has a host.
         is_same_side = ("host" in main.cause.parameters) == ("host" in cause.parameters)
-        if main is group or (is_same_side and not cause.is_symptom and cause.message != main.cause.message):
+        if main is group or (is_same_side and not cause.is_symptom and cause.fix != main.cause.fix):
             kept.append(group)
         else:
             main.affected |= group.affected

@@ -84,7 +84,8 @@ async def find(pod: Object, view: View) -> Findings:
             unexplained.append(failure)
             continue
         about = {"client": await name_workload(pod, view), "address": failure.address, "host": failure.host}
-        about |= {"container": user.name} if user else {}
+        if user or len(pod["spec"]["containers"]) == 1:
+            about["container"] = user.name if user else pod["spec"]["containers"][0]["name"]
         evidence = [failure.evidence, *settings, *found.evidence]
         yield replace(found, parameters={**about, **found.parameters}, evidence=evidence)
     for failure in unexplained[:_NOTES_MAX]:
@@ -138,7 +139,7 @@ async def _explain(failure: Failure, view: View, *, is_configured: bool) -> Find
     ports = {(each["port"], each["protocol"]): each["targetPort"] for each in target["spec"].get("ports") or ()}
     if (failure.port, failure.protocol) not in ports:
         shown = listed(f"{number}/{protocol}".removesuffix("/TCP") for number, protocol in ports)
-        return Finding("port", {"name": name_of(target), "ports": shown})
+        return Finding("port", {"name": name_of(target), "ports": shown}, is_symptom=not is_configured)
     pods = await pods_of(target, view)
     if selector_of(target) and not pods and failure.age_s < _ONGOING_S:
         about = {"name": name_of(target), "selector": pairs(selector_of(target))}

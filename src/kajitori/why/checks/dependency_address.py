@@ -190,7 +190,10 @@ async def _of_service(address: Address, view: View) -> Finding | None:
     if address.port and not is_headless and not entry:
         port = intended_port(service, address.port)
         commands = await address.rewrite(view, address.host, port) if port else []
-        return Finding("port", {"port": address.port, "ports": listed(port_numbers(service))}, commands=commands)
+        # If its settings have the right port, the question is why the program does not use them.
+        is_symptom = not commands and f"{address.host}:{port}" in await read_program(address.container, view)
+        about = {"port": address.port, "ports": listed(port_numbers(service))}
+        return Finding("port", about, commands=commands, is_symptom=is_symptom)
     if address.is_failing and not await ready_endpoints(service, view):
         return Finding("unserved", root=Ref.of(service), is_symptom=True)
     return await _of_endpoints(address, service, view) if address.is_failing else None

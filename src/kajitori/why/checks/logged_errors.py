@@ -3,7 +3,7 @@
 from contextlib import suppress
 
 from kajitori.api.kinds import core, networking
-from kajitori.api.meta import Object, namespace_of
+from kajitori.api.meta import Object, condition_of, namespace_of
 from kajitori.api.times import parse_timestamp
 from kajitori.why.check import Finding, Findings, Rank, Text, check
 from kajitori.why.facts.addresses import addresses_of, follow_calls
@@ -13,11 +13,11 @@ from kajitori.why.facts.credentials import mask_for
 from kajitori.why.facts.errors import KNOWN_ERRORS, failure_of, has_followed_fix
 from kajitori.why.facts.log_groups import summarize
 from kajitori.why.facts.log_text import REPEATED, Log
-from kajitori.why.facts.logs import NETWORK_ERROR, has_connected, log_of
+from kajitori.why.facts.logs import NETWORK_ERROR, log_of
 from kajitori.why.facts.rbac import DENIAL
 from kajitori.why.facts.services import pods_of
 from kajitori.why.facts.severity import Severity
-from kajitori.why.facts.status import last_written, state_since
+from kajitori.why.facts.status import GRACE_S, last_written, state_since
 from kajitori.why.view import Unreadable, View
 
 _OF_A_CALL = ("", "connection", "hangup", "server_error")
@@ -60,7 +60,7 @@ async def _judge_log(container: Container, log: Log, view: View) -> Finding | No
     is_connection = failure.known == "connection"
     if not is_ready and (is_connection or not failure.known):  # its probe's finding quotes the log
         return None
-    if view.is_scan and NETWORK_ERROR.search(failure.line) and await has_connected(container, view):
+    if view.is_scan and NETWORK_ERROR.search(failure.line) and _has_connected(container, log, view.now_s):
         return None
     if failure.known in _OF_A_CALL and await _precedes_change(container, log, view):
         line = (await mask_for(container.pod, view)).hide(failure.line)
@@ -83,6 +83,17 @@ async def _judge_log(container: Container, log: Log, view: View) -> Finding | No
         state="unknown" if is_ready else state_since(container.started_at, view.now_s),
         is_symptom=failure.known in _OF_A_CALL,
     )
+
+
+def _has_connected(container: Container, log: Log, now_s: float) -> bool:
+    """Whether its network errors ended when its probe passed. A proxy retries at its start, and logs no success."""
+    ready = condition_of(container.pod, "Ready") or {}
+    if "readinessProbe" not in container.spec or ready.get("status") != "True" or not ready.get("lastTransitionTime"):
+        return False
+    ready_s = parse_timestamp(ready["lastTransitionTime"])
+    # Retries in the first GRACE_S of readiness belong to the start too, once the log has had none for as long.
+    later = log.since(ready_s + GRACE_S if now_s - ready_s >= 2 * GRACE_S else ready_s)
+    return not later.search(NETWORK_ERROR)
 
 
 async def _precedes_change(container: Container, log: Log, view: View) -> bool:

@@ -12,6 +12,7 @@ from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.mounts import Mount, mount_at, mounts_of, paths_in
 from kajitori.why.facts.names import closest, listed
 from kajitori.why.facts.settings import describe_volumes
+from kajitori.why.facts.variables import variables_of
 from kajitori.why.view import View
 
 _MISSING = re.compile(r"(?i)no such file|ENOENT|not ?found|(can't|cannot) (open|find|read)|(not|n't) exist")
@@ -84,6 +85,8 @@ async def find(pod: Object, view: View) -> Findings:
         if failure and failure.known == "module" and not found:
             hiding = (mount for mount in mounts_of(each) if mount.path.endswith(_LIBRARIES))
             found = [Finding("libraries", {"volume": mount.name, "mount": mount.path}) for mount in hiding]
+        if failure and failure.known == "connection" and not found:
+            found = await _of_variables(each, view)
         for one in found:
             # A ready program may do without the file, and only the image shows what a volume hides.
             is_shown = failure and one.case not in ("hidden", "unfilled", "unshared", "libraries")
@@ -141,6 +144,15 @@ async def _of_path(container: Container, path: str, view: View) -> Finding | Non
         return None
     volumes = Evidence("its volume", "\n".join(await describe_volumes(container, path, view)))
     return Finding("hidden", about | {"volume": own.name, "mount": own.path}, [volumes])
+
+
+async def _of_variables(container: Container, view: View) -> list[Finding]:
+    """A program that misses the file with its addresses may silently use its defaults."""
+    paths = [
+        each.value for each in (await variables_of(container, view)).values() if paths_in(each.value) == [each.value]
+    ]
+    found = [await _of_path(container, each, view) for each in paths]
+    return [each for each in found if each and each.case in ("misspelled", "elsewhere")]
 
 
 async def _of_relative_paths(container: Container, line: str, view: View) -> list[Finding]:

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, labels_of, namespace_of
 from kajitori.why.check import Finding, Findings, Text, check, unrecognized
 from kajitori.why.explanation import Evidence, State
 from kajitori.why.facts.containers import Container, containers, port_number
@@ -13,6 +13,7 @@ from kajitori.why.facts.context import context_of
 from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.names import listed
+from kajitori.why.facts.services import selects
 from kajitori.why.facts.settings import read_program
 from kajitori.why.facts.sockets import infer_sockets, sockets_of
 from kajitori.why.facts.status import GRACE_S, quoted, state_since
@@ -49,6 +50,11 @@ _LOGGED = {
     core.POD,
     port=Text(
         "Unhealthy", _FAILS + ": it checks port {port}, but the container has port {actual}", "probe port {actual}"
+    ),
+    declared=Text(
+        "Unhealthy",
+        _FAILS + ": its containerPort {number} refuses connections, and its Service leads to port {actual} instead",
+        "set the containerPort and the probe to the port on which the application listens",
     ),
     loopback=Text(
         "Unhealthy", _FAILS + ": the application listens on port {port} only on loopback", "make it listen on 0.0.0.0"
@@ -241,6 +247,13 @@ async def _check_port(probe: _Probe, view: View) -> Finding | None:
         state = "broken" if is_sure or "refused" in probe.error else probe.state_at(view.now_s)
         about = {"actual": listed(sorted(meant))}
         return Finding("port", about, evidence, commands, state=state, risk=None if is_sure else Risk.UNCONFIRMED)
+    if not sockets and declared == {port} and "refused" in probe.error:
+        # Without the sockets, only a Service can show that the declaration itself is wrong.
+        namespace = namespace_of(container.pod)
+        own = [e for e in await view.some(core.SERVICE, namespace) if selects(e, namespace, labels_of(container.pod))]
+        targets = {port_number(container.spec, e.get("targetPort", 0)) for s in own for e in s["spec"].get("ports", ())}
+        if all(targets) and targets and port not in targets and len(container.pod["spec"]["containers"]) == 1:
+            return Finding("declared", {"number": port, "actual": listed(targets)}, state=probe.state_at(view.now_s))
     is_own = sockets or port in declared or await _is_configured(port, container, view)
     if probe.is_killing and "refused" in probe.error and not probe.is_waiting and is_own:
         failures = max(150, 2 * probe.spec.get("failureThreshold", 3))

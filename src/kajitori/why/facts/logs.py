@@ -6,17 +6,15 @@ from typing import NamedTuple
 from urllib.parse import urlencode
 
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, condition_is, condition_of, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, condition_is, name_of, namespace_of, uid_of
 from kajitori.api.objects.components import is_component_pod
 from kajitori.api.objects.pods import node_name
-from kajitori.api.times import parse_timestamp
 from kajitori.client.interface import Disconnected
 from kajitori.client.verbs import error_of
 from kajitori.client.wire import WireResponse
 from kajitori.kit.clock import within
 from kajitori.why.facts.containers import RECENT_S, Container
 from kajitori.why.facts.log_text import Log
-from kajitori.why.facts.status import GRACE_S
 from kajitori.why.log_times import split_time
 from kajitori.why.view import Unreadable, View
 
@@ -78,24 +76,6 @@ async def log_of(container: Container, view: View, *, with_finished: bool = Fals
     if note:
         view.note(note)
     return log
-
-
-async def has_connected(container: Container, view: View) -> bool:
-    """Whether the container passes a readiness probe, and has logged network errors only around its start.
-
-    A proxy retries while the servers around it start, and may log nothing when it succeeds.
-    """
-    ready = condition_of(container.pod, "Ready") or {}
-    if "readinessProbe" not in container.spec or ready.get("status") != "True" or not ready.get("lastTransitionTime"):
-        return False
-    ready_for_s = int(view.now_s - parse_timestamp(ready["lastTransitionTime"]))
-    # Retries in the first GRACE_S of readiness belong to the start too, once the log has had none for as long.
-    since_s = ready_for_s - GRACE_S if ready_for_s >= 2 * GRACE_S else ready_for_s
-    query = {"sinceSeconds": max(since_s, 1)}
-    with suppress(Unreadable):
-        end, is_whole = await _read_end(container, f"log of {name_of(container.pod)}", query, _GLANCE, view)
-        return is_whole and not any(map(NETWORK_ERROR.search, end.lines))
-    return False
 
 
 async def _read_end(container: Container, source: str, query: Object, extent: _Extent, view: View) -> tuple[Log, bool]:
