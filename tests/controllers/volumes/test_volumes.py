@@ -609,14 +609,14 @@ async def test_an_imported_volume_keeps_its_data(loops: Any, phase: str, is_new:
 
 
 @pytest.mark.parametrize("volume_type", ["local", "hostPath"])
-async def test_the_class_local_path_has_the_volume_type_of_standard(loops: Any, volume_type: str) -> None:
+async def test_the_class_local_path_gives_host_paths_whatever_standard_gives(loops: Any, volume_type: str) -> None:
     standard = local_path.storage_class("standard", is_default=True, is_local=volume_type == "local")
     async with loops.started(LOOPS):
         loops.api.put(STORAGE_CLASS, standard)
         await loops.settle()
         loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim(storageClassName="local-path"))
         await loops.settle()
-        assert local_path.volume_type(loops.api.one(STORAGE_CLASS, "local-path")) == volume_type
+        assert local_path.volume_type(loops.api.one(STORAGE_CLASS, "local-path")) == "hostPath"
 
 
 def test_each_field_of_claims_and_classes_is_implemented_reported_or_rejected() -> None:

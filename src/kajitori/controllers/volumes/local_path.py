@@ -152,7 +152,8 @@ class LocalPathProvisioner(Controller):
         storage_class = self.classes.get(ObjectKey("", class_of(claim)))
         if storage_class is None and class_of(claim) == local_path.FORMER_CLASS:
             # Claims of the first releases name this class, so it is created on demand. That requeues the claim.
-            await self.writes.create(STORAGE_CLASS, self._former_class())
+            # Its volumes are hostPath, because fsGroup would give their files modes that PostgreSQL rejects.
+            await self.writes.create(STORAGE_CLASS, local_path.storage_class(local_path.FORMER_CLASS, is_default=False))
             return None
         if storage_class is None or storage_class.get("provisioner") != local_path.PROVISIONER:
             return None
@@ -183,12 +184,6 @@ class LocalPathProvisioner(Controller):
         if node is not None and is_handed_to(claim, local_path.PROVISIONER):
             await self._create(claim, storage_class, node, source)
         return None
-
-    def _former_class(self) -> Object:
-        """Return the class `local-path`. It has the volume type of `standard`, because backup agents skip hostPath."""
-        standard = self.classes.get(ObjectKey("", local_path.CLASS)) or {}
-        is_local = local_path.volume_type(standard) == local_path.LOCAL
-        return local_path.storage_class(local_path.FORMER_CLASS, is_default=False, is_local=is_local)
 
     async def _is_node_gone(self, name: str) -> bool:
         """Whether neither the cache nor the server has this node."""
