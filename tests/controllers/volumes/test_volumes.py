@@ -606,6 +606,7 @@ async def test_an_imported_volume_keeps_its_data(loops: Any, phase: str, is_new:
         loops.api.put(PERSISTENT_VOLUME, volume)
         await loops.settle()
         assert ("deletionTimestamp" not in loops.api.one(PERSISTENT_VOLUME, "v")["metadata"]) is is_kept
+    assert any("may have data" in event for event in loops.api.events()) is is_kept
 
 
 @pytest.mark.parametrize("volume_type", ["local", "hostPath"])

@@ -120,7 +120,7 @@ class VolumeController(Controller):
         patch = {"metadata": {"resourceVersion": version}, "spec": {"persistentVolumeReclaimPolicy": "Retain"}}
         volume = await self.writes.patch(PERSISTENT_VOLUME, volume, patch)
         message = (
-            "The reclaim policy is now Retain, because this volume has data but was never bound in this cluster: "
+            "The reclaim policy is now Retain, because this volume may have data and was never bound in this cluster: "
             "remove spec.claimRef to bind it to the claim that names it"
         )
         self.events.event(volume, "Warning", "VolumeRetained", message)
