@@ -13,7 +13,7 @@ from pathlib import Path
 
 from kajitori.cluster.reports import Finding
 from kajitori.kit.inotify import has_free_instances
-from kajitori.kit.system.users import is_root
+from kajitori.kit.system.users import effective_ids, is_root
 from kajitori.kit.user_namespace import in_user_namespace
 from kajitori.kubelet.cgroups.files import is_unified
 
@@ -106,9 +106,10 @@ def _is_near(limit: Limit) -> bool:
     if limit.check == INOTIFY:
         return not has_free_instances(FREE_CONTAINERS_MIN)
     # The lines are "UID: USAGE KEYS/INSTANTIATED KEYS/MAXKEYS BYTES/MAXBYTES". A user without keys has none.
+    uid, _ = effective_ids()
     usage = None
     with suppress(OSError):
-        usage = re.search(rf"^ *{os.geteuid()}:.* (\d+)/\d+ (\d+)/\d+$", KEY_USERS.read_text(), re.MULTILINE)
+        usage = re.search(rf"^ *{uid}:.* (\d+)/\d+ (\d+)/\d+$", KEY_USERS.read_text(), re.MULTILINE)
     used_keys, used_bytes = map(int, usage.groups()) if usage else (0, 0)
     maximum = limit.read() or 0
     if limit.sysctl.endswith("maxkeys"):
