@@ -109,7 +109,7 @@ class ClusterOptions:
     disable: tuple[str, ...] = _option(
         (),
         Scope.SHARED,
-        f"Components to turn off: {', '.join(DISABLEABLE)}.",
+        f"Turn off: {', '.join(DISABLEABLE)}.",
         "list",
         metavar="NAME,...",
         choices=DISABLEABLE,
