@@ -37,7 +37,15 @@ async def test_an_own_containerd_is_ready_before_the_servers_start(monkeypatch):
         stub(monkeypatch, kubelet, "Logind", "logind")
         monkeypatch.setattr("kajitori.kubelet.runtime.cri_runtime.CriRuntime", cri := Mock(return_value=node.runtime))
         config = replace(node.config, shutdown_grace_s=5, serving_certificate=Path("certificate"))
-        agent = Kubelet(config, node.client, Cache(node.client, clock), clock, furnish=steps.furnish, around_pull=print)
+        agent = Kubelet(
+            config,
+            node.client,
+            Cache(node.client, clock),
+            clock,
+            furnish=steps.furnish,
+            around_pull=print,
+            network_log=steps.network_log,
+        )
         async with running(agent.run()) as (task,):
             while not (steps.api.run.called or task.done()):
                 await asyncio.sleep(0)
@@ -54,7 +62,7 @@ async def test_an_own_containerd_is_ready_before_the_servers_start(monkeypatch):
         str(config.containerd.socket), agent.metrics, print, has_cgroups=config.containerd.has_cgroups, emulated=ANY
     )
     share.assert_called_once_with(config.root_dir, config.root_links)
-    api.assert_called_once_with(agent, clock)
+    api.assert_called_once_with(agent, clock, steps.network_log)
     sockets.assert_called_once_with(agent.devices, config, ANY)
     shutdown.assert_called_once_with("logind", clock, config.shutdown_stages, agent.workers.values, ANY)
 

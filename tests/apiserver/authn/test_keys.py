@@ -99,13 +99,14 @@ async def test_the_url_of_the_keys_is_discovered_again_only_when_it_fails():
 
 async def test_issuer_of_the_settings_verifies_its_tokens(fetch, tmp_path):
     clock, key = VirtualClock(), SigningKey(pki.create_signing_key())
-    (tmp_path / "ca").write_bytes(b"CA")
+    ca = pki.create_ca("ca", 0.0)
+    (tmp_path / "ca").write_bytes(ca.certificate)
     flags = OidcFlags(issuer_url=URL, client_id="c", ca_file=tmp_path / "ca", algorithms=(key.algorithm,))
     documents = (DISCOVERY, {"keys": [key.jwk()]})
     fetch.side_effect = map(orjson.dumps, documents)
     (authenticator,) = id_tokens([issuer_of_flags(flags)], ["api"], clock)
     token = jwt.encode({"iss": URL, "aud": "c", "sub": "jane", "exp": clock.now() + 60}, key.private, key.algorithm)
     assert (await authenticator.authenticate(token, ["api"]))[0].name == f"{URL}#jane"
-    assert fetch.call_args.args[0].cas == b"CA"
+    assert fetch.call_args.args[0].cas == ca.certificate
     with pytest.raises(Unauthorized):
         await authenticator.authenticate(token, ["vault"])
