@@ -24,6 +24,7 @@ from kajitori.cluster.datadir.saved_volumes import saved_annotation
 from kajitori.cluster.datadir.volume_claims import read_claims
 from kajitori.cluster.datadir.volume_copies import describe_unusable
 from kajitori.cluster.datadir.volume_disk import purge_disk
+from kajitori.cluster.datadir.volume_mark import next_mark, read_mark, write_mark
 from kajitori.cluster.datadir.volume_use import end_use
 from kajitori.cluster.nodes.configurations import kubelet_config
 from kajitori.kit.errors import CommandError
@@ -340,6 +341,23 @@ def test_a_disk_is_known_by_its_mark_unless_another_directory_uses_it(layout, di
     shutil.rmtree(layout.root)
     restore(layout.root, archive)
     assert start_pod(layout) == "later"
+
+
+@pytest.mark.parametrize(("fix", "wanted"), [(0, "first"), (1, "other")])
+def test_a_renamed_host_can_move_after_either_choice_between_two_copies(layout, disk, fix, wanted):
+    start(layout, volume_dir=str(disk))
+    start_pod(layout)
+    start(layout, volume_dir="")
+    start_pod(layout)
+    (disk / "kajitori-volumes/pvc-a/rows").write_text("other")
+    mark = read_mark(disk / "kajitori-volumes")
+    write_mark(disk / "kajitori-volumes", next_mark(mark, keeps_branch=False))
+    (disk / "kajitori-volumes.owner").write_text(f"former-name:{layout.root}")
+    with pytest.raises(CommandError, match="have volumes") as error:
+        start(layout, volume_dir=str(disk))
+    run_fix(error, fix)
+    start(layout, volume_dir=str(disk))
+    assert start_pod(layout) == wanted
 
 
 @pytest.mark.parametrize(("keep", "reason"), [(True, "exist twice"), (False, "disk is full")])

@@ -120,6 +120,8 @@ def check_volume_dir(layout: Layout, volume_dir: str, *, is_recognized: bool = F
     is_ours = is_recognized or has_mark_of(place, read_expected(layout))
     if owner in ("", _identity(layout)) or (is_ours and not is_linked_elsewhere(layout, place)):
         return
+    if was_used_by(layout, place) and not os.path.lexists(place):
+        return  # the volumes were set aside with their mark, and only the host's name differs
     raise CommandError(
         f"{place} has the volumes of {owner}: choose another --volume-dir; if that cluster no longer uses them, "
         f"delete {owner_file(place)}"
