@@ -102,6 +102,14 @@ def test_in_a_backup_without_names_the_claims_own_volume_is_found(site, tmp_path
     assert bound_rows(site) == "saved"
 
 
+def test_the_new_volume_keeps_the_policy_that_protected_the_former_one(site, tmp_path):
+    (former,) = site.list(PERSISTENT_VOLUME)
+    retain = {"spec": {"persistentVolumeReclaimPolicy": "Retain"}}
+    site.ask(lambda client: client.patch(PERSISTENT_VOLUME, former["metadata"]["name"], retain))
+    restore_claim(site.layout.root, site.layout.volumes / "pvc-own", CLAIM)
+    assert [each["spec"]["persistentVolumeReclaimPolicy"] for each in site.list(PERSISTENT_VOLUME)] == ["Retain"] * 2
+
+
 def test_a_rejection_changes_nothing(site, tmp_path):
     def state():
         return sorted(site.layout.root.rglob("*")), site.list(PERSISTENT_VOLUME), site.list(PERSISTENT_VOLUME_CLAIM)

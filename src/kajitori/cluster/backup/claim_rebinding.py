@@ -35,8 +35,8 @@ class Target:
     claim: Object
     storage_class: Object
     nodes: dict[str, Object]
-    volume_names: set[str]
-    """Those of all PersistentVolumes."""
+    volumes: dict[str, Object]
+    """All PersistentVolumes, by name."""
 
 
 async def read_target(client: Client, key: ObjectKey) -> Target:
@@ -62,7 +62,8 @@ async def read_target(client: Client, key: ObjectKey) -> Target:
             f"and a class such as {local_path.CLASS}"
         )
     nodes = {name_of(each): each for each in (await client.list(NODE)).items}
-    return Target(claim, storage_class, nodes, set(map(name_of, (await client.list(PERSISTENT_VOLUME)).items)))
+    volumes = {name_of(each): each for each in (await client.list(PERSISTENT_VOLUME)).items}
+    return Target(claim, storage_class, nodes, volumes)
 
 
 async def rebind(client: Client, clock: Clock, claim: Object, volume: Object) -> None:

@@ -86,7 +86,7 @@ def _take_directory(layout: Layout, source: Path, target: Target, *, yes: bool) 
     if not source.name.startswith(_PREFIX) or layout.volumes.resolve().is_relative_to(source):
         raise CommandError(f"{source} is not the directory of one volume: name one that begins with {_PREFIX}")
     _confirm(target, str(source), yes=yes)
-    if is_same_place(source.parent, layout.volumes) and source.name not in target.volume_names:
+    if is_same_place(source.parent, layout.volumes) and source.name not in target.volumes:
         return layout.volumes / source.name
     copy = _make_draft(layout) / source.name
     copy.mkdir()
@@ -171,4 +171,7 @@ def _volume_for(layout: Layout, record: ClusterRecord, target: Target, name: str
         name=name,
     )
     del volume["metadata"]["annotations"][local_path.NEW_ANNOTATION]
+    former = target.volumes.get(target.claim["spec"].get("volumeName", ""))
+    if former is not None and not local_path.removes_data(former):  # the owner may have set this on the volume alone
+        volume["spec"]["persistentVolumeReclaimPolicy"] = "Retain"
     return volume
