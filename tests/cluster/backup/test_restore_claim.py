@@ -110,6 +110,13 @@ def test_the_new_volume_keeps_the_policy_that_protected_the_former_one(site, tmp
     assert [each["spec"]["persistentVolumeReclaimPolicy"] for each in site.list(PERSISTENT_VOLUME)] == ["Retain"] * 2
 
 
+@pytest.mark.parametrize(("source", "chosen"), [("archive", "pvc-2"), ("worker/volumes/pvc-2", "")])
+def test_the_confirmation_names_the_claim_whose_data_is_taken(site, tmp_path, capsys, source, chosen):
+    back_up_worker(tmp_path, {"pvc-1": CLAIM, "pvc-2": "default/other"})
+    restore_claim(site.layout.root, tmp_path / source, CLAIM, from_volume=chosen)
+    assert "That data is recorded for another claim, default/other." in capsys.readouterr().err
+
+
 def test_a_rejection_changes_nothing(site, tmp_path):
     def state():
         return sorted(site.layout.root.rglob("*")), site.list(PERSISTENT_VOLUME), site.list(PERSISTENT_VOLUME_CLAIM)

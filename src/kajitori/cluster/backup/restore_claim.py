@@ -23,7 +23,7 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import require_running
 from kajitori.cluster.datadir.record import ClusterRecord, require_server
 from kajitori.cluster.datadir.restore_commit import remove_drafts
-from kajitori.cluster.datadir.volume_claims import known_claims, write_claims
+from kajitori.cluster.datadir.volume_claims import known_claims, read_claims, write_claims
 from kajitori.cluster.datadir.volume_copies import describe_unusable
 from kajitori.cluster.datadir.volume_format import holds_image
 from kajitori.cluster.datadir.volume_inventory import is_same_place
@@ -73,8 +73,11 @@ def restore_claim(root: Path, source: Path, claim: str, *, from_volume: str = ""
         ask(layout, lambda client: rebind(client, SystemClock(), target.claim, volume))
 
 
-def _confirm(target: Target, data: str, *, yes: bool) -> None:
-    warning = f"The claim {key_of(target.claim)} gets a volume on this machine, with the data of {data}."
+def _confirm(target: Target, data: str, recorded_claim: str | None, *, yes: bool) -> None:
+    claim = str(key_of(target.claim))
+    warning = f"The claim {claim} gets a volume on this machine, with the data of {data}."
+    if recorded_claim not in (None, claim):
+        warning += f" That data is recorded for another claim, {recorded_claim}."
     if former := target.claim["spec"].get("volumeName"):
         warning += f" Its present volume {former} is retained."
     confirm(warning, "Restore the claim?", yes=yes)
@@ -85,7 +88,7 @@ def _take_directory(layout: Layout, source: Path, target: Target, *, yes: bool) 
     source = source.resolve()
     if not source.name.startswith(_PREFIX) or layout.volumes.resolve().is_relative_to(source):
         raise CommandError(f"{source} is not the directory of one volume: name one that begins with {_PREFIX}")
-    _confirm(target, str(source), yes=yes)
+    _confirm(target, str(source), read_claims(source.parent).get(source.name), yes=yes)
     if is_same_place(source.parent, layout.volumes) and source.name not in target.volumes:
         return layout.volumes / source.name
     copy = _make_draft(layout) / source.name
@@ -100,8 +103,10 @@ def _extract(layout: Layout, record: ClusterRecord, archive: Path, target: Targe
     """Unpack the claim's volume from a backup, and return its directory."""
     unpack_checked(layout, archive, 0, place_for_packed(layout, record, None))
     saved = Layout(layout.restore_draft)
-    name = _select_volume(archive, saved_names(saved), saved_claims(saved), target.claim, chosen)
-    _confirm(target, f"{name} in the backup (made at {format_time(saved.record.stat().st_mtime)})", yes=yes)
+    claims = saved_claims(saved)
+    name = _select_volume(archive, saved_names(saved), claims, target.claim, chosen)
+    made = format_time(saved.record.stat().st_mtime)
+    _confirm(target, f"{name} in the backup (made at {made})", claims.get(name), yes=yes)
     progress(f"unpacking {name}")
     draft = _make_draft(layout)
     with (saved.root / VOLUMES_MEMBER).open("rb", buffering=0) as file, durability.syncing_file_system(draft):
