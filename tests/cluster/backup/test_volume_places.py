@@ -9,6 +9,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from kajitori.api.objects.local_path import NODE_ANNOTATION
 from kajitori.api.objects.machines import VOLUMES_DIR
 from kajitori.cluster.backup import restore as restoring
 from kajitori.cluster.backup import volume_move
@@ -396,3 +397,15 @@ def test_the_backup_of_a_claim_is_known_after_its_node_is_removed(layout, archiv
     volumes[0]["metadata"]["annotations"] |= patch.args[2]["metadata"]["annotations"]
     assert [(each.claim, each.time is not None) for each in before] == [("shop/a", True), ("shop/b", False)]
     assert claim_backups(RECORD, [], volumes) == before
+
+
+def test_the_backups_that_a_removed_node_reported_for_its_neighbours_stay_known(layout, archive):
+    node = {"metadata": {"name": "node-1", "annotations": saved_annotation(layout.node("node-1"))}}
+    (volume,) = stored(layout)
+    volume["metadata"]["annotations"][NODE_ANNOTATION] = "node-2"
+    client = AsyncMock()
+    client.list.side_effect = [Mock(items=[node]), Mock(items=[volume])]
+    assert not asyncio.run(note_backups(client, RECORD, "node-1"))
+    (patch,) = client.patch.mock_calls
+    volume["metadata"]["annotations"] |= patch.args[2]["metadata"]["annotations"]
+    assert [(each.node, each.time is not None) for each in claim_backups(RECORD, [], [volume])] == [("node-2", True)]

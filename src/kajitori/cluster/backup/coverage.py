@@ -50,15 +50,21 @@ def _volume_backups(
     saved = {name_of(node): saved_by(node) for node in nodes}
     by_name = {name_of(node): node for node in nodes}
     simulated = {name_of(node) for node in nodes if SIMULATED in labels_of(node)}
-    first = next(iter(record.node_name), "node-1")
     for volume in volumes:
         claim, node = volume["spec"].get("claimRef"), local_path.node_of(volume)
         if claim and status_of(volume).get("phase") == "Bound" and node not in simulated:
-            reporter = first if is_of_first_machine(node, record.node_name) else node
+            reporter = _find_reporter(record, node)
             time_s = saved[reporter].get(saved_name(by_name[reporter], volume)) if reporter in saved else None
             if time_s is None:
                 time_s = _noted_backup(volume)
             yield volume, ClaimBackup(f"{claim.get('namespace')}/{claim.get('name')}", node, time_s)
+
+
+def _find_reporter(record: ClusterRecord, node: str) -> str:
+    """Return the node that reports the backups of `node`: the first one of its machine."""
+    if is_of_first_machine(node, record.node_name):
+        return next(iter(record.node_name), "node-1")
+    return node
 
 
 def _noted_backup(volume: Object) -> float | None:
@@ -69,13 +75,14 @@ def _noted_backup(volume: Object) -> float | None:
 
 
 async def note_backups(client: Client, record: ClusterRecord, node: str) -> list[ClaimBackup]:
-    """Copy the times of a node's backups to its volumes before its Node is deleted. Returns the node's claims."""
+    """Copy the backup times that a node reports to the volumes, before its Node is deleted. Returns its own claims."""
     nodes = (await client.list(NODE, label_selector=f"!{SIMULATED}")).items
-    volumes = [each for each in (await client.list(PERSISTENT_VOLUME)).items if local_path.node_of(each) == node]
+    volumes = (await client.list(PERSISTENT_VOLUME)).items
     found = []
     for volume, backup in _volume_backups(record, nodes, volumes):
-        found.append(backup)
-        if backup.time is not None:
+        if backup.node == node:
+            found.append(backup)
+        if backup.time is not None and node in (backup.node, _find_reporter(record, backup.node)):
             patch = {"metadata": {"annotations": {local_path.SAVED_ANNOTATION: timestamp(backup.time)}}}
             with suppress(NotFound):
                 await client.patch(PERSISTENT_VOLUME, name_of(volume), patch)
