@@ -15,7 +15,6 @@ from kajitori.app.settings.scheduler import (
     leading_options,
     load_document,
     reaching,
-    read_configuration,
     read_serving,
     whole_configuration,
     write_configuration,
@@ -34,6 +33,10 @@ GREEN = """profiles:
 - schedulerName: green
   plugins: {multiPoint: {disabled: [{name: ImageLocality}], enabled: [{name: NodeAffinity, weight: 5}]}}
 """
+
+
+def read_configuration(path):
+    return configuration_of(load_document(path))
 
 
 def written(folder: Path, text: str) -> Path:

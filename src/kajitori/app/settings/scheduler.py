@@ -90,11 +90,6 @@ def configuration_of(document: Section, gates: Collection[str] = ()) -> Schedule
         raise CommandError(str(error)) from error
 
 
-def read_configuration(path: Path | None) -> SchedulerConfiguration:
-    """Raises CommandError."""
-    return configuration_of(load_document(path))
-
-
 def read_serving(arguments: Sequence[str], settings: SchedulerConfiguration) -> tuple[PortSettings, LeaseSettings]:
     """The port for health and metrics, and the lease shared by schedulers of the same pods. Raises CommandError.
 
