@@ -308,3 +308,18 @@ async def test_the_container_that_restarts_all_is_removed_last(node):
     node.runtime.exit(node.runtime.running("watcher").id, 42)
     await node.advance(3)
     assert [call[0] for call in node.runtime.done("remove_container")] == ["main", "watcher"]
+
+
+async def test_a_restart_that_waits_for_a_volume_is_no_crash_loop(node, tmp_path):
+    (data := tmp_path / "data").mkdir()
+    volume = {"name": "data", "hostPath": {"path": str(data), "type": "Directory"}}
+    container = {"name": "main", "image": "app:1", "volumeMounts": [{"name": "data", "mountPath": "/data"}]}
+    await node.create(pod_object(containers=[container], volumes=[volume]))
+    data.rmdir()
+    node.runtime.exit(node.runtime.running("main").id, 1)
+    for _ in range(8):
+        await node.advance(5)
+        assert (await node.container())["state"]["waiting"]["reason"] == "ContainerCreating"
+    data.mkdir()
+    await node.advance(15)
+    assert node.runtime.running("main")

@@ -267,6 +267,11 @@ def _start(state: PodState, container: Object, kind: ContainerKind, now_s: float
     if lacks_volumes(state, container):
         # A first start keeps its place in the order; a restart holds up no other container.
         return record is None
+    start = StartContainer(name, kind, state.next_attempt(name))
+    if name in state.waiting and state.waiting[name].reason == "ContainerCreating":
+        # The back-off is over, but the start waits, for example for a disk. That is no further crash.
+        plan.actions.append(start)
+        return state.retry_at_s.get(start.key, 0.0) <= now_s
     # A new image starts without the back-off that the old one had earned.
     has_new_image = record is not None and has_changed(container, record)
     backoff = None if has_new_image else state.backoffs.get(name)
@@ -282,7 +287,6 @@ def _start(state: PodState, container: Object, kind: ContainerKind, now_s: float
             text = f"Back-off restarting failed container {name} in pod {state.full_name}"
             plan.actions.append(Report("Warning", "BackOff", text, name))
         return False
-    start = StartContainer(name, kind, state.next_attempt(name))
     plan.actions.append(start)
     if state.retry_at_s.get(start.key, 0.0) > now_s:
         # The last start has failed, for example without an image. Waiting for the retry is no further crash.
