@@ -11,6 +11,7 @@ from tools.harness.measured_cluster import Measurement, running
 from tools.harness.ports import free_port
 
 PODS_PER_DEPLOYMENT, PODS_PER_NODE, BROKEN_EVERY = 100, 100, 10
+PODS = 10_000
 RUNS = 5
 READY_WITHIN_S = 900
 
@@ -28,17 +29,13 @@ def _deployment(number: int) -> str:
     )
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--pods", type=int, default=10_000, help=f"a multiple of {PODS_PER_DEPLOYMENT}")
-    pods = parser.parse_args().pods
-    if pods <= 0 or pods % PODS_PER_DEPLOYMENT:
-        parser.error(f"--pods must be a positive multiple of {PODS_PER_DEPLOYMENT}")
+def time_scan(pods: int) -> float:
+    """Returns the median seconds of a scan."""
     numbers = range(pods // PODS_PER_DEPLOYMENT)
     broken = len(numbers[::BROKEN_EVERY]) * PODS_PER_DEPLOYMENT
     flags = ("--nodes=0", f"--simulated-nodes={1 + pods // PODS_PER_NODE}", "--store=memory", f"--port={free_port()}")
     with running(flags) as (cluster, _):
-        print(f"creating {pods:,} pods, of which {broken:,} lack one Secret", flush=True)
+        print(f"creating {pods:,} pods, of which {broken:,} lack one Secret", file=sys.stderr, flush=True)
         cluster.kubectl("create", "-f", "-", stdin="\n".join(map(_deployment, numbers)))
         ready = ("get", "deployments", "-o", "jsonpath={.items[*].status.readyReplicas}")
         until_s = time.monotonic() + READY_WITHIN_S
@@ -56,6 +53,14 @@ def main() -> None:
             elif times_s:  # before the first right result, the kubelets may not have reported on all pods
                 break
             if len(times_s) == RUNS:
-                print(Measurement("scan, median", statistics.median(times_s), "s", 5).row())
-                return
+                return statistics.median(times_s)
         sys.exit(f"the scan did not report the one missing Secret: {found}")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--pods", type=int, default=PODS, help=f"a multiple of {PODS_PER_DEPLOYMENT}")
+    pods = parser.parse_args().pods
+    if pods <= 0 or pods % PODS_PER_DEPLOYMENT:
+        parser.error(f"--pods must be a positive multiple of {PODS_PER_DEPLOYMENT}")
+    print(Measurement("scan, median", time_scan(pods), "s", 5).row())

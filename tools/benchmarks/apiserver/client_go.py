@@ -57,7 +57,7 @@ def run_workloads(
         sys.exit(f"bench: {program.name} failed (its own message stands above)")
 
 
-def _measure_round(program: Path, upstream: Path | None, pods: int) -> tuple[list[tuple[Timing, ...]], list[float]]:
+def measure_round(program: Path, upstream: Path | None, pods: int) -> tuple[list[tuple[Timing, ...]], list[float]]:
     """Each workload's timings, and the servers' memory afterwards; ours come last.
 
     The servers take turns, so that the machine's speed affects both alike.
@@ -80,7 +80,7 @@ def show(program: Path, upstream: Path | None, rounds: int, pods: int) -> None:
     measured = []
     for number in range(rounds):
         print(f"client-go: round {number + 1} of {rounds}", file=sys.stderr, flush=True)
-        measured.append(_measure_round(program, upstream, pods))
+        measured.append(measure_round(program, upstream, pods))
     timings, memory_mb = zip(*measured, strict=True)
     titles = ["upstream", "Kajitori", "ratio", "upstream's CPU"] if upstream else ["Kajitori"]
     print(f"| client-go, {pods:,} pods | {' | '.join(titles)} | Kajitori's CPU |\n|---|{'--:|' * (len(titles) + 1)}")

@@ -19,6 +19,7 @@ from kajitori.testing.pool import ClusterPool
 from tools.harness.ports import free_port
 
 _CONFIG_MAP = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}}
+_FURTHER_TESTS = 20
 
 
 def _row(what: str, figure: str) -> None:
@@ -37,18 +38,25 @@ def _memory_mb(pid: int) -> float:
     return next(int(line.split()[1]) for line in lines if line.startswith("Pss:")) / 1024
 
 
+def time_first_and_further() -> tuple[float, float]:
+    """Returns the seconds until the first cluster of a test run is ready, and those of each further test."""
+    began = time.monotonic()
+    with ClusterPool() as pool, pool.cluster():
+        first_s = time.monotonic() - began
+        began = time.monotonic()
+        _tests(pool, _FURTHER_TESTS)
+        return first_s, (time.monotonic() - began) / _FURTHER_TESTS
+
+
 def _measure(clusters: int) -> None:
     began = time.monotonic()
     subprocess.run((Path(sys.executable).parent / "kajitori", "test", "--", "true"), check=True)
     _row("kajitori test -- true", f"{time.monotonic() - began:.2f} s")
-    began = time.monotonic()
-    with ClusterPool() as pool, pool.cluster():
-        _row("the first cluster of a test run", f"{time.monotonic() - began:.2f} s")
-        began = time.monotonic()
-        _tests(pool, 20)
-        _row("a cluster for each of 20 tests, one after the other", f"{(time.monotonic() - began) / 20:.3f} s")
-        with pool.cluster() as one, pool.cluster(), pool.cluster():
-            _row("memory of one of five clusters", f"{_memory_mb(one.pid):.0f} MB")
+    first_s, further_s = time_first_and_further()
+    _row("the first cluster of a test run", f"{first_s:.2f} s")
+    _row(f"a cluster for each of {_FURTHER_TESTS} tests, one after the other", f"{further_s:.3f} s")
+    with ClusterPool() as pool, pool.cluster(), pool.cluster() as one, pool.cluster(), pool.cluster():
+        _row("memory of one of five clusters", f"{_memory_mb(one.pid):.0f} MB")
     began = time.monotonic()
     with ClusterPool() as one, ClusterPool() as other, ThreadPoolExecutor(2) as workers:
         list(workers.map(lambda pool: _tests(pool, clusters // 2), (one, other)))
@@ -69,7 +77,7 @@ def _wait(url: str, program: subprocess.Popen[bytes]) -> None:
     sys.exit(f"{program.args!r} ended with {program.returncode}")
 
 
-def _envtest_start_s(assets: Path) -> float:
+def time_envtest_start(assets: Path) -> float:
     """The time until both programs respond, started as envtest starts them."""
     with tempfile.TemporaryDirectory() as folder:
         key, certificate = Path(folder) / "sa.key", Path(folder) / "sa.crt"
@@ -101,11 +109,15 @@ def _envtest_start_s(assets: Path) -> float:
                 program.wait()
 
 
-def _compare(upstream: Path) -> None:
+def write_own_assets() -> Path:
+    """Returns the folder with Kajitori's programs for envtest."""
     command = (Path(sys.executable).parent / "kajitori", "envtest")
-    ours = Path(subprocess.run(command, capture_output=True, text=True, check=True).stdout.strip())
-    for name, assets in (("Kajitori's", ours), ("upstream's", upstream)) * 2:
-        _row(f"envtest with {name} programs", f"{_envtest_start_s(assets):.2f} s")
+    return Path(subprocess.run(command, capture_output=True, text=True, check=True).stdout.strip())
+
+
+def _compare(upstream: Path) -> None:
+    for name, assets in (("Kajitori's", write_own_assets()), ("upstream's", upstream)) * 2:
+        _row(f"envtest with {name} programs", f"{time_envtest_start(assets):.2f} s")
 
 
 def main() -> None:

@@ -10,8 +10,9 @@ import sys
 import tempfile
 import time
 from collections import Counter
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 from tools.benchmarks.node.kind import measure_kind
@@ -65,6 +66,13 @@ def measure_rootless(arguments: argparse.Namespace) -> None:
 
 def _as_ordinary_user(arguments: argparse.Namespace) -> None:
     options = [f"--{name}={getattr(arguments, name)}" for name in ("rounds", "pods", "idle")]
+    with command_of_ordinary_user("tools.benchmarks", "node", "--rootless", *options) as command:
+        sys.exit(subprocess.run(command).returncode)
+
+
+@contextmanager
+def command_of_ordinary_user(module: str, *arguments: str) -> Iterator[tuple[str, ...]]:
+    """Starts an isolated machine, and yields the command that runs a module there with a delegated cgroup."""
     with tempfile.TemporaryDirectory() as folder, laboratory(Path(folder) / f"bench-{os.getpid()}", a=1) as machines:
-        bench = ("env", f"PYTHONPATH={ROOT}", sys.executable, "-m", "tools.benchmarks", "node", "--rootless", *options)
-        sys.exit(subprocess.run(OrdinaryUser(machines["a1"]).command(*bench, delegated=True)).returncode)
+        program = ("env", f"PYTHONPATH={ROOT}", sys.executable, "-m", module, *arguments)
+        yield OrdinaryUser(machines["a1"]).command(*program, delegated=True)

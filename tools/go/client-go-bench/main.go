@@ -180,7 +180,7 @@ func main() {
 	measure("get a pod", sample, writers, get)
 	// No client has listed pods before. Each of 20 labels is listed twice.
 	measure("list by label, as the kind's first reader", 40, 4, func(i int) { listByLabel(i % 20) })
-	measure("list by label, half of them first reads", 80, 4, func(i int) { listByLabel(20 + i%40) })
+	measure("list by label, after the kind has been listed", 80, 4, func(i int) { listByLabel(20 + i%40) })
 	measure("list all pods, first time", 1, 1, listAll)
 	measure("list all pods", 3, 1, listAll)
 	// The first informer then meets revisions that no client has read.
