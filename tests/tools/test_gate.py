@@ -14,9 +14,10 @@ from tools.harness.cluster import ROOT
 from tools.suite.budget import Candidate, choose
 from tools.suite.candidates import build_candidates, collect_budgeted_tests, read_subjects
 from tools.suite.changes import count_commits, find_changed_files
-from tools.suite.checks import CHECKS
+from tools.suite.checks import CHECKS, prepare_checks
 from tools.suite.commands import FAST, SLOW
 from tools.suite.durations import read_durations, record_durations
+from tools.suite.phases import Report
 from tools.suite.slow import BUDGET_S, PARTS, describe_left_out
 
 
@@ -188,3 +189,15 @@ def test_a_checkout_of_another_user_is_read_and_a_damaged_one_is_an_error(commit
     Path(".git/index").write_text("damaged")
     with pytest.raises(SystemExit, match=r"git diff .* failed: .*index"):
         find_changed_files()
+
+
+@pytest.mark.parametrize(("installable", "left_out"), [("3.15", []), ("3.14", ["Python 3.15"])])
+def test_the_check_of_the_newest_python_says_when_it_takes_an_older_one(installable, left_out, tmp_path, monkeypatch):
+    monkeypatch.setenv("PYTHONS", f"3.11 {installable}")
+    monkeypatch.setenv("NEWEST_PYTHON", "3.15")
+    report = Report()
+    monkeypatch.setattr(report, "run", lambda phases: None)
+    monkeypatch.setattr(report, "has_program", lambda program, needed_for: True)
+    (phase,) = prepare_checks(report, ["newest-python"], tmp_path)
+    assert phase.name == f"Python {installable}"
+    assert [line.partition(",")[0] for line in report.left_out] == left_out

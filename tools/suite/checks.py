@@ -24,6 +24,8 @@ def prepare_checks(report: Report, names: Collection[str], wheels: Path) -> list
         phases["minimal"] = check_minimal_installation(wheels, with_node=is_root())
     newest = os.environ["PYTHONS"].split()[-1]
     if "newest-python" in names and report.has_program("micromamba", f"Python {newest}"):
+        if newest != os.environ["NEWEST_PYTHON"]:
+            report.left_out.append(f"Python {os.environ['NEWEST_PYTHON']}, because it lacks wheels for this system")
         cluster_test = _STOPPING_TEST if is_root() else ""
         phases["newest-python"] = check_wheel(wheels, newest, cluster_test, "tests/kit", "tests/cluster/supervisor")
     return [replace(phase, duration_id=check_id(name)) for name, phase in phases.items() if name in names]
