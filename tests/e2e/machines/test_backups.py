@@ -21,8 +21,8 @@ from tools.harness.machines import Laboratory, laboratory
 pytestmark = [pytest.mark.e2e, pytest.mark.machines]
 exhaustive = pytest.mark.skipif(not os.environ.get("KAJITORI_ALL_MACHINES"), reason="run by ./run exhaustive")
 
-OLDER_RELEASES = ("6c8240e", "1cbc00f9", "d4ccf4ad", "37a138ee", "88fd1c5a", "11ff1c43", "3bfc2367")
-LAST_RELEASE = pytest.param("822339fb", marks=pytest.mark.core)
+OLDER_RELEASES = ("6c8240e", "1cbc00f9", "d4ccf4ad", "37a138ee", "88fd1c5a", "11ff1c43", "3bfc2367", "822339fb")
+LAST_RELEASE = pytest.param("6af04260", marks=pytest.mark.core)
 LISTING = "find . -exec stat -c '%n %u %g %a' {} + | LC_ALL=C sort; cat own/* | sha256sum"
 
 
@@ -235,3 +235,30 @@ def test_a_cluster_that_the_previous_release_has_copied_is_reported_and_can_roll
         owner.succeeds(DOWN)
         release(*UP.split(), "--data-dir", owner.data_dir)
         assert owner.last_row() == "moved"
+
+
+@exhaustive
+def test_a_marked_disk_survives_an_upgrade_a_rollback_and_a_lost_system_disk(owner: Owner) -> None:
+    load = f"image load {busybox_archive()}"
+    owner.sh("mkdir /mnt/ssd")
+    with export_source("6af04260") as source:
+        release = partial(Release(source, "", str(source)).run, owner.machine)
+        release(*UP.split(), "--volume-dir", "/mnt/ssd")
+        release(*load.split())
+        owner.install("app")
+        owner.write("saved")
+        release("backup", "--volumes", "/mnt/backup")
+        release(*DOWN.split())
+        owner.succeeds(UP)
+        assert owner.last_row() == "saved"
+        owner.write("upgraded")
+        owner.succeeds(DOWN)
+        release(*UP.split())
+        assert owner.last_row() == "upgraded"
+        owner.write("unsaved")
+        release(*DOWN.split())
+    owner.sh(f"rm -r {owner.data_dir}/*")
+    owner.succeeds("restore --keep-volumes /mnt/backup", UP, load)
+    assert owner.last_row() == "unsaved"
+    owner.succeeds(DOWN, "restore --yes /mnt/backup", UP)
+    assert owner.last_row() == "saved"
