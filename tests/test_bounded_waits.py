@@ -10,12 +10,12 @@ PROGRAMS_WITHOUT_LIMIT = {
     "app/test_cluster/containers.py:_kajitori": "a command of Kajitori, which has its own limits",
     "images/buildkit.py:build": "the user's own build, whose output is shown",
 }
-COMMANDS = ("app/commands/", "app/test_cluster/", "cli/", "cluster/", "images/", "machines/", "testing/")
+COMMANDS = ("app/commands/", "app/test_cluster/", "cli/", "cluster/", "explore/", "images/", "machines/", "testing/")
 HAS_LIMIT = re.compile(r"monotonic\(\)|deadline|now_s")
 BACKGROUND = "a task of a running component, which no command waits for"
 LOOPS_WITHOUT_LIMIT = {
     "app/commands/logs.py:logs": "--follow runs until it is interrupted",
-    "app/test_cluster/explore/runs.py:_run_programs": "the whole run has a limit, whose error names the stage",
+    "explore/runs/run.py:_run_programs": "the whole run has a limit, whose error names the stage",
     "cluster/api_balancer/relay.py:_connect": BACKGROUND,
     "cluster/etcd/process.py:_other_address": BACKGROUND,
     "cluster/etcd/trust.py:turn_to_restart": BACKGROUND,

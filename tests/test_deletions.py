@@ -8,7 +8,7 @@ BY_NAME = {
     "apiserver/bootstrap/server_registration.py:_leave": "the name is this server's own",
     "apiserver/pods/scheduler_relay.py": "names are never used again",
     "app/commands/joining/tokens.py": "the user gives the name",
-    "app/test_cluster/explore/": "its cluster belongs to one run",
+    "explore/": "its cluster belongs to one run",
     "cluster/certificates/ca_transfer.py": "any Secret of this name has the keys",
     "cluster/nodes/deregistration.py": "a removed machine must not stay by registering again",
     "controllers/": "their own tests recreate objects",

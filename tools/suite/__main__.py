@@ -78,7 +78,7 @@ def run_e2e(report: Report, *arguments: str) -> None:
 
 def run_exhaustive(report: Report) -> None:
     catalogue = python("pytest", "tests/why/test_catalogue.py")
-    explorations = parallel_tests("slow", "tests/testing/explore", "tests/controllers/faults")
+    explorations = parallel_tests("slow", "tests/explore", "tests/controllers/faults")
     report.run([Phase("fault exploration", [explorations], os.environ | {"KAJITORI_EXPLORATIONS": "20"})])
     applications = python(
         "pytest",

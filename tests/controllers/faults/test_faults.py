@@ -13,11 +13,13 @@ from kajitori.apiserver.authn.service_accounts import service_account_user
 from kajitori.apiserver.requests.info import attributes_of
 from kajitori.apiserver.requests.interfaces import Verdict
 from kajitori.apiserver.requests.query import Query
-from kajitori.app.test_cluster.explore.points import FaultType
-from kajitori.app.test_cluster.explore.report import format_report
-from kajitori.app.test_cluster.explore.search import Search, SearchOptions
-from kajitori.app.test_cluster.explore.states import ExpectedState, IgnoreRule
 from kajitori.configuration.feature_gates import read_features
+from kajitori.explore.report import format_report
+from kajitori.explore.search import Search, SearchOptions
+from kajitori.explore.verdict.keys import IgnoreRule
+from kajitori.explore.verdict.points import FaultType
+from kajitori.explore.verdict.results import Verdict as ExplorationVerdict
+from kajitori.explore.verdict.states import ExpectedState
 from kajitori.upstream.features import using
 from tests.support.controllers.permissions import roles
 from tests.support.controllers.scenarios import CONTROLLERS, Run
@@ -45,7 +47,7 @@ def explore(scenario, faults, rejection_s=0.0):
 
     options = SearchOptions(faults=faults, ignore=[IgnoreRule(text) for text in scenario.get("ignore", ())])
     report = asyncio.run(Search(play, options).explore())
-    if report.failed or report.unreached:
+    if report.results != report.results_with(ExplorationVerdict.PASSED):
         pytest.fail(format_report(report), pytrace=False)
 
 
@@ -75,7 +77,7 @@ def test_changes_are_handled_after_the_leadership_is_regained(scenario):
     expected, actual = (asyncio.run(Run(scenario, TABLE["defaults"], loses_lead=each).play()) for each in (False, True))
     ignore = [IgnoreRule(text) for text in scenario.get("ignore", ())]
     assert not actual.failure
-    assert ExpectedState(expected.states[-1], expected.states[-1], ignore).compare(actual.states[-1]) == []
+    assert ExpectedState([expected.states[-1]], ignore).compare(actual.states[-1]) == []
 
 
 @pytest.mark.sweep

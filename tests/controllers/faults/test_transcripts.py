@@ -6,8 +6,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from kajitori.app.test_cluster.explore.states import ExpectedState, IgnoreRule
 from kajitori.configuration.feature_gates import read_features
+from kajitori.explore.verdict.keys import IgnoreRule
+from kajitori.explore.verdict.states import ExpectedState
 from kajitori.upstream.features import using
 from tests.support.controllers.scenarios import Run
 from tests.support.transcripts import check_transcript
@@ -26,7 +27,7 @@ def test_controllers_act_as_recorded_even_if_every_write_is_rejected_at_first(na
         expected, actual = (asyncio.run(run.play()) for run in (usual, rejected))
     assert not expected.failure and not actual.failure
     ignore = [IgnoreRule(text) for text in scenario.get("ignore", ())]
-    state = ExpectedState(expected.states[-1], expected.states[-1], ignore)
+    state = ExpectedState([expected.states[-1]], ignore)
     assert state.compare(actual.states[-1]) == []
     reports = {line for line in rejected.transcript.lines if line.startswith("event") and "injected" in line}
     lines = [*usual.transcript.lines, *(f"after a rejection, {line}" for line in sorted(reports))]

@@ -24,9 +24,6 @@ from kajitori.apiserver.local_client import ServerWire
 from kajitori.apiserver.requests.info import request_info
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.server import ApiServerConfig
-from kajitori.app.test_cluster.explore.outdated import outdate_object
-from kajitori.app.test_cluster.explore.points import FaultType, WriteLog, is_write, write_of
-from kajitori.app.test_cluster.explore.search import Outcome
 from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Disconnected
 from kajitori.client.service_accounts import ACTING
@@ -37,6 +34,9 @@ from kajitori.controllers.daemonset.placement import node_of
 from kajitori.controllers.discovery import DiscoveryController
 from kajitori.controllers.run import ControllerManager
 from kajitori.controllers.settings import Settings
+from kajitori.explore.runs.outdated import outdate_object
+from kajitori.explore.verdict.outcome import Outcome
+from kajitori.explore.verdict.points import FaultType, WriteLog, is_write, write_of
 from kajitori.scheduler.scheduler import NAME, Scheduler
 from kajitori.testing.cluster import ControlPlane
 from tests.support.controllers.transcripts import Transcript

@@ -20,19 +20,19 @@ from kajitori.api.errors import (
     TooManyRequests,
     Unauthorized,
 )
+from kajitori.apiserver.http.disruption import INJECTED, TOO_OLD
 from kajitori.apiserver.requests.info import RequestInfo
 
-_INJECTED = "a fault injected by the test"
 ERRORS: Mapping[int, Callable[[RequestInfo], StatusError]] = {
-    400: lambda _: BadRequest(_INJECTED),
+    400: lambda _: BadRequest(INJECTED),
     401: lambda _: Unauthorized(),
-    403: lambda info: Forbidden(f"{info.resource or info.path} is forbidden: {_INJECTED}"),
+    403: lambda info: Forbidden(f"{info.resource or info.path} is forbidden: {INJECTED}"),
     404: lambda info: NotFound.of(info.group, info.resource, info.name),
     409: lambda info: Conflict.modified(info.group, info.resource, info.name),
-    410: lambda _: Expired("too old resource version"),
-    422: lambda info: Invalid(f'{info.resource} "{info.name}" is invalid: {_INJECTED}'),
+    410: lambda _: Expired(TOO_OLD),
+    422: lambda info: Invalid(f'{info.resource} "{info.name}" is invalid: {INJECTED}'),
     429: lambda _: TooManyRequests("the server has received too many requests and has asked us to try again later"),
-    500: lambda _: InternalError(_INJECTED),
+    500: lambda _: InternalError(INJECTED),
     503: lambda _: ServiceUnavailable("the server is currently unable to handle the request"),
     504: lambda _: Timeout("the server was unable to return a response in the time allotted"),
 }

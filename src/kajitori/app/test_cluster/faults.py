@@ -10,7 +10,6 @@ Only administrators may use these paths:
     PUT /kajitori/outage?seconds=2    drops every connection and rejects new requests for a while, as a restart does
 """
 
-import asyncio
 import itertools
 import re
 from collections import deque
@@ -22,13 +21,13 @@ from weakref import WeakSet
 import orjson
 
 from kajitori.api.errors import BadRequest, Expired
+from kajitori.apiserver.http.disruption import OpenWatch, drop_connection, expired_watch
 from kajitori.apiserver.http.protocol import Application, HttpConnection
 from kajitori.apiserver.requests.info import RequestInfo, request_info
 from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response
 from kajitori.apiserver.requests.responses import json_response, status_response
 from kajitori.apiserver.requests.types import Handler, Request, RequestContext
 from kajitori.app.test_cluster.fault_rules import ERRORS, Rule, read_rule
-from kajitori.app.test_cluster.open_watch import OpenWatch
 from kajitori.app.test_cluster.requests import UNDISTURBED
 from kajitori.kit.clock import Clock
 
@@ -187,7 +186,7 @@ class Faults:
         rule.fired += 1
         await self._clock.sleep(rule.delay_s)
         if rule.answer == Expired.code and info.verb == "watch":
-            return expired_watch(info)
+            return expired_watch()
         if rule.answer:
             return status_response(ERRORS[rule.answer](info), request.headers.get("accept", ""))
         if rule.cut == "before":
@@ -198,15 +197,3 @@ class Faults:
         if response.source is not None:
             response.source.stop()
         return None
-
-
-def expired_watch(info: RequestInfo) -> Response:
-    return Response(200, orjson.dumps({"type": "ERROR", "object": ERRORS[Expired.code](info).status()}) + b"\n")
-
-
-async def drop_connection(request: Request) -> Response:
-    """Drop the connection without a response."""
-    await asyncio.sleep(0)  # the first step of a request runs before its connection can be taken
-    if isinstance(request.connection, HttpConnection):
-        request.connection.abort()
-    return CONNECTION_TAKEN

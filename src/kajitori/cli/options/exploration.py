@@ -58,7 +58,7 @@ def exploration_options(command: F) -> F:
             "--faults",
             multiple=True,
             metavar="NAMES",
-            help="kill, reject, lose, miss, conflict, lag, stale, or all. [default: the first four]",
+            help="kill, reject, lose, miss, conflict, lag, stale, drift, or all. [default: the first four]",
         ),
         click.option("--ignore", multiple=True, metavar="KIND[/NAME][:FIELD]", help="Do not compare this. Repeatable."),
         click.option("--fault-point", metavar="POINT", help="Try only this fault point from a report."),
@@ -103,17 +103,17 @@ def check_exploration(options: Mapping[str, Any]) -> None:
 def run_exploration(
     test: Sequence[str], nodes: int | Path, apiserver: Sequence[str], options: Mapping[str, Any]
 ) -> int:
-    from kajitori.app.test_cluster.explore.command import explore
-    from kajitori.app.test_cluster.explore.permissions import parse_account
-    from kajitori.app.test_cluster.explore.points import DEFAULT_FAULTS, FaultPoint, parse_faults, parse_point
-    from kajitori.app.test_cluster.explore.runs import RunOptions
-    from kajitori.app.test_cluster.explore.search import SearchOptions
-    from kajitori.app.test_cluster.explore.states import IgnoreRule
+    from kajitori.app.test_cluster.exploration import explore
+    from kajitori.explore.runs.permissions import parse_account
+    from kajitori.explore.runs.run import RunOptions
+    from kajitori.explore.search import SearchOptions
+    from kajitori.explore.verdict.keys import IgnoreRule
+    from kajitori.explore.verdict.points import FaultPoint, parse_faults, parse_point
 
     try:
         account = None if options["as"] is None else parse_account(options["as"])
         search = SearchOptions(
-            faults=parse_faults(",".join(options["faults"])) if options["faults"] else DEFAULT_FAULTS,
+            faults=parse_faults(",".join(options["faults"])) if options["faults"] else None,
             ignore=[IgnoreRule(text) for text in options["ignore"]],
             only=None if options["fault_point"] is None else parse_point(options["fault_point"]),
             jobs=1 if options["webhook_port"] else options["jobs"] or min(4 * cores(), 8),

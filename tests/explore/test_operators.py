@@ -44,7 +44,8 @@ def explore(name, version, *options):
 
 def find_failure(output, name):
     point, difference = BUGS[name]
-    section = output.partition(f"FAILED {point}\n")[2].partition("\n\n")[0]
+    sections = output.partition("\nFAILED ")[2].split("\n\n")
+    section = next((each for each in sections if point in each.split()), "")
     assert difference in section, output
     return section
 
@@ -66,7 +67,7 @@ def test_corrected_operator_gives_no_alarm(name, repetition):
 
 def test_printed_command_repeats_one_run():
     section = find_failure(explore("missing_secret", "faulty", "--recovery=2", "--max-runs=2")[1], "missing_secret")
-    code, output = run(sys.executable, "-m", *shlex.split(section.partition("Repeat: ")[2]))
+    code, output = run(sys.executable, "-m", *shlex.split(section.partition("Repeat: ")[2].splitlines()[0]))
     assert code == 1 and section in output and output.endswith("0 passed, 1 failed, 0 not reached\n")
 
 

@@ -15,8 +15,8 @@ from kajitori.apiserver.requests.info import request_info
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Request
 from kajitori.apiserver.server import ApiServer
-from kajitori.app.test_cluster.cluster import ADDRESS
-from kajitori.app.test_cluster.explore.process import OperatorProcess
+from kajitori.explore.runs.clusters import ADDRESS
+from kajitori.explore.runs.process import OperatorProcess
 
 _RESOURCES = ("mutatingwebhookconfigurations", "validatingwebhookconfigurations", "customresourcedefinitions")
 

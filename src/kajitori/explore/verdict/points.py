@@ -23,6 +23,7 @@ class FaultType(StrEnum):
     CONFLICT = "conflict"
     LAG = "lag"
     STALE = "stale"
+    DRIFT = "drift"
 
 
 DEFAULT_FAULTS = (FaultType.KILL, FaultType.REJECT, FaultType.LOSE, FaultType.MISS)
@@ -66,7 +67,8 @@ def write_of(info: RequestInfo, name_in_body: str) -> Write:
 @dataclass(frozen=True, slots=True)
 class FaultPoint:
     """A fault at the `number`th write that equals `write`. Writes that change nothing are not counted, because their
-    number depends on timing. For MISS, the write is a step of the test, and otherwise one of the operator."""
+    number depends on timing. For MISS, the write is a step of the test, for DRIFT the deletion of a child, and
+    otherwise a write of the operator."""
 
     fault: FaultType
     write: Write

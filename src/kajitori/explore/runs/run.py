@@ -4,7 +4,6 @@ import asyncio
 import os
 import re
 import ssl
-from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, closing, suppress
 from dataclasses import dataclass, replace
@@ -12,25 +11,23 @@ from pathlib import Path
 
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds.coordination import LEASE
-from kajitori.api.meta import Object, is_deleting
-from kajitori.apiserver.authn.pki import Pair
+from kajitori.api.meta import Object, is_deleting, uid_of
 from kajitori.apiserver.http.protocol import Application
-from kajitori.app.test_cluster.cluster import Keys, ScratchCluster, scratch_cluster
-from kajitori.app.test_cluster.environment import EXPLORED_KUBECONFIG, KUBECONFIG, command_environment
-from kajitori.app.test_cluster.explore.activity import POLL_S, Activity, list_objects
-from kajitori.app.test_cluster.explore.injector import Injector
-from kajitori.app.test_cluster.explore.permissions import Account, Identity
-from kajitori.app.test_cluster.explore.points import RETRIED_FAULTS, FaultPoint, FaultType
-from kajitori.app.test_cluster.explore.process import WEBHOOK_PORT, OperatorProcess
-from kajitori.app.test_cluster.explore.search import Outcome
-from kajitori.app.test_cluster.explore.states import hide_secret_values
-from kajitori.app.test_cluster.explore.webhooks import Webhooks, write_certificate
 from kajitori.client.kubeconfig import write_kubeconfig
+from kajitori.explore.runs.activity import POLL_S, Activity, list_objects
+from kajitori.explore.runs.clusters import Cluster, Template
+from kajitori.explore.runs.injector import Injector
+from kajitori.explore.runs.permissions import Account, Identity
+from kajitori.explore.runs.process import WEBHOOK_PORT, OperatorProcess
+from kajitori.explore.runs.webhooks import Webhooks, write_certificate
+from kajitori.explore.verdict.keys import Key, key_of
+from kajitori.explore.verdict.loops import HOT_S, Loop, Pace, find_hot_loops, find_repeated_changes
+from kajitori.explore.verdict.outcome import Outcome
+from kajitori.explore.verdict.points import RETRIED_FAULTS, FaultPoint, FaultType, WriteLog
+from kajitori.explore.verdict.secret_values import hide_secret_values
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import ClosableClock
 from kajitori.kit.system.foreground import process_tree
-from kajitori.sim.groups import Nodes
-from kajitori.storage.memory import MemoryStorage
 
 RESTARTS = Backoff(initial_s=0.1, max_s=2.0)
 START_S = 30.0
@@ -41,7 +38,8 @@ OUTPUT_BYTES = 32_768
 RECOVERY_S = 15.0
 RETRY_S = 75.0
 """The default time for recovery after the operator saw an error. kopf retries a handler after 60 s."""
-LOOP_WRITES_MIN = 3
+SUSPICION_S = 1.0
+"""A run is extended for a write that was repeated for this long."""
 CERTIFICATES = Path("k8s-webhook-server", "serving-certs")
 """Where controller-runtime expects them, below the temporary directory."""
 _PORT_CONFLICT = re.compile("address (already )?in use|EADDRINUSE|only one usage of each socket", re.IGNORECASE)
@@ -68,15 +66,8 @@ class RunOptions:
     """A line for the shell that prepares the cluster of which each run gets a copy."""
 
 
-@dataclass(frozen=True, slots=True)
-class Template:
-    """The settings that the clusters of all runs share."""
-
-    keys: Keys
-    operator: Pair
-    storage: MemoryStorage
-    nodes: Nodes
-    apiserver: Sequence[str]
+IsExpected = Callable[[Sequence[Object], Key | None], bool]
+"""Whether the operator has recovered from the fault, given the objects and the child that the fault has deleted."""
 
 
 class Run:
@@ -90,7 +81,7 @@ class Run:
         self._clock = ClosableClock()
         self._activity = Activity(self._clock)
         certificate = ssl.PEM_cert_to_DER_cert(template.operator.certificate.decode())
-        self._storage = template.storage.copy()
+        self._storage = template.copy_storage()
         self._injector = Injector(point, certificate, self._clock, self._activity, options.idle_s, self._storage)
         self._identity = Identity(options.account, certificate)
         self._operator = OperatorProcess(self._activity)
@@ -100,29 +91,21 @@ class Run:
         if options.webhook_port is not None:
             port = options.webhook_port or int(self._variables[WEBHOOK_PORT])
             self._variables |= {WEBHOOK_PORT: str(port), "KAJITORI_CERT_DIR": str(self._own / CERTIFICATES)}
-            self._webhooks = Webhooks(port, template.keys.pki.ca.certificate, certificate, self._operator)
+            self._webhooks = Webhooks(port, template.ca.certificate, certificate, self._operator)
         self._outcome = Outcome()
         self._tasks: list[asyncio.Task[None]] = []
         self._stage = "the setup command did not end"
 
-    async def play(self, is_expected: Callable[[list[Object]], bool]) -> Outcome:
-        """`is_expected` says whether the operator has recovered from the fault."""
+    async def play(self, is_expected: IsExpected) -> Outcome:
         with closing(self._clock):
             return await self._play(is_expected)
 
-    async def _play(self, is_expected: Callable[[list[Object]], bool]) -> Outcome:
-        template, injector = self._template, self._injector
-        storage = self._storage
+    async def _play(self, is_expected: IsExpected) -> Outcome:
+        injector = self._injector
         self._own.mkdir()
-        async with scratch_cluster(
-            template.keys,
-            storage,
-            nodes=template.nodes,
-            clock=self._clock,
-            apiserver=template.apiserver,
-            around=self._intercept,
-        ) as cluster:
-            self._tasks += map(asyncio.create_task, (self._activity.follow(storage), self._activity.count_time()))
+        async with self._template.start_cluster(self._storage, self._clock, self._intercept) as cluster:
+            observers = (self._activity.follow(self._storage), self._activity.count_time(), injector.recorder.follow())
+            self._tasks += map(asyncio.create_task, observers)
             try:
                 failure = await self._run_in_time(cluster)
                 if failure:
@@ -130,8 +113,10 @@ class Run:
                     await self._wait_for_crash_loop()
                 else:
                     await self._wait_for_result(cluster, is_expected)
-                failure = ", and ".join(filter(None, (failure, self._check_exits())))
+                self._record_exits()
                 objects = list_objects(cluster.server)
+                lifetimes = injector.recorder.list_lifetimes(cluster.server.registry)
+                children = injector.recorder.list_children(cluster.server.registry, objects)
             finally:
                 for task in self._tasks:
                     task.cancel()
@@ -143,7 +128,9 @@ class Run:
             states=[objects],
             writes=injector.operator_log.writes,
             steps=[each for each in injector.test_log.writes if each.resource.split("/")[0] in injector.read_resources],
-            reached=injector.reached,
+            children=[child.deletion for child in children],
+            reached=self._outcome.reached or injector.reached,
+            lifetimes=lifetimes,
             failure=failure,
             output=hide_secret_values(output, objects),
             possible=injector.operator_log.possible,
@@ -155,7 +142,7 @@ class Run:
         application = self._identity.around(application)
         return self._injector.around(self._webhooks.around(application) if self._webhooks else application)
 
-    async def _run_in_time(self, cluster: ScratchCluster) -> str:
+    async def _run_in_time(self, cluster: Cluster) -> str:
         try:
             async with asyncio.timeout(self._options.timeout_s):
                 return await self._run_programs(cluster)
@@ -164,13 +151,11 @@ class Run:
         except OSError as error:
             return f"a command cannot be started: {error}"
 
-    async def _run_programs(self, cluster: ScratchCluster) -> str:
+    async def _run_programs(self, cluster: Cluster) -> str:
         """Returns the reason of a failure."""
-        kubeconfig = self._folder / KUBECONFIG
-        self._template.keys.write_kubeconfig(kubeconfig, cluster.port)
-        environment = command_environment(kubeconfig) | {EXPLORED_KUBECONFIG: str(kubeconfig)}
+        environment = self._template.prepare_test(cluster, self._folder)
         if self._webhooks:
-            write_certificate(self._own / CERTIFICATES, self._template.keys.pki.ca, self._clock.now())
+            write_certificate(self._own / CERTIFICATES, self._template.ca, self._clock.now())
         if self._options.setup:
             with self._start("setup", self._options.setup, environment) as exited:
                 if code := await exited:
@@ -212,13 +197,13 @@ class Run:
             await self._operator.update_readiness(lambda: self._probe_operator(environment))
             await self._clock.sleep(POLL_S)
 
-    async def _supervise_operator(self, cluster: ScratchCluster) -> None:
+    async def _supervise_operator(self, cluster: Cluster) -> None:
         """Restarts it whenever it ends, as the kubelet would."""
         kubeconfig = self._folder / "operator.kubeconfig"
-        access = self._template.keys.access(cluster.port, self._template.operator)
+        access = self._template.operator_access(cluster)
         account = self._options.account
         write_kubeconfig(kubeconfig, replace(access, namespace=account.namespace) if account else access)
-        environment = command_environment(kubeconfig)
+        environment = self._template.environment_for(kubeconfig)
         if self._webhooks:
             environment |= dict.fromkeys(("TMPDIR", "TMP"), str(self._own))
         while True:
@@ -234,38 +219,81 @@ class Run:
                     await cluster.client.delete(LEASE, name, namespace)
             await self._clock.sleep(RESTARTS.delay_s(max(1, len(self._operator.exit_codes))))
 
-    async def _wait_for_result(self, cluster: ScratchCluster, is_expected: Callable[[list[Object]], bool]) -> None:
+    async def _wait_for_result(self, cluster: Cluster, is_expected: IsExpected) -> None:
         def is_done() -> bool:
             objects = list_objects(cluster.server)
-            return is_expected(objects) if self._point else not any(map(is_deleting, objects))
+            if self._point is None:
+                return not any(map(is_deleting, objects))
+            return is_expected(objects, self._outcome.deleted_child)
 
         await self._injector.sighted.wait()
         await self._wait_for_recovery(is_done)
         if self._point and self._point.fault is FaultType.STALE and self._injector.operator_log.reached:
             await self._injector.restart_in_the_past(START_S)
             await self._wait_for_recovery(is_done)
+        if self._point and self._point.fault is FaultType.DRIFT and await self._delete_child(cluster):
+            await self._wait_for_recovery(is_done)
+        self._outcome.loops = [*await self._watch_for_hot_loops(), *self._outcome.loops]
+
+    async def _delete_child(self, cluster: Cluster) -> bool:
+        """Returns whether the child of the fault point exists."""
+        log = WriteLog(self._point)
+        children = self._injector.recorder.list_children(cluster.server.registry, list_objects(cluster.server))
+        child = next((each for each in children if log.record(each.deletion)), None)
+        if child is None:
+            return False
+        key = key_of(child.obj)
+        try:
+            await cluster.client.delete(
+                child.resource, key.name, key.namespace, uid=uid_of(child.obj), propagation="Background"
+            )
+        except StatusError:
+            # It has just gone, or a webhook protects it.
+            return False
+        self._activity.touch()
+        self._outcome.reached = log.reached
+        self._outcome.deleted_child = key
+        return True
+
+    async def _watch_for_hot_loops(self) -> list[Loop]:
+        """An operator whose writes change nothing counts as idle, so the run may have to go on for a while."""
+
+        def find_loops(duration_s: float) -> list[Loop]:
+            return find_hot_loops(self._injector.recorder.attempts, self._clock.monotonic(), duration_s)
+
+        await self._activity.wait_until(lambda: bool(find_loops(HOT_S)) or not find_loops(SUSPICION_S), HOT_S)
+        return find_loops(HOT_S)
 
     async def _wait_for_recovery(self, is_done: Callable[[], bool]) -> None:
         """A run without faults waits longer, because nothing says when it is complete."""
         activity = self._activity
-        writes = self._injector.operator_log.writes
         idle_s = self._options.idle_s * (1 if self._point else 3)
         half_s = (idle_s + (self._options.recovery_s or RECOVERY_S)) / 2
         await activity.wait_until_idle(0.0, START_S)
         has_recovered = await activity.wait_until_idle(idle_s, half_s, is_done)
-        earlier = len(writes)
+        halfway_s = self._clock.monotonic()
         has_recovered = has_recovered or await activity.wait_until_idle(idle_s, half_s, is_done)
         if not has_recovered and self._may_retry() and not self._options.recovery_s and not is_done():
             has_recovered = await activity.wait_until_idle(idle_s, RETRY_S - RECOVERY_S, is_done)
         await self._operator.wait_until_stable(2 * half_s)
-        later = len(writes)
-        if has_recovered or await activity.wait_until(lambda: activity.is_quiet(idle_s), 2 * idle_s):
+        self._outcome.loops = []
+        self._outcome.undecided = ""
+        if not has_recovered:
+            await self._record_unfinished_work(idle_s, halfway_s)
+
+    async def _record_unfinished_work(self, idle_s: float, since_s: float) -> None:
+        """Tell an operator that repeats itself from one that only needs more time."""
+        writes = self._injector.operator_log.writes
+        attempts = self._injector.recorder.attempts
+        before = len(writes)
+        if await self._activity.wait_until(lambda: self._activity.is_quiet(self._options.idle_s), 2 * idle_s):
+            self._outcome.loops = find_repeated_changes(attempts, since_s, Pace.PERIODIC)
             return
-        counts = Counter(write.with_any_name() for write in writes[earlier:])
-        ongoing = {write.with_any_name() for write in writes[later:]}
-        loops = [write for write, count in counts.items() if count >= LOOP_WRITES_MIN and write in ongoing]
-        self._outcome.loops = [f"the operator never stops writing: {write}" for write in loops]
-        self._outcome.undecided = _STILL_BUSY if ongoing and not loops else ""
+        ongoing = {write.with_any_name() for write in writes[before:]}
+        repeated = find_repeated_changes(attempts, since_s, Pace.ENDLESS)
+        self._outcome.loops = [loop for loop in repeated if loop.action in ongoing]
+        if ongoing and not self._outcome.loops:
+            self._outcome.undecided = _STILL_BUSY
 
     def _may_retry(self) -> bool:
         return self._point is not None and self._point.fault in RETRIED_FAULTS and self._injector.reached is not None
@@ -284,17 +312,14 @@ class Run:
             await self._operator.has_ended_since(self._operator.ends)
             await self._operator.wait_until_stable(self._options.recovery_s or RECOVERY_S)
 
-    def _check_exits(self) -> str:
-        """Returns the reason of a failure. An operator may be a script that succeeds and is started again."""
+    def _record_exits(self) -> None:
         codes = self._operator.exit_codes
         keeps_exiting = self._operator.keeps_exiting()
         if codes[-1:] == [0] and (keeps_exiting or self._point is None):
-            self._outcome.loops.append("the operator keeps exiting with code 0")
-            return ""
-        if not keeps_exiting or not self._injector.has_connected:
-            return ""
-        self._outcome.undecided = ""
-        return f"the operator keeps exiting: {len(codes)} times, last with code {codes[-1]}"
+            # An operator may be a script that succeeds and is started again.
+            self._outcome.exits_normally = True
+        elif keeps_exiting and self._injector.has_connected:
+            self._outcome.crash_loop = f"the operator keeps exiting: {len(codes)} times, last with code {codes[-1]}"
 
     def _start(
         self, name: str, command: str | Sequence[str], environment: Mapping[str, str]

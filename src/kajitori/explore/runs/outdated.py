@@ -8,12 +8,12 @@ from dataclasses import replace
 from urllib.parse import urlencode
 
 from kajitori.api.meta import Object
+from kajitori.apiserver.http.disruption import OpenWatch
 from kajitori.apiserver.requests.info import RequestInfo
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.types import Request
 from kajitori.apiserver.server import ApiServer
-from kajitori.app.test_cluster.explore.activity import Activity
-from kajitori.app.test_cluster.open_watch import OpenWatch
+from kajitori.explore.runs.activity import Activity
 
 HOLD_MAX_S = 86400.0
 

@@ -9,12 +9,12 @@ from kajitori.api.meta import Object, controller_kind_of, labels_of
 from kajitori.api.well_known import LABEL_ENDPOINTS_MANAGED_BY
 from kajitori.apiserver.server import ApiServer
 from kajitori.apiserver.store.documents import ROOT, prefix_of
-from kajitori.app.test_cluster.explore.states import IgnoreRule
+from kajitori.explore.verdict.keys import IgnoreRule
 from kajitori.kit.clock import Clock
 from kajitori.storage.interface import Storage
 
 POLL_S = 0.05
-_PERIODIC_KEYS = (prefix_of(EVENT), prefix_of(LEASE))
+PERIODIC_KEYS = (prefix_of(EVENT), prefix_of(LEASE))
 _SKIPPED_KINDS = frozenset(("Event", "Lease", "IPAddress", "ControllerRevision"))
 IGNORED = tuple(
     IgnoreRule(f"{kind}:{field}")
@@ -75,7 +75,7 @@ class Activity:
 
     async def follow(self, storage: Storage) -> None:
         async for event in storage.watch(ROOT, await storage.revision()):
-            if not event.key.startswith(_PERIODIC_KEYS):
+            if not event.key.startswith(PERIODIC_KEYS):
                 self.touch()
 
     async def wait_until_idle(

@@ -1,4 +1,4 @@
-"""`kajitori test --explore`."""
+"""`kajitori test --explore`: gives the package `explore` its test clusters, and prints its report."""
 
 import asyncio
 import gc
@@ -6,30 +6,73 @@ import logging
 import sys
 import time
 from collections.abc import Callable, Sequence
-from dataclasses import replace
+from contextlib import AbstractAsyncContextManager
+from dataclasses import dataclass, replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from kajitori.apiserver.authn.pki import issue_person
+from kajitori.apiserver.authn.pki import Pair, issue_person
+from kajitori.apiserver.http.protocol import Application
 from kajitori.app.test_cluster.cluster import Keys, scratch_cluster
 from kajitori.app.test_cluster.command import read_cluster_options
-from kajitori.app.test_cluster.environment import KUBECONFIG, command_environment
-from kajitori.app.test_cluster.explore.activity import IGNORED, list_objects
-from kajitori.app.test_cluster.explore.points import FaultPoint
-from kajitori.app.test_cluster.explore.process import port_variables
-from kajitori.app.test_cluster.explore.report import format_progress, format_report
-from kajitori.app.test_cluster.explore.runs import Run, RunOptions, Template, read_output
-from kajitori.app.test_cluster.explore.search import CannotExplore, Outcome, Report, Search, SearchOptions
-from kajitori.app.test_cluster.explore.states import hide_secret_values
+from kajitori.app.test_cluster.environment import EXPLORED_KUBECONFIG, KUBECONFIG, command_environment
+from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.cluster.datadir.record import MASTERS
+from kajitori.explore.report import Report, format_progress, format_report
+from kajitori.explore.runs.activity import IGNORED, list_objects
+from kajitori.explore.runs.clusters import Cluster
+from kajitori.explore.runs.process import port_variables
+from kajitori.explore.runs.run import Run, RunOptions, read_output
+from kajitori.explore.search import CannotExplore, Search, SearchOptions
+from kajitori.explore.verdict.outcome import Outcome
+from kajitori.explore.verdict.points import FaultPoint
+from kajitori.explore.verdict.secret_values import hide_secret_values
+from kajitori.kit.clock import Clock
 from kajitori.kit.errors import CommandError
 from kajitori.kit.system import event_loop, signals
 from kajitori.kit.system.foreground import process_tree, temporary_directory
 from kajitori.sim.groups import Nodes
+from kajitori.storage.interface import Storage
 from kajitori.storage.memory import MemoryStorage
 
 STAGGER_S = 1.5
 """The delay of the second run without faults, so that values that derive from the time differ from the first run's."""
+
+
+@dataclass(frozen=True, slots=True)
+class ScratchTemplate:
+    """Implements `explore.runs.clusters.Template` with clusters in this process."""
+
+    keys: Keys
+    operator: Pair
+    storage: MemoryStorage
+    nodes: Nodes
+    apiserver: Sequence[str]
+
+    @property
+    def ca(self) -> Pair:
+        return self.keys.pki.ca
+
+    def copy_storage(self) -> Storage:
+        return self.storage.copy()
+
+    def start_cluster(
+        self, storage: Storage, clock: Clock, around: Callable[[Application], Application]
+    ) -> AbstractAsyncContextManager[Cluster]:
+        return scratch_cluster(
+            self.keys, storage, nodes=self.nodes, clock=clock, apiserver=self.apiserver, around=around
+        )
+
+    def prepare_test(self, cluster: Cluster, folder: Path) -> dict[str, str]:
+        kubeconfig = folder / KUBECONFIG
+        self.keys.write_kubeconfig(kubeconfig, cluster.port)
+        return command_environment(kubeconfig) | {EXPLORED_KUBECONFIG: str(kubeconfig)}
+
+    def operator_access(self, cluster: Cluster) -> ClusterAccess:
+        return self.keys.access(cluster.port, self.operator)
+
+    def environment_for(self, kubeconfig: Path) -> dict[str, str]:
+        return command_environment(kubeconfig)
 
 
 def explore(
@@ -54,7 +97,7 @@ def explore(
     sys.stdout.write(f"\n{format_report(report, command_for)}\n")
     if len(report.results) < report.planned:
         return 128 + signals.SIGINT
-    return int(bool(report.failed or report.undecided) or report.unreached == report.results)
+    return 0 if report.has_passed else 1
 
 
 async def _search(run: RunOptions, options: SearchOptions, nodes: Nodes, flags: Sequence[str], folder: Path) -> Report:
@@ -70,7 +113,7 @@ async def _search(run: RunOptions, options: SearchOptions, nodes: Nodes, flags: 
     async def play(point: FaultPoint | None) -> Outcome:
         await asyncio.sleep(next(delays_s, 0.0))
         with TemporaryDirectory(dir=folder, ignore_cleanup_errors=True) as own, port_variables() as ports:
-            return await Run(template, run, Path(own), point, ports).play(lambda objects: not search.compare([objects]))
+            return await Run(template, run, Path(own), point, ports).play(search.is_expected)
 
     options = replace(options, ignore=(*IGNORED, *options.ignore))
     search = Search(play, options, lambda report: _show_progress(format_progress(report)))
@@ -82,7 +125,7 @@ async def _search(run: RunOptions, options: SearchOptions, nodes: Nodes, flags: 
         return search.report
 
 
-async def _make_template(run: RunOptions, nodes: Nodes, flags: Sequence[str], folder: Path) -> Template:
+async def _make_template(run: RunOptions, nodes: Nodes, flags: Sequence[str], folder: Path) -> ScratchTemplate:
     keys = Keys.made_in(folder / "pki", time.time())
     operator = issue_person(keys.pki.ca, "operator", (MASTERS,), time.time())
     storage = MemoryStorage()
@@ -92,7 +135,7 @@ async def _make_template(run: RunOptions, nodes: Nodes, flags: Sequence[str], fo
             if failure := await _set_up_once(run, folder):
                 output = hide_secret_values(read_output(folder), list_objects(cluster.server))
                 raise CannotExplore(f"the --setup-once command {failure}\n{output}".rstrip())
-        return Template(keys, operator, storage.copy(), nodes, flags)
+        return ScratchTemplate(keys, operator, storage.copy(), nodes, flags)
 
 
 async def _set_up_once(run: RunOptions, folder: Path) -> str:

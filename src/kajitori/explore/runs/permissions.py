@@ -1,22 +1,20 @@
 """Runs the operator's requests as a ServiceAccount, and compares them with its roles."""
 
 import re
-from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 
 import orjson
 
 from kajitori.api.errors import Forbidden
 from kajitori.api.meta import Object, name_of, namespace_of
-from kajitori.apiserver.authz.rules import Rule, rules_of, uncovered
+from kajitori.apiserver.authz.rules import rules_of, uncovered
 from kajitori.apiserver.http.protocol import Application
-from kajitori.apiserver.requests.info import RequestInfo, attributes_of, request_info
-from kajitori.apiserver.requests.interfaces import ANONYMOUS
-from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.info import RequestInfo, request_info
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Request
 from kajitori.client.interface import Client
+from kajitori.explore.verdict.usage import Permission, Usage, qualify_resource
 
 TOKEN_S = 7 * 86400
 """Longer than any run."""
@@ -37,43 +35,6 @@ def parse_account(text: str) -> Account:
     if found is None:
         raise ValueError(f"--as {text!r} is not a ServiceAccount: write NAMESPACE/NAME")
     return Account(found[1], found[2])
-
-
-@dataclass(frozen=True, slots=True)
-class Permission:
-    role: str
-    namespace: str
-    """Empty for the whole cluster."""
-    rule: Rule
-    """With one verb and one resource or path."""
-
-    def allows(self, info: RequestInfo) -> bool:
-        return self.namespace in ("", info.namespace) and self.rule.allows(attributes_of(ANONYMOUS, info, Query()))
-
-
-@dataclass(slots=True)
-class Usage:
-    """The use of permissions in one run or in several."""
-
-    granted: set[Permission] = field(default_factory=set)
-    used: set[Permission] = field(default_factory=set)
-    denied: set[str] = field(default_factory=set)
-
-    def add(self, other: "Usage") -> None:
-        self.granted |= other.granted
-        self.used |= other.used
-        self.denied |= other.denied
-
-    def describe_denied(self) -> list[str]:
-        return [f"DENIED {request}" for request in sorted(self.denied)]
-
-    def describe_unused(self) -> list[str]:
-        verbs = defaultdict[str, set[str]](set)
-        for permission in self.granted - self.used:
-            rule = permission.rule
-            target = min(rule.paths) if rule.paths else _qualify(min(rule.resources), min(rule.groups))
-            verbs[" ".join((f"{permission.role}:", target, *rule.names))] |= rule.verbs
-        return [f"UNUSED {target}: {', '.join(sorted(verbs[target]))}" for target in sorted(verbs)]
 
 
 class Identity:
@@ -111,7 +72,7 @@ class Identity:
 
     def _record(self, info: RequestInfo, response: Response) -> None:
         if response.status == Forbidden.code and str(self._account).encode() in response.body:
-            target = _qualify(f"{info.resource}/{info.subresource}", info.group) or info.path
+            target = qualify_resource(f"{info.resource}/{info.subresource}", info.group) or info.path
             self._denied.add(f"{info.verb} {target}" + (f" in namespace {info.namespace}" if info.namespace else ""))
             return
         self._allowed.add(info)
@@ -123,11 +84,6 @@ class Identity:
     def measure_usage(self, objects: Sequence[Object]) -> Usage:
         granted = set(_list_permissions(self._account, objects)) if self._account else set()
         return Usage(granted, {each for each in granted if any(map(each.allows, self._allowed))}, self._denied)
-
-
-def _qualify(resource: str, group: str) -> str:
-    plural, _, subresource = resource.partition("/")
-    return plural + (f".{group}" if group else "") + (f"/{subresource}" if subresource else "")
 
 
 def _list_permissions(account: Account, objects: Iterable[Object]) -> Iterator[Permission]:

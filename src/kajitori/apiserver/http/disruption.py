@@ -1,19 +1,35 @@
-"""A client's watch in a test cluster, which faults can reach while it is open."""
+"""Disrupts connections and open watches, for the faults of test clusters."""
 
+import asyncio
 from collections import deque
 from collections.abc import Callable
 
 import orjson
 
-from kajitori.api.errors import StatusError
+from kajitori.api.errors import Expired, StatusError
 from kajitori.api.protobuf.encoding import encode_event
+from kajitori.apiserver.http.protocol import HttpConnection
 from kajitori.apiserver.requests.info import RequestInfo
-from kajitori.apiserver.requests.response import JSON, Response, Sink, Source
+from kajitori.apiserver.requests.response import CONNECTION_TAKEN, JSON, Response, Sink, Source
 from kajitori.apiserver.requests.types import Request
 from kajitori.kit.clock import Clock, Timer
 
 HELD_MAX = 1024
 """Chunks that wait for their time. Beyond that the watch counts as a slow one, which the server ends at last."""
+INJECTED = "a fault injected by the test"
+TOO_OLD = "too old resource version"
+
+
+def expired_watch() -> Response:
+    return Response(200, orjson.dumps({"type": "ERROR", "object": Expired(TOO_OLD).status()}) + b"\n")
+
+
+async def drop_connection(request: Request) -> Response:
+    """Drop the connection without a response."""
+    await asyncio.sleep(0)  # the first step of a request runs before its connection can be taken
+    if isinstance(request.connection, HttpConnection):
+        request.connection.abort()
+    return CONNECTION_TAKEN
 
 
 class OpenWatch(Sink):

@@ -3,8 +3,8 @@
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 
-from kajitori.app.test_cluster.cluster import ADDRESS
-from kajitori.app.test_cluster.explore.activity import Activity
+from kajitori.explore.runs.activity import Activity
+from kajitori.explore.runs.clusters import ADDRESS
 from kajitori.kit.ports import reserve_ports
 
 WEBHOOK_PORT = "KAJITORI_WEBHOOK_PORT"

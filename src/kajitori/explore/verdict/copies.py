@@ -1,17 +1,27 @@
 """Finds random values that an operator stores in several fields, such as a password and its copy. Pure."""
 
 from base64 import b64decode
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import permutations
-from typing import Any
+from typing import Any, NamedTuple
 
 from kajitori.api.difference import difference
 from kajitori.api.meta import Object
+from kajitori.explore.verdict.keys import Key
+from kajitori.explore.verdict.problems import Problem, Symptom
 
 LENGTH_MIN = 6
 """Shorter values agree by chance."""
 FIELDS_MAX = 1000
 """The random fields that are compared with each other. Further ones only have to exist."""
+
+
+class Field(NamedTuple):
+    key: Key
+    path: str
+
+    def __str__(self) -> str:
+        return f"{self.key}: {self.path}"
 
 
 def list_texts(obj: Object) -> Iterator[tuple[str, str]]:
@@ -34,14 +44,19 @@ def _blank(value: Any, field: str = "") -> Any:
     return value if field in ("name", "type") else None
 
 
-def find_copies(first: Mapping[str, str], second: Mapping[str, str]) -> list[tuple[str, str]]:
-    """Pairs of a field whose value differs between two runs, and a field that contains this value in both."""
-    random = [field for field, text in first.items() if second.get(field, text) != text and len(text) >= LENGTH_MIN]
-    pairs = permutations(sorted(random)[:FIELDS_MAX], 2)
-    return [(source, copy) for source, copy in pairs if all(run[source] in run[copy] for run in (first, second))]
+def find_copies(runs: Sequence[Mapping[Field, str]]) -> list[tuple[Field, Field]]:
+    """Pairs of a field whose value differs between runs, and a field that contains this value in all of them."""
+    shared = set(runs[0]).intersection(*runs)
+    varying = (field for field in shared if len({run[field] for run in runs}) > 1)
+    random = sorted(field for field in varying if len(runs[0][field]) >= LENGTH_MIN)
+    pairs = permutations(random[:FIELDS_MAX], 2)
+    return [(source, copy) for source, copy in pairs if all(run[source] in run[copy] for run in runs)]
 
 
-def describe_mismatches(copies: list[tuple[str, str]], texts: Mapping[str, str]) -> list[str]:
+def list_mismatches(copies: list[tuple[Field, Field]], texts: Mapping[Field, str]) -> list[Problem]:
     present = (pair for pair in copies if texts.keys() >= set(pair))
     broken = {tuple(sorted((source, copy))) for source, copy in present if texts[source] not in texts[copy]}
-    return [f"mismatch: {one} no longer agrees with {other}" for one, other in sorted(broken)]
+    return [
+        Problem(Symptom.MISMATCH, f"mismatch: {one} no longer agrees with {other}", one.key, one.path)
+        for one, other in sorted(broken)
+    ]

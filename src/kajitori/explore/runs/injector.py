@@ -13,6 +13,7 @@ import orjson
 from kajitori.api.difference import difference
 from kajitori.api.errors import Expired, InternalError, NotFound, StatusError
 from kajitori.api.meta import Object, is_deleting
+from kajitori.apiserver.http.disruption import INJECTED, TOO_OLD, OpenWatch, drop_connection, expired_watch
 from kajitori.apiserver.http.protocol import Application, HttpConnection
 from kajitori.apiserver.requests.info import RequestInfo, is_long_running, request_info
 from kajitori.apiserver.requests.negotiation import decode_body
@@ -20,10 +21,13 @@ from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import JSON, Response
 from kajitori.apiserver.requests.responses import status_response
 from kajitori.apiserver.requests.types import Request
-from kajitori.app.test_cluster.cluster import ScratchCluster
-from kajitori.app.test_cluster.explore.activity import POLL_S, Activity
-from kajitori.app.test_cluster.explore.outdated import OutdatedReads, accepts_any_state, outdate_object
-from kajitori.app.test_cluster.explore.points import (
+from kajitori.explore.runs.activity import POLL_S, Activity
+from kajitori.explore.runs.clusters import Cluster
+from kajitori.explore.runs.outdated import OutdatedReads, accepts_any_state, outdate_object
+from kajitori.explore.runs.recorder import Recorder
+from kajitori.explore.verdict.keys import Key
+from kajitori.explore.verdict.loops import Attempt
+from kajitori.explore.verdict.points import (
     ANY_NAME,
     FaultPoint,
     FaultType,
@@ -32,9 +36,6 @@ from kajitori.app.test_cluster.explore.points import (
     is_write,
     write_of,
 )
-from kajitori.app.test_cluster.fault_rules import ERRORS
-from kajitori.app.test_cluster.faults import drop_connection, expired_watch
-from kajitori.app.test_cluster.open_watch import OpenWatch
 from kajitori.kit.clock import Clock, within
 from kajitori.storage.interface import Storage
 
@@ -56,8 +57,9 @@ class Injector:
         storage: Storage,
     ) -> None:
         self._fault = point.fault if point else None
-        self.operator_log = WriteLog(None if self._fault is FaultType.MISS else point)
+        self.operator_log = WriteLog(None if self._fault in (FaultType.MISS, FaultType.DRIFT) else point)
         self.test_log = WriteLog(point if self._fault is FaultType.MISS else None)
+        self.recorder = Recorder(storage)
         self.has_connected = False
         self._killed: asyncio.Future[int] = asyncio.Future()
         """Done from the fault point until the next process starts. No request of the operator is served meanwhile."""
@@ -72,7 +74,7 @@ class Injector:
         self._activity = activity
         self._idle_s = idle_s
         self._storage = storage
-        self._cluster: ScratchCluster | None = None
+        self._cluster: Cluster | None = None
         self._requested: set[tuple[str, str]] = set()
         self._connections: WeakSet[HttpConnection] = WeakSet()
         self._reads = OutdatedReads(activity)
@@ -83,7 +85,7 @@ class Injector:
         self._missed_path = ""
         self._timer: asyncio.Task[None] | None = None
 
-    def activate(self, cluster: ScratchCluster) -> None:
+    def activate(self, cluster: Cluster) -> None:
         """Begin to record."""
         self._cluster = cluster
 
@@ -155,7 +157,7 @@ class Injector:
         if not self.sighted.is_set():
             await self.sighted.wait()
             if info.verb == "watch" and request.query.get("resourceVersion") not in ("", "0"):
-                return expired_watch(info)
+                return expired_watch()
         self._note_request(info)
         if _is_persistent_write(request, info):
             return await self._serve_write(application, request, info)
@@ -183,9 +185,14 @@ class Injector:
         is_due = self._fault in _BEFORE_WRITE and self._fault in (FaultType.REJECT, *possible) and log.is_next(write)
         if is_due and await _would_change(application, request, info, before) and log.is_next(write):
             log.record(write)
-            return await self._inject_before_write(application, request, info)
+            response = await self._inject_before_write(application, request, info)
+            await self._record_attempt(write, info, revision, has_effect=response.status < 300)
+            return response
         response = await application(request)
-        if response.status >= 300 or (info.verb != "create" and before and before == await self._read(path)):
+        is_unchanged = info.verb != "create" and before is not None and before == await self._read(path)
+        has_effect = response.status < 300 and not is_unchanged
+        await self._record_attempt(write, info, revision, has_effect=has_effect)
+        if not has_effect:
             return response
         fault = log.record(write, possible, can_inject=self._fault not in _BEFORE_WRITE)
         if fault is FaultType.STALE:
@@ -194,6 +201,13 @@ class Injector:
             self._kill()
             await self._clock.sleep(POLL_S)  # the process must end without seeing an error
         return await drop_connection(request) if fault in (FaultType.KILL, FaultType.LOSE) else response
+
+    async def _record_attempt(self, write: Write, info: RequestInfo, revision_before: int, *, has_effect: bool) -> None:
+        resource = (
+            self._cluster.server.registry.by_path(info.group, info.version, info.resource) if self._cluster else None
+        )
+        key = Key(resource.kind if resource else info.resource, info.namespace, write.name)
+        await self.recorder.record_attempt(Attempt(write, key, self._clock.monotonic(), has_effect), revision_before)
 
     def _list_possible_faults(self, request: Request, info: RequestInfo) -> list[FaultType]:
         conditions = {
@@ -207,7 +221,7 @@ class Injector:
         assert self._cluster is not None
         self._activity.touch()
         if self._fault is FaultType.REJECT:
-            return status_response(ERRORS[InternalError.code](info), request.headers.get("accept", ""))
+            return status_response(InternalError(INJECTED), request.headers.get("accept", ""))
         if self._fault is FaultType.CONFLICT:
             with suppress(NotFound):
                 await outdate_object(self._cluster.server, info)
@@ -238,6 +252,7 @@ class Injector:
             self._unseen.add(path)
         if is_fault_point:
             self._hide_changes(path)
+        await self.recorder.record_step()
         response = await application(request)
         if not self.sighted.is_set():
             is_overwritten = path == self._missed_path and not is_fault_point
@@ -249,7 +264,7 @@ class Injector:
         self._missed_path = path
         self.sighted.clear()
         for watch in list(self._reads.watches):
-            watch.fail(ERRORS[Expired.code](watch.info))
+            watch.fail(Expired(TOO_OLD))
         self._show_changes_after(2 * self._idle_s)
 
     def _show_changes_after(self, delay_s: float) -> None:

@@ -33,7 +33,7 @@ def explore(*arguments, **options):
 def test_correct_operator_passes_every_fault_and_its_permissions_are_listed():
     code, output = explore("correct", "--faults=all")
     assert code == 0, output
-    assert output.splitlines()[-4:] == [
+    assert [line for line in output.splitlines() if not line.startswith("NOTE There is no `drift`")][-4:] == [
         "",
         "DENIED list secrets in namespace default",
         "UNUSED Role manager in namespace default: pods: delete",
@@ -44,7 +44,7 @@ def test_correct_operator_passes_every_fault_and_its_permissions_are_listed():
 COUNTING_SERVERS = """
 import gc
 from kajitori.apiserver.server import ApiServer
-from kajitori.app.test_cluster.explore.search import Search
+from kajitori.explore.search import Search
 from kajitori.cli.main import main
 
 async def explore(search, original=Search.explore):
@@ -88,9 +88,9 @@ def test_failed_shared_setup_ends_the_search_without_showing_secrets(options, ex
 @exhaustive
 def test_outdated_reads_find_an_operator_that_trusts_its_cache():
     code, output = explore("trusts_cache", "--faults=conflict,lag,stale", "--recovery=1")
-    assert code == 1 and output.count("duplicate: Pod default/db-*") == 4, output
+    assert code == 1 and output.count("duplicate: Pod default/db-*") == 1 and "4 failed" in output, output
     for fault in ("conflict", "lag", "stale"):
-        assert f"FAILED {fault}:update:databases:db:1" in output
+        assert f"{fault}:update:databases:db:1 FAILED" in output
 
 
 @exhaustive

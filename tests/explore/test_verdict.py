@@ -1,0 +1,219 @@
+"""The verdict on short histories. `tests/support/histories.py` has their grammar."""
+
+import pytest
+
+from kajitori.explore.verdict.baseline import Baseline
+from kajitori.explore.verdict.findings import group_findings, suggest_rules
+from kajitori.explore.verdict.keys import IgnoreRule, Key
+from kajitori.explore.verdict.loops import Attempt, Loop, Pace, find_hot_loops, find_repeated_changes
+from kajitori.explore.verdict.points import Write, parse_point
+from kajitori.explore.verdict.results import Verdict, judge_point
+from tests.support.histories import record
+
+POINT = parse_point("kill:create:claims:data:1")
+CREATE = "test creates; operator creates Claim data"
+DELETE = "test deletes; operator deletes Claim data"
+REPLACE = "operator deletes Claim data; operator creates Claim data"
+LOST = "lost: Claim default/data was deleted by the operator's `delete claims data`; the runs without faults kept it"
+
+
+def baseline_of(*histories, ignore=()):
+    """One history stands for two equal runs."""
+    runs = [record(history) for history in (histories if len(histories) > 1 else histories * 2)]
+    return Baseline(runs, [IgnoreRule(text) for text in ignore])
+
+
+def problems(usual, faulted):
+    return [str(problem) for problem in baseline_of(usual).list_problems(record(faulted))]
+
+
+def judge(baseline, *histories, point=POINT):
+    return judge_point(point, [record(history, reached=point.write) for history in histories], baseline)
+
+
+@pytest.mark.parametrize(
+    ("usual", "faulted"),
+    [
+        pytest.param(CREATE, f"{CREATE}; {REPLACE}", id="replaced"),
+        pytest.param(f"{CREATE}; {DELETE}; {CREATE}", f"{CREATE}; {DELETE}; {CREATE}; {REPLACE}", id="its successor"),
+        pytest.param(f"{CREATE}; {DELETE}", f"{CREATE}; {REPLACE}; {DELETE}", id="before the test deletes it"),
+        pytest.param(f"{CREATE}; {REPLACE}", f"{CREATE}; {REPLACE}; test waits; {REPLACE}", id="once more than usual"),
+    ],
+)
+def test_loss_is_found_although_the_final_objects_are_the_same(usual, faulted):
+    assert problems(usual, faulted) == [LOST]
+
+
+@pytest.mark.parametrize(
+    ("usual", "faulted"),
+    [
+        pytest.param(f"{CREATE}; {REPLACE}", f"{CREATE}; {REPLACE}", id="replaced as usual"),
+        pytest.param(f"{CREATE}; {DELETE}; {CREATE}", f"{CREATE}; test deletes; test creates; {REPLACE}", id="late"),
+        pytest.param(f"{CREATE}; {DELETE}; {CREATE}", f"{CREATE}; test deletes; test creates", id="never deleted"),
+        pytest.param(CREATE, f"{CREATE}; operator creates Claim copy; operator deletes Claim copy", id="duplicate"),
+        pytest.param(
+            f"{CREATE}; {DELETE}; {CREATE}",
+            f"{CREATE}; {DELETE}; operator creates Claim data; cluster deletes Claim data; {CREATE}",
+            id="created for an owner that is gone",
+        ),
+        pytest.param(
+            "operator creates Pod db",
+            "operator creates Pod db; operator deletes Pod db; operator creates Pod db",
+            id="disposable",
+        ),
+    ],
+)
+def test_deletion_that_takes_nothing_away_is_no_loss(usual, faulted):
+    assert problems(usual, faulted) == []
+
+
+def test_loss_through_the_garbage_collector_names_the_write_before_it():
+    faulted = f"{CREATE}; operator sets Claim data owner=old; cluster deletes Claim data; operator creates Claim data"
+    assert problems(CREATE, faulted) == [
+        "lost: Claim default/data was deleted after the operator's `patch claims data`; the runs without faults kept it"
+    ]
+
+
+def test_dependents_of_a_lost_object_are_not_listed():
+    usual = f"{CREATE}; operator creates Volume disk"
+    assert problems(usual, f"{usual}; {REPLACE}; cluster deletes Volume disk; operator creates Volume disk") == [LOST]
+
+
+def test_object_with_a_random_name_is_lost_only_if_too_few_remain():
+    baseline = baseline_of("operator creates Claim a", "operator creates Claim b")
+    replaced = record("operator creates Claim c; operator deletes Claim c; operator creates Claim d")
+    surplus = record("operator creates Claim c; operator creates Claim d; operator deletes Claim c")
+    assert [problem.key for problem in baseline.list_problems(replaced)] == [Key("Claim", "default", "*")]
+    assert baseline.list_problems(surplus) == []
+
+
+@pytest.mark.parametrize(
+    ("then", "expected"),
+    [
+        ("test waits", ["not recreated: Claim default/data"]),
+        ("operator creates Claim data", []),
+        ("operator creates Claim data; operator sets Claim data repairs=1", []),
+    ],
+)
+def test_deleted_child_only_has_to_come_back(then, expected):
+    assert problems(CREATE, f"{CREATE}; fault deletes Claim data; {then}") == expected
+
+
+@pytest.mark.parametrize(("period_s", "is_hot"), [(0.01, True), (0.2, True), (0.5, False), (1, False), (30, False)])
+def test_hot_loop_differs_from_a_resync_by_its_pauses(period_s, is_hot):
+    history = f"{CREATE}; operator rewrites Claim data every {period_s} s"
+    expected = ["the operator never stops writing: patch claims data, in a hot loop that changes nothing"] * is_hot
+    assert list(map(str, baseline_of(history).list_hot_loops())) == expected
+    assert problems(CREATE, history) == expected
+    assert problems(history, history) == [], "the fault is not to blame"
+
+
+def attempts_at(times_s):
+    return [Attempt(POINT.write, Key("Claim", "default", "data"), at_s, has_effect=True) for at_s in times_s]
+
+
+@pytest.mark.parametrize(
+    ("times_s", "is_hot"),
+    [
+        pytest.param([second + step / 100 for second in range(4) for step in range(20)], False, id="bursts"),
+        pytest.param([0.005 * 2**retry for retry in range(10)], False, id="backoff"),
+        pytest.param([step / 10 for step in range(31) if not 10 < step < 18], True, id="stalled once"),
+    ],
+)
+def test_uneven_pauses(times_s, is_hot):
+    assert bool(find_hot_loops(attempts_at(time_s for time_s in times_s if time_s <= 3), 3.0)) is is_hot
+
+
+@pytest.mark.parametrize(("pace", "is_problem"), [(Pace.ENDLESS, True), (Pace.PERIODIC, False)])
+def test_slow_changes_are_a_problem_only_if_they_are_new_and_never_pause(pace, is_problem):
+    run = record(CREATE)
+    run.loops = find_repeated_changes(attempts_at([1, 2, 3]), 0, pace)
+    assert bool(baseline_of(CREATE).list_problems(run)) is is_problem
+    usual = Baseline([run, run])
+    assert usual.list_problems(run) == usual.list_hot_loops() == []
+
+
+def test_resync_that_turns_into_a_hot_loop_is_a_problem():
+    usual = record(CREATE)
+    usual.loops = [Loop(Write("patch", "claims", "data"), Key("Claim", "default", "data"), Pace.PERIODIC)]
+    assert Baseline([usual, usual]).list_problems(record(f"{CREATE}; operator rewrites Claim data every 0.1 s"))
+
+
+def test_hot_loop_of_a_single_run_without_faults_is_only_noted():
+    baseline = baseline_of(CREATE, f"{CREATE}; operator rewrites Claim data every 0.1 s")
+    assert baseline.list_hot_loops() == [] and "hot loop" in next(baseline.list_notes())
+
+
+LEAK = f"{CREATE}; operator creates Pod extra"
+
+
+@pytest.mark.parametrize(
+    ("runs", "verdict"),
+    [
+        ([CREATE], Verdict.PASSED),
+        ([LEAK, LEAK], Verdict.FAILED),
+        ([LEAK, CREATE], Verdict.INTERMITTENT),
+        ([LEAK, f"{CREATE}; operator creates Pod other"], Verdict.INTERMITTENT),
+        ([LEAK, f"{CREATE}; {REPLACE}"], Verdict.FAILED),
+    ],
+)
+def test_problem_counts_if_it_persists_or_is_a_loss(runs, verdict):
+    assert judge(baseline_of(CREATE), *runs).verdict is verdict
+
+
+def test_only_the_problems_that_persist_are_blamed_on_the_fault():
+    result = judge(baseline_of(CREATE), f"{LEAK}; operator sets Claim data color=red", LEAK)
+    assert list(map(str, result.problems)) == ["leaked: Pod default/extra"]
+
+
+@pytest.mark.parametrize("history", [LEAK, f"{CREATE}; {REPLACE}"])
+def test_fault_that_was_not_injected_is_not_blamed(history):
+    assert judge_point(POINT, [record(history)] * 2, baseline_of(CREATE)).verdict is Verdict.INTERMITTENT
+
+
+def test_test_that_also_fails_without_faults_decides_nothing():
+    failed = f"{CREATE}; test fails"
+    assert judge(baseline_of(CREATE, CREATE), failed, failed).verdict is Verdict.FAILED
+    assert judge(baseline_of(CREATE, CREATE, failed), failed, failed).verdict is Verdict.UNDECIDED
+
+
+def test_points_are_grouped_by_the_problem_that_is_closest_to_the_cause():
+    usual = f"{CREATE}; operator creates Secret a; operator creates Secret b"
+    unready = "operator sets Claim data ready=no"
+    histories = [
+        f"{CREATE}; {unready}",
+        f"{usual}; {REPLACE}; {unready}",
+        f"{CREATE}; operator creates Secret a; test fails",
+        f"{usual}; {REPLACE}",
+        f"{usual}; {unready}",
+    ]
+    results = [
+        judge(baseline_of(usual), history, point=parse_point(f"kill:patch:claims:data:{number}"))
+        for number, history in enumerate(histories, 1)
+    ]
+    findings = group_findings(results)
+    assert [[result.point.number for result in each.results] for each in findings] == [[1, 3], [2, 4], [5]]
+    assert list(map(str, findings[0].further_problems)) == ["the test exited with code 1"]
+
+
+@pytest.mark.parametrize(
+    ("then", "rule"),
+    [
+        (REPLACE, "Claim/data:metadata.uid"),
+        ("operator creates Role system:db", "Role/system*db"),
+        ("operator sets Claim data size=2", "Claim/data:spec.size"),
+        ("; ".join(f"operator sets Claim data {field}=1" for field in "abcd"), "Claim/data:spec"),
+        ("operator rewrites Claim data every 0.1 s", "Claim/data:metadata.resourceVersion"),
+        ("fault deletes Claim data", "Claim/data:metadata.ownerReferences"),
+    ],
+)
+def test_suggested_rule_accepts_its_finding_and_no_other(then, rule):
+    run = record(f"{CREATE}; {then}")
+    assert suggest_rules(baseline_of(CREATE).list_problems(run)) == [rule]
+    tolerant = baseline_of(CREATE, ignore=[rule])
+    assert tolerant.list_problems(run) == []
+    assert "missing: Claim default/data" in map(str, tolerant.list_problems(record("test creates")))
+
+
+def test_no_rule_is_suggested_for_a_failed_test():
+    assert suggest_rules(baseline_of(CREATE).list_problems(record(f"{LEAK}; test fails"))) == []

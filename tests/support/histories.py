@@ -1,0 +1,95 @@
+"""Turns a history in words into the record of an exploration's run.
+
+A history consists of these sentences, separated by semicolons:
+
+    test ANYTHING                                  a write of the test
+    test fails
+    operator creates KIND NAME
+    operator sets KIND NAME FIELD=VALUE
+    operator sets KIND NAME FIELD=VALUE every N s  for the last ten seconds of the run
+    operator rewrites KIND NAME every N s          the same, without an effect
+    operator|cluster|fault deletes KIND NAME
+"""
+
+from dataclasses import replace
+
+from kajitori.explore.verdict.keys import Key
+from kajitori.explore.verdict.loops import Attempt, find_hot_loops
+from kajitori.explore.verdict.losses import Lifetime, Moment
+from kajitori.explore.verdict.outcome import Outcome
+from kajitori.explore.verdict.points import Write
+
+END_S = 10.0
+
+
+def record(history, reached=None):
+    run = _Run(Outcome(reached=reached))
+    for sentence in history.split(";"):
+        run.revision += 1
+        run.read(sentence.split())
+    run.outcome.states = [list(run.objects.values())]
+    run.outcome.loops = find_hot_loops(run.attempts, END_S)
+    return run.outcome
+
+
+class _Run:
+    def __init__(self, outcome):
+        self.outcome = outcome
+        self.objects = {}
+        self.attempts = []
+        self.step = 0
+        self.revision = 0
+
+    def read(self, words):
+        match words:
+            case ["test", "fails"]:
+                self.outcome.failure = "the test exited with code 1"
+            case ["test", *_]:
+                self.step += 1
+            case ["operator", "creates", kind, name]:
+                self._create(Key(kind, "default", name))
+            case [actor, "deletes", kind, name]:
+                self._delete(actor, Key(kind, "default", name))
+            case ["operator", "sets", kind, name, assignment]:
+                self._set(Key(kind, "default", name), assignment)
+            case ["operator", "sets", kind, name, assignment, "every", period, "s"]:
+                for attempt in self._repeat(Key(kind, "default", name), float(period), has_effect=True):
+                    self._set(attempt.key, assignment)
+            case ["operator", "rewrites", kind, name, "every", period, "s"]:
+                self._repeat(Key(kind, "default", name), float(period), has_effect=False)
+            case _:
+                raise ValueError(f"not a sentence of a history: {words}")
+
+    def _create(self, key):
+        metadata = {"name": key.name, "namespace": key.namespace, "uid": "none"}
+        self.objects[key] = {"apiVersion": "v1", "kind": key.kind, "metadata": metadata, "spec": {}}
+        self.outcome.writes.append(_write("create", key))
+        self.outcome.lifetimes.append(Lifetime(key, Moment(self.step, self.revision)))
+
+    def _set(self, key, assignment):
+        field, value = assignment.split("=")
+        self.objects[key]["spec"][field] = value
+        self.outcome.writes.append(_write("patch", key))
+
+    def _delete(self, actor, key):
+        del self.objects[key]
+        if actor == "operator":
+            self.outcome.writes.append(_write("delete", key))
+        if actor == "fault":
+            self.outcome.deleted_child = key
+        lifetimes = self.outcome.lifetimes
+        at = next(at for at, each in enumerate(lifetimes) if each.key == key and each.deleted is None)
+        deleted = Moment(self.step, self.revision)
+        lifetimes[at] = replace(
+            lifetimes[at], deleted=deleted, write=self.outcome.writes[-1], is_direct=actor == "operator"
+        )
+
+    def _repeat(self, key, period_s, has_effect):
+        times_s = (number * period_s for number in range(int(END_S / period_s) + 1))
+        attempts = [Attempt(_write("patch", key), key, at_s, has_effect) for at_s in times_s]
+        self.attempts += attempts
+        return attempts
+
+
+def _write(verb, key):
+    return Write(verb, f"{key.kind.lower()}s", key.name)
