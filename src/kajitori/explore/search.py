@@ -119,21 +119,23 @@ class Search:
 
     async def _try_point(self, point: FaultPoint) -> Result:
         runs = [await self._run_in_slot(point)]
-        if self._needs_confirmation(runs[0]):
-            await self._extend_baseline()
-        # The new run without faults may have had the same difference.
-        if self._needs_confirmation(runs[0]):
-            await self._repeat_point(point, runs)
         result = judge_point(point, runs, self._baseline)
+        if self._needs_confirmation(result):
+            await self._extend_baseline()
+            # The new run without faults may have had the same difference.
+            result = judge_point(point, runs, self._baseline)
+        if self._needs_confirmation(result):
+            await self._repeat_point(point, runs)
+            result = judge_point(point, runs, self._baseline)
         if result.problems:
             self._suspects[point] = [self._share_objects(run) for run in runs]
         if len(runs) > 1 and result.verdict in (Verdict.FAILED, Verdict.UNDECIDED):
             self._confirmations.update(set(result.problems))
         return result
 
-    def _needs_confirmation(self, run: Outcome) -> bool:
-        problems = self._baseline.list_problems(run)
-        if run.reached is None:
+    def _needs_confirmation(self, result: Result) -> bool:
+        problems = result.problems
+        if result.reached is None:
             return bool(problems)
         return not has_loss(problems) and any(self._confirmations[problem] < CONFIRMATIONS for problem in problems)
 

@@ -72,7 +72,8 @@ class ExpectedState:
         """The strings of objects that vary, by object and field. Objects that share a key cannot be told apart."""
         now_s = newest_creation_s(objects)
         texts = {}
-        for key, (obj, *others) in self._group(normalize(objects, keeps_unknown_uids=True)).items():
+        normal_forms = normalize(objects, self._constant, keeps_unknown_uids=True)
+        for key, (obj, *others) in self._group(normal_forms).items():
             varies = self._varying.get(key) or UID.search(orjson.dumps(obj).decode())
             for path, text in list_texts(obj) if varies and not others else ():
                 if not is_ignored(self._ignore, key_of(obj), path):
