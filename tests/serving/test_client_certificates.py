@@ -8,6 +8,7 @@ from dataclasses import replace
 from unittest.mock import AsyncMock, Mock
 
 import pytest
+from cryptography import x509
 
 from kajitori.api.values.pem import certificate_blocks
 from kajitori.apiserver.authn import pki
@@ -24,6 +25,7 @@ from kajitori.serving.handshake import admit_any_certificate
 from kajitori.testing.node import fake_node
 from tools.compare.clients import ask_kubelet, find_api_surprises
 from tools.compare.peers.command import start_kajitori
+from tools.harness.certificate_forms import ca, issue
 from tools.harness.client_forms import bundle_of_all, client_forms
 
 needs_hook = pytest.mark.skipif(
@@ -40,6 +42,31 @@ def test_every_form_gets_upstreams_verdict():
     for name, form in client_forms().items():
         caller = users.identify(chain_of(form))
         assert (caller and (caller.name, caller.groups)) == ((form.user, form.groups) if form.user else None), name
+
+
+def with_policy(oid):
+    return x509.CertificatePolicies([x509.PolicyInformation(x509.ObjectIdentifier(oid), None)])
+
+
+# The policy 1.2.3 is mapped to 1.2.4.
+MAPPING = x509.UnrecognizedExtension(x509.ExtensionOID.POLICY_MAPPINGS, bytes.fromhex("300a300806022a0306022a04"))
+
+
+@pytest.mark.parametrize(
+    ("required_from", "of_ca", "of_user", "is_accepted"),
+    [
+        (0, [], [with_policy("1.2.3")], True),
+        (0, [], [with_policy("1.2.4")], False),
+        (0, [MAPPING], [with_policy("1.2.3")], False),
+        (1, [], [], False),
+        (2, [], [], True),
+    ],
+)
+def test_a_ca_may_require_its_policy(required_from, of_ca, of_user, is_accepted):
+    root = ca()
+    middle = ca(with_policy("1.2.3"), x509.PolicyConstraints(required_from, None), *of_ca, name="middle", by=root)
+    chain = tuple(certificate_blocks(issue("alice", middle, *of_user).pem + middle.pem))
+    assert bool(ClientVerifier(SystemClock(), root.pem, read_caller).identify(chain)) == is_accepted
 
 
 @needs_hook

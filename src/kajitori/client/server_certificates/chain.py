@@ -11,6 +11,7 @@ from kajitori.client.server_certificates.signatures import WRONG_SIGNATURE, chec
 SIGNATURES_MAX = 100
 """How many signatures are checked for one peer, as in Go."""
 _UNKNOWN_CA = "certificate signed by unknown authority"
+_ANY_POLICY = "2.5.29.32.0"
 
 Path = tuple[Certificate, ...]
 """The peer's certificate, followed by the issuer of each."""
@@ -157,8 +158,21 @@ def _check_whole_path(path: Path, usage: Usage) -> None:
         if extensions.permitted or extensions.excluded:
             names.check_constraints(names_below, extensions.permitted, extensions.excluded)
         names_below += extensions.names or ()
-    if any(certificate.extensions.requires_policy for certificate in path[:-1]):
-        raise Untrusted("invalid policies: a certificate that requires an explicit policy is not supported")
+    _check_policies(path)
+
+
+def _check_policies(path: Path) -> None:
+    """Check `requireExplicitPolicy`. Unlike in Go, `anyPolicy` and mapped policies do not satisfy it."""
+    below_root = [certificate.extensions for certificate in path[:-1]]
+    is_required = any(
+        each.policy_required_from is not None and count_below >= each.policy_required_from
+        for count_below, each in enumerate(below_root)
+    )
+    if not is_required:
+        return
+    shared = set.intersection(*(each.policies for each in below_root)) - {_ANY_POLICY}
+    if not shared or any(each.maps_policies for each in below_root):
+        raise Untrusted("invalid policies: each certificate below the root must name the same policy, and map none")
 
 
 def _check_usage(certificate: Certificate, usage: Usage) -> None:

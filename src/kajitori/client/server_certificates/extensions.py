@@ -1,5 +1,6 @@
 """Decodes the extensions that verification uses (RFC 5280, section 4.2). Pure; functions raise ValueError."""
 
+from contextlib import suppress
 from dataclasses import dataclass, field
 from enum import StrEnum
 from ipaddress import ip_address, ip_network
@@ -44,15 +45,18 @@ class Extensions:
     names: list[Name] | None = None
     permitted: list[Name] = field(default_factory=list)
     excluded: list[Name] = field(default_factory=list)
-    requires_policy: bool = False
+    policies: set[str] = field(default_factory=set)
+    maps_policies: bool = False
+    policy_required_from: int | None = None
+    """A path needs an explicit policy if it has at least so many certificates below this one."""
     unhandled_critical: list[str] = field(default_factory=list)
 
 
 _KINDS = {IMPLICIT + 1: Kind.EMAIL, IMPLICIT + 2: Kind.DNS, IMPLICIT + 6: Kind.URI, IMPLICIT + 7: Kind.IP}
 _ANY_USAGE = "2.5.29.37.0"
 _KEY_CERT_SIGN = 0x04
-_UNUSED = ("2.5.29.31", "2.5.29.32", "2.5.29.33", "2.5.29.54")
-"""CRL distribution points and three extensions about policies. They may be critical, but change no verdict."""
+_UNUSED = ("2.5.29.31", "2.5.29.54")
+"""CRL distribution points and inhibitAnyPolicy. They may be critical, but change no verdict."""
 
 
 def read_extensions(elements: Reader) -> Extensions:
@@ -89,8 +93,15 @@ def _decode(oid: str, value: Reader, into: Extensions) -> bool:
             _decode_basic_constraints(value.enter(), into)
         case "2.5.29.30":
             return _decode_name_constraints(value, into)
+        case "2.5.29.32":  # certificatePolicies
+            with suppress(ValueError):  # a flaw matters only in the rare path that requires a policy
+                into.policies = {each.read_oid() for each in value.enter().enter_each()}
+        case "2.5.29.33":  # policyMappings
+            into.maps_policies = True
         case "2.5.29.36":  # policyConstraints
-            into.requires_policy = value.enter().is_at(IMPLICIT)
+            fields = value.enter()
+            if fields.is_at(IMPLICIT):
+                into.policy_required_from = int.from_bytes(fields.read(IMPLICIT), signed=True)
         case "2.5.29.37":  # extendedKeyUsage
             into.usages = _read_usages(value.enter())
         case _:
