@@ -208,6 +208,11 @@ async def test_a_url_is_followed_through_the_forwards_of_a_sandbox(cluster):
     _, _, table = await cluster.client.raw("GET", networking.INGRESS.path("default"), headers=as_table)
     assert b'"shop.test","127.0.0.1","18080"' in table
 
+    # Another controller's Ingress is not at the built-in one's ports, even with the same address.
+    await cluster.client.patch(networking.INGRESS, "shop", {"spec": {"ingressClassName": "nginx"}}, "default")
+    _, _, table = await cluster.client.raw("GET", networking.INGRESS.path("default"), headers=as_table)
+    assert f'"shop.test","{ip}","80"'.encode() in table
+
 
 async def run_on_host(cluster):
     """Make the cluster one on the host's own network, without the built-in Ingress. Returns a node's address."""

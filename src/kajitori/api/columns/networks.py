@@ -18,6 +18,7 @@ from kajitori.api.columns.cells import (
 from kajitori.api.meta import Object, condition_of
 from kajitori.api.objects.default_classes import OF_INGRESS, is_default
 from kajitori.api.objects.forwarded_ports import FORWARDED, HostAddresses, Place
+from kajitori.api.objects.ingresses import class_of
 from kajitori.api.resource import Column
 
 
@@ -122,6 +123,8 @@ def cells_on_host(obj: Object, hosts: HostAddresses) -> dict[str, str]:
             Place(e["value"], *port) for e in at(obj, "status.addresses", ())[:1] for port in ports
         )
         return {"Address": address} if address else {}
+    if class_of(obj) not in hosts.ingress_classes:
+        return {}  # another controller may have the same address, but its ports are unknown
     ips = [each.get("ip") for each in at(obj, "status.loadBalancer.ingress", ())]
     own = {scheme: place for place, scheme in hosts.ingress.items() if place.address in ips}
     places = [place for scheme, place in own.items() if scheme == "http" or at(obj, "spec.tls")]

@@ -30,9 +30,10 @@ class Place(NamedTuple):
 
 class HostAddresses:
     """`is_known` is False for other clusters. `forwards` lead from places on the host to those in the cluster, and
-    `ingress` has the scheme of each place at which the built-in Ingress listens."""
+    `ingress` has the scheme of each place at which the built-in Ingress listens. It serves `ingress_classes`."""
 
-    def __init__(self, nodes: Iterable[Object]) -> None:
+    def __init__(self, nodes: Iterable[Object], ingress_classes: frozenset[str] = frozenset()) -> None:
+        self.ingress_classes = ingress_classes
         self.is_known = False
         self.forwards: dict[Place, Place] = {}
         self.ingress: dict[Place, str] = {}

@@ -9,8 +9,10 @@ import orjson
 from kajitori.api import selectable
 from kajitori.api.errors import BadRequest, Timeout, TooManyRequests
 from kajitori.api.kinds.core import NODE
+from kajitori.api.kinds.networking import INGRESS_CLASS
 from kajitori.api.meta import Object
 from kajitori.api.objects.forwarded_ports import INGRESS_PORTS, HostAddresses
+from kajitori.api.objects.ingresses import class_names
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import parse_field_selector, parse_label_selector
 from kajitori.apiserver.requests.negotiation import Accepted, Form, ProtobufWish, accepted, accepted_of_watch
@@ -96,7 +98,9 @@ def _with_hosts(accept: Accepted, resource: Resource, backend: Backend) -> Accep
         return accept
     nodes = backend.cache.kind(NODE)
     keys = [each.name for each in nodes.range() if INGRESS_PORTS.encode() in each.body]
-    parse = lru_cache(1)(lambda *bodies: HostAddresses(map(orjson.loads, bodies)))
+    classes = backend.cache.kind(INGRESS_CLASS).range() if resource.kind == "Ingress" else ()
+    own_classes = class_names(orjson.loads(each.body) for each in classes)
+    parse = lru_cache(1)(lambda *bodies: HostAddresses(map(orjson.loads, bodies), own_classes))
     return accept._replace(hosts=lambda: parse(*(each.body for each in map(nodes.get, keys) if each)))
 
 
