@@ -24,6 +24,7 @@ class Node:
         self.clock, self.progress = VirtualClock(), ShutdownProgress()
         self.config = SimpleNamespace(root_dir=root, containerd=SimpleNamespace(state=root / "state"), cgroup="/own")
         self.pods, self.needs_s, self.signaled, self.exited = {}, {}, {}, {}
+        self.codes, self.responds_after_s = {}, 0
 
     def add(self, name, grace_s, main, sidecars=None, priority=0):
         spec = {
@@ -47,7 +48,9 @@ class Node:
         states = {each["name"]: ContainerState.RUNNING for each in spec["initContainers"] + spec["containers"]}
         states["finished"] = ContainerState.EXITED
         return [
-            ContainerRecord(id=name, sandbox_id=uid, name=name, attempt=0, state=state)
+            ContainerRecord(
+                id=name, sandbox_id=uid, name=name, attempt=0, state=state, exit_code=self.codes.get(name, 0)
+            )
             for name, state in states.items()
         ]
 
@@ -55,6 +58,9 @@ class Node:
         self.signaled[name] = self.clock.monotonic() - self._began_s
         await self.clock.sleep(min(self.needs_s[name], grace_s))
         self.exited[name] = self.clock.monotonic() - self._began_s
+        self.codes[name] = 137 if self.needs_s[name] > grace_s else 0
+        if self.responds_after_s:
+            await self.clock.sleep(self.responds_after_s)
 
     async def shut_down(self, limit_s=30, others=()):
         """Returns the seconds that it took."""
@@ -96,6 +102,13 @@ async def test_a_container_is_killed_after_the_grace_period_or_the_limit(node, g
     assert await node.shut_down(limit_s) == killed_s + 2
     assert node.exited == {"quick": 1, "main": killed_s, "first": killed_s + 2, "second": killed_s + 2}
     assert node.progress == ShutdownProgress(killed={"ns/deaf": killed_s})
+
+
+async def test_a_late_response_of_containerd_is_no_kill(node):
+    node.add("db", 3, {"postgres": 2})
+    node.responds_after_s = 2
+    assert await node.shut_down() == 4
+    assert node.progress == ShutdownProgress()
 
 
 @pytest.mark.parametrize(

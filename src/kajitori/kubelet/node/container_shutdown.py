@@ -28,6 +28,7 @@ CRITICAL_PRIORITY = 1_000_000_000
 """Pods from this priority on stop last: the system's classes, and the highest other one, which Longhorn uses."""
 CRITICAL_SHARE = 1 / 3
 """The largest part of the limit that is reserved for critical pods."""
+_SIGKILL_EXIT_CODE = 137
 
 
 @dataclass(slots=True)
@@ -167,8 +168,13 @@ class _PodStop:
         kill_at_s = self._clock.monotonic() + grace_s
         with suppress(RuntimeNotFound):
             await self._runtime.stop_container(container.id, grace_s)
-        if self._clock.monotonic() >= kill_at_s:
+        # A busy containerd also responds late for a container that has exited by itself.
+        if self._clock.monotonic() >= kill_at_s and await self._has_ended_by_sigkill(container):
             self._progress.killed[self._name] = self._grace_s
+
+    async def _has_ended_by_sigkill(self, container: ContainerRecord) -> bool:
+        records = await self._runtime.containers(uid_of(self._pod))
+        return any(each.id == container.id and each.exit_code == _SIGKILL_EXIT_CODE for each in records)
 
     def _left_s(self) -> float:
         return self._deadline_s - self._clock.monotonic()
