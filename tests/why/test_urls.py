@@ -1,11 +1,15 @@
 """`kajitori why URL`. tests/network/test_why_routes.py compares the choice of rules with Envoy's."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from kajitori.api.gateway import kinds
 from kajitori.api.gateway.definitions import definitions
 from kajitori.api.kinds import core, networking
 from kajitori.api.objects.forwarded_ports import FORWARDED_PORTS, INGRESS_PORTS
+from kajitori.dashboard.links import links
+from kajitori.dashboard.params import Params
 from kajitori.network.envoy.resources.clusters import Backend
 from kajitori.why.explanation import WhyError
 from kajitori.why.reader import Reader
@@ -207,11 +211,22 @@ async def test_a_url_is_followed_through_the_forwards_of_a_sandbox(cluster):
     as_table = {"accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
     _, _, table = await cluster.client.raw("GET", networking.INGRESS.path("default"), headers=as_table)
     assert b'"shop.test","127.0.0.1","18080"' in table
+    assert await dashboard_urls(cluster, "shop") == ["http://shop.test:18080/"]
 
     # Another controller's Ingress is not at the built-in one's ports, even with the same address.
     await cluster.client.patch(networking.INGRESS, "shop", {"spec": {"ingressClassName": "nginx"}}, "default")
     _, _, table = await cluster.client.raw("GET", networking.INGRESS.path("default"), headers=as_table)
     assert f'"shop.test","{ip}","80"'.encode() in table
+    assert await dashboard_urls(cluster, "shop") == [""]
+
+
+async def dashboard_urls(cluster, name):
+    async def get(_path):
+        return await cluster.client.get(networking.INGRESS, name, "default")
+
+    dashboard = SimpleNamespace(json=get, client=cluster.client, clock=cluster.clock)
+    named = {"apiVersion": "networking.k8s.io/v1", "plural": "ingresses", "namespace": "default", "name": name}
+    return [row["url"] for row in await links(dashboard, Params(named))]
 
 
 async def run_on_host(cluster):

@@ -3,9 +3,10 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
-from kajitori.api.kinds import core
+from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object
 from kajitori.api.objects.forwarded_ports import LOOPBACK, HostAddresses
+from kajitori.api.objects.ingresses import class_names, class_of
 from kajitori.api.services import load_balancer_addresses
 from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.params import Params, Target
@@ -20,10 +21,12 @@ async def links(cluster: Cluster, params: Params) -> list[Object]:
     """Return the rules of an Ingress, or the exposed ports of a Service or a Gateway. `url` is empty unless
     the host is known to reach it."""
     obj = await cluster.json(Target.of(params, named=True).path())
-    nodes = await View(cluster.client, cluster.clock).some(core.NODE)
-    hosts = HostAddresses(nodes)
+    view = View(cluster.client, cluster.clock)
+    nodes = await view.some(core.NODE)
     if obj["kind"] == "Ingress":
-        return list(_rules(obj, hosts))
+        own_classes = class_names(await view.some(networking.INGRESS_CLASS))
+        return list(_rules(obj, HostAddresses(nodes, own_classes)))
+    hosts = HostAddresses(nodes)
     names = {each["port"]: each.get("hostname") for each in obj["spec"].get("listeners") or ()}
     rows = []
     for each in (one for one in of_object(obj, nodes) if one.places):
@@ -39,7 +42,8 @@ def _rules(ingress: Object, hosts: HostAddresses) -> Iterator[Object]:
     rules = [(e.get("host"), path) for e in spec.get("rules") or () for path in (e.get("http") or {}).get("paths", ())]
     if "defaultBackend" in spec:
         rules.append((None, {"backend": spec["defaultBackend"], "pathType": "defaultBackend"}))
-    is_served = any(each.address in load_balancer_addresses(ingress) for each in hosts.ingress)
+    has_own_address = any(each.address in load_balancer_addresses(ingress) for each in hosts.ingress)
+    is_served = has_own_address and class_of(ingress) in hosts.ingress_classes
     by_scheme = {each.scheme: each for each in of_ingress(hosts) if is_served}
     for host, rule in rules:
         is_secure = any(host in (each.get("hosts") or [host]) for each in spec.get("tls") or ())
