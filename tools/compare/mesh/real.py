@@ -5,7 +5,6 @@ import json
 import tempfile
 from collections import defaultdict, deque
 from contextlib import AsyncExitStack, closing, suppress
-from functools import partial
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -115,12 +114,13 @@ async def _send_load(port: int, case: Case) -> float:
     loop = asyncio.get_running_loop()
     began_s = loop.time()
     requests = []
-    for at_s in sorted(random.uniform(0, cases.DURATION_S) for _ in range(cases.RATE * cases.DURATION_S)):
-        await asyncio.sleep(began_s + at_s - loop.time())
-        if loop.time() > began_s + at_s + _LAG_MAX_S:
-            raise TimeoutError(f"the load is over {_LAG_MAX_S} s late: run this on a less busy machine")
-        requests.append(asyncio.create_task(has_failed()))
-    failures = sum(await asyncio.gather(*requests))
+    async with asyncio.TaskGroup() as group:
+        for at_s in sorted(random.uniform(0, cases.DURATION_S) for _ in range(cases.RATE * cases.DURATION_S)):
+            await asyncio.sleep(began_s + at_s - loop.time())
+            if loop.time() > began_s + at_s + _LAG_MAX_S:
+                raise TimeoutError
+            requests.append(group.create_task(has_failed()))
+    failures = sum(each.result() for each in requests)
     for _, writer in idle:
         writer.close()
     return round(100 * failures / len(requests), 1)
@@ -150,5 +150,9 @@ async def measure() -> dict[str, float]:
         stack.push_async_callback(envoy.wait)
         stack.callback(envoy.kill)
         await _wait_for_envoy(port)
-        percents = await asyncio.gather(*map(partial(_send_load, port), CASES))
-    return dict(zip(map(str, CASES), percents, strict=True))
+        try:
+            async with asyncio.TaskGroup() as group:
+                loads = {str(case): group.create_task(_send_load(port, case)) for case in CASES}
+        except* TimeoutError:
+            raise SystemExit(f"the load is over {_LAG_MAX_S} s late: run this on a less busy machine") from None
+    return {name: load.result() for name, load in loads.items()}
