@@ -5,7 +5,7 @@ import pytest
 from kajitori.why.scan import scan as scan_cluster
 from kajitori.why.view import View
 from tests.why.catalogue.manifests import PORT, app, behave, doc, service
-from tests.why.snapshots import ask, pod, served
+from tests.why.snapshots import ask, conditions, event, pod, served
 
 DENY_ALL = doc(
     "NetworkPolicy", "a-deny-all", "spec: {podSelector: {matchLabels: {app: billing}}, policyTypes: [Ingress]}"
@@ -136,3 +136,19 @@ async def test_a_server_without_pods_is_the_only_finding_for_its_clients(cluster
     await cluster.advance(90)
     (found,) = (await scan_cluster(View(cluster.client, cluster.clock), "default")).findings
     assert found.cause.check == "creation-rejected" and "Deployment default/web" in found.affected
+
+
+@pytest.mark.parametrize(
+    ("error", "case", "state"),
+    [
+        ('failed to connect service "10.0.0.1:8080" within 1s: context deadline exceeded', "grpc", "unknown"),
+        ("health rpc did not complete within 1s", "timeout", "broken"),
+    ],
+)
+def test_a_mistake_comes_before_a_server_that_may_only_be_slow(error, case, state):
+    ads = pod("ads", f"{PORT}, readinessProbe: {{grpc: {{port: 8080}}}}")
+    ads["status"] |= conditions("Ready=False")
+    ads["status"]["containerStatuses"][0]["ready"] = False
+    web = pod("web", calling("billing:81"), log="ERROR dial tcp billing:81: connection refused\n" * 3)
+    found = scan(*served("billing"), web, ads, event(ads, "Unhealthy", f"Readiness probe failed: timeout: {error}"))
+    assert [(each.case, each.state) for each in found] == [("port", "broken"), (case, state)]

@@ -29,6 +29,8 @@ _ESSENTIAL = (core.POD, *WORKLOADS, core.SERVICE, core.PERSISTENT_VOLUME_CLAIM, 
 _NAMED_MAX = 20
 _UNSPECIFIC = ("logged-errors", "unexplained", "service-traffic")
 """These checks say less about a fault than another one may."""
+_SLOW = (("probe-failure", "timeout"), ("probe-failure", "grpc"))
+"""These cases also occur in a correct workload on a busy node."""
 
 
 @dataclass(slots=True)
@@ -129,7 +131,7 @@ def group_findings(found: list[Explanation], view: View, namespace: str, selecti
 def _rank(group: Group) -> tuple[bool, bool, int, str]:
     """Certain findings come first, then causes before what may follow from one, and then the widest effect."""
     cause = group.cause
-    may_follow = cause.is_symptom or cause.check in _UNSPECIFIC
+    may_follow = cause.is_symptom or cause.check in _UNSPECIFIC or (cause.check, cause.case) in _SLOW
     return cause.state != "broken", may_follow, -len(group.affected), str(cause.root)
 
 

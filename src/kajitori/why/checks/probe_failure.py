@@ -284,7 +284,9 @@ async def _read_error(probe: _Probe, view: View) -> Finding:
     if case == "bad_request" and probe.target.get("scheme") != "HTTPS" and await _is_tls_port(probe, view):
         case = "scheme"
     if case == "timeout" and "grpc" in probe.spec and "failed to connect" in probe.error:
-        return Finding("grpc", state=probe.state_at(view.now_s))
+        # A server that is merely slow, such as a JVM that starts under a CPU limit, gives the same error.
+        state = probe.state_at(view.now_s)
+        return Finding("grpc", state="unknown" if state == "broken" and not probe.is_killing else state)
     if case == "timeout" and await _has_one_worker(probe.container, view):
         return Finding("one_worker", state=probe.state_at(view.now_s))
     if case == "timeout":
