@@ -152,3 +152,19 @@ def test_a_mistake_comes_before_a_server_that_may_only_be_slow(error, case, stat
     web = pod("web", calling("billing:81"), log="ERROR dial tcp billing:81: connection refused\n" * 3)
     found = scan(*served("billing"), web, ads, event(ads, "Unhealthy", f"Readiness probe failed: timeout: {error}"))
     assert [(each.case, each.state) for each in found] == [("port", "broken"), (case, state)]
+
+
+@pytest.mark.parametrize(
+    ("address", "requests", "expected"),
+    [
+        ("billing:80", 1, [("unread", "unknown")]),
+        ("billing:80", 3, [("unread", "broken")]),
+        ("example.test:80", 1, []),
+        ("example.test:80", 3, [("loopback", "broken")]),
+    ],
+)
+def test_a_program_that_falls_back_to_localhost_ignores_its_variable(address, requests, expected):
+    log = "started\n" + "POST /order\norder: connect ECONNREFUSED 127.0.0.1:80\n" * requests
+    found = scan(*served("billing"), pod("orders", calling(address), log=log))
+    assert [(each.case, each.state) for each in found] == expected
+    assert all("S0_ADDR" in each.fix for each in found if each.case == "unread")

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterable, Mapping
+from dataclasses import replace
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of, status_of
@@ -10,7 +11,8 @@ from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.facts.addresses import addresses_of
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.context import context_of
-from kajitori.why.facts.errors import Failure, failure_of
+from kajitori.why.facts.errors import Failure, failure_of, recognized
+from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.services import port_numbers, selects
 from kajitori.why.facts.sockets import sockets_of
@@ -35,6 +37,11 @@ _LISTENING = re.compile(r"(?i)bind|listen")
         "use the name {service} instead of localhost",
         risk=Risk.GUESS,
     ),
+    unread=Text(
+        "WrongAddress",
+        "container {container} connects to localhost:{port}, although {variable} has the address of Service {service}",
+        "check that the program reads a variable named {variable}",
+    ),
     sibling=Text(
         "WrongAddress",
         "container {container} connects to localhost:{port}, but the pod's containers have the ports {ports}",
@@ -48,13 +55,24 @@ _LISTENING = re.compile(r"(?i)bind|listen")
 )
 async def find(pod: Object, view: View) -> Findings:
     for each in containers(pod):
-        if not (failure := await failure_of(each, view)) or failure.known != "connection":
+        lasting = await failure_of(each, view)
+        failure = lasting or await _find_last_error(each, view)
+        if not failure or failure.known != "connection":
             continue
         line = re.sub(r'(client|server|host): "?[\w.:]+"?(,|$)', "", failure.line)  # nginx also names its own end
         failure = failure._replace(line=_SOCKET.sub(r"localhost:\1", line))
         is_local = _LOOPBACK.search(failure.line) or await _has_only_local_hosts(each, failure.line, view)
         if found := await (_loopback if is_local else _fixed)(each, failure, view):
-            yield found
+            if lasting:
+                yield found
+            elif found.case == "unread":  # the configuration confirms a single error
+                yield replace(found, state="unknown")
+
+
+async def _find_last_error(container: Container, view: View) -> Failure | None:
+    """Return the last line of the log, if it is an error."""
+    log = await log_of(container, view) if container.is_running else None
+    return recognized(log.source, log.statements[-1:]) if log and log.has_error else None
 
 
 async def _has_only_local_hosts(container: Container, error: str, view: View) -> bool:
@@ -79,6 +97,10 @@ async def _loopback(container: Container, failure: Failure, view: View) -> Findi
     about, services = {"container": container.name, "port": port}, await view.some(core.SERVICE, namespace_of(pod))
     meant = [e for e in services if port in port_numbers(e) and not selects(e, namespace_of(pod), labels_of(pod))]
     evidence = [failure.evidence, *(await context_of(container, failure, view)).evidence]
+    for service in map(name_of, meant):
+        address = re.compile(rf"(?<![\w.-]){re.escape(service)}(\.[\w.-]+)?:{port}\b")
+        if not local and (names := [name for name, each in variables.items() if address.search(each.value)]):
+            return Finding("unread", about | {"service": service, "variable": names[0]}, evidence)
     if meant:
         return Finding("loopback", about | {"service": listed(map(name_of, meant))}, evidence)
     others = [number for name, numbers in own.items() if name != container.name for number in numbers]
