@@ -41,6 +41,9 @@ from kajitori.storage.interface import Storage
 
 STEP_DELAY_MAX_S = 8.0
 """The longest that a write of the test waits for the operator. Some clients give up after 10 s."""
+SETTLE_S = 0.2
+"""After this time without a change, the built-in controllers have reacted to a write."""
+SETTLE_MAX_S = 1.0
 _BEFORE_WRITE = (FaultType.REJECT, FaultType.CONFLICT, FaultType.LAG)
 
 
@@ -178,6 +181,8 @@ class Injector:
 
     async def _serve_write(self, application: Application, request: Request, info: RequestInfo) -> Response:
         write, path = _identify(request, info)
+        if self._fault is FaultType.STALE and self.operator_log.is_next(write):
+            await self._wait_for_controllers()
         before = await self._read(path)
         revision = await self._storage.revision()
         possible = self._list_possible_faults(request, info)
@@ -201,6 +206,11 @@ class Injector:
             self._kill()
             await self._clock.sleep(POLL_S)  # the process must end without seeing an error
         return await drop_connection(request) if fault in (FaultType.KILL, FaultType.LOSE) else response
+
+    async def _wait_for_controllers(self) -> None:
+        """The state before a write includes the consequences of earlier ones, such as the removal of a deleted
+        StatefulSet's pods. Otherwise a race would decide which state the operator sees again."""
+        await self._activity.wait_until(lambda: self._activity.is_quiet(SETTLE_S), SETTLE_MAX_S)
 
     async def _record_attempt(self, write: Write, info: RequestInfo, revision_before: int, *, has_effect: bool) -> None:
         resource = (
