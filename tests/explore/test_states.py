@@ -191,3 +191,9 @@ def test_secret_value_stays_only_as_a_part_of_a_public_name():
     objects = [secret("rabbitmq"), make(kind="RabbitmqCluster")]
     text = hide_secret_values("rabbitmqcluster_controller.go: login -prabbitmq", objects)
     assert text == "rabbitmqcluster_controller.go: login -p<redacted>"
+
+
+def test_secret_value_stays_in_the_name_of_an_object():
+    objects = [secret("rabbitmq"), {"apiVersion": "rabbitmq.com/v1", "kind": "Q", "metadata": {"name": "rabbitmq-0"}}]
+    text = hide_secret_values("rabbitmq-0 of rabbitmq.com has the password rabbitmq", objects)
+    assert text == "rabbitmq-0 of rabbitmq.com has the password <redacted>"
