@@ -1,14 +1,25 @@
 """The state of a run, without a cluster."""
 
+import asyncio
+
 import pytest
 
+from kajitori.api.registry import Registry
 from kajitori.apiserver.requests.info import request_info
 from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Request
 from kajitori.explore.runs.activity import Activity
+from kajitori.explore.runs.injector import SETTLE_MAX_S, SETTLE_S, Injector
 from kajitori.explore.runs.outdated import OutdatedReads
 from kajitori.explore.runs.process import OperatorProcess
-from kajitori.kit.clock import SystemClock
+from kajitori.explore.runs.recorder import Recorder
+from kajitori.explore.verdict.keys import Key
+from kajitori.explore.verdict.loops import Attempt
+from kajitori.explore.verdict.points import Write, parse_point
+from kajitori.kit.clock import SystemClock, VirtualClock
+from kajitori.storage.interface import Delete, Put
+from kajitori.storage.memory import MemoryStorage
 
 
 @pytest.mark.parametrize(("exits", "age_s", "expected"), [(1, 0, False), (2, 3, True), (9, 3, True), (9, 6, False)])
@@ -52,3 +63,56 @@ async def test_operator_that_ends_during_its_probe_is_not_ready(is_killed):
     process.record_start()
     await process.update_readiness(probe)
     assert process.is_ready is not is_killed
+
+
+@pytest.mark.parametrize(
+    ("fault", "busy_s", "delay_s"), [("stale", 0.5, 0.5 + SETTLE_S), ("stale", 5, SETTLE_MAX_S), ("lose", 0.5, 0)]
+)
+async def test_only_a_stale_state_waits_for_the_controllers(fault, busy_s, delay_s):
+    async def application(_):
+        served_s.append(activity.now_s)
+        return Response(404)
+
+    served_s = []
+    clock = VirtualClock()
+    activity = Activity(clock)
+    activity.is_starting = False
+    point = parse_point(f"{fault}:delete:secrets:db:1")
+    respond = Injector(point, b"operator", clock, activity, 1.0, MemoryStorage()).around(application)
+    request = Request("DELETE", "/api/v1/namespaces/default/secrets/db", certificate=b"operator")
+    tasks = [asyncio.create_task(activity.count_time()), asyncio.create_task(respond(request))]
+    for _ in range(round(busy_s * 10)):
+        await clock.advance(0.1)
+        activity.touch()
+    await clock.advance(SETTLE_MAX_S)
+    tasks[0].cancel()
+    assert served_s == [pytest.approx(delay_s, abs=0.11)]
+
+
+@pytest.mark.parametrize(
+    ("history", "blamed"),
+    [
+        ("create a; create b; update a; update b", "update secrets a"),
+        ("create a; create b; update b", "update secrets b"),
+        ("create a; create b; update a; test writes; update b", "update secrets b"),
+    ],
+)
+async def test_garbage_collection_is_traced_to_a_recent_change_of_the_object_or_else_to_the_last_write(history, blamed):
+    clock = VirtualClock()
+    storage = MemoryStorage()
+    recorder = Recorder(storage)
+    following = asyncio.create_task(recorder.follow())
+    await clock.settle()
+    for verb, name in map(str.split, history.split(";")):
+        if verb == "test":
+            await recorder.record_step()
+            continue
+        before = await storage.revision()
+        await storage.commit(Put(f"/registry/core/secrets/default/{name}", b"{}"))
+        attempt = Attempt(Write(verb, "secrets", name), Key("Secret", "default", name), 0.0, has_effect=True)
+        await recorder.record_attempt(attempt, before)
+    await storage.commit(Delete("/registry/core/secrets/default/a"))
+    await clock.settle()
+    following.cancel()
+    collected, kept = recorder.list_lifetimes(Registry())
+    assert (str(collected.write), collected.is_direct, kept.deleted) == (blamed, False, None)

@@ -74,6 +74,11 @@ def test_loss_through_the_garbage_collector_names_the_write_before_it():
     ]
 
 
+def test_address_of_a_service_is_no_loss_of_its_own():
+    usual = "operator creates IPAddress a"
+    assert problems(usual, f"{usual}; cluster deletes IPAddress a; {usual}") == []
+
+
 def test_dependents_of_a_lost_object_are_not_listed():
     usual = f"{CREATE}; operator creates Volume disk"
     assert problems(usual, f"{usual}; {REPLACE}; cluster deletes Volume disk; operator creates Volume disk") == [LOST]

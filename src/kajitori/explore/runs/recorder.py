@@ -104,7 +104,10 @@ class Recorder:
         for change in earlier:
             if change.write.verb.startswith("delete") and change.includes(key, span.deleted):
                 return Lifetime(key, created, deleted, change.write, is_direct=True)
-        return Lifetime(key, created, deleted, earlier[-1].write if earlier else None)
+        # A changed owner reference makes the garbage collector delete an object, several writes later.
+        own = [change for change in earlier if change.key == key and change.revisions.start > span.created]
+        suspects = [change for change in own if self._moment_of(change.revisions.start).step == deleted.step] or earlier
+        return Lifetime(key, created, deleted, suspects[-1].write if suspects else None)
 
     def _moment_of(self, revision: int) -> Moment:
         return Moment(bisect_left(self._step_revisions, revision), revision)

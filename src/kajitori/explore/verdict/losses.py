@@ -11,9 +11,11 @@ from kajitori.explore.verdict.keys import IDENTITY, IgnoreRule, Key, RandomNames
 from kajitori.explore.verdict.points import Write
 from kajitori.explore.verdict.problems import Problem, Symptom
 
-DISPOSABLE_KINDS = frozenset(("Pod", "Job", "ReplicaSet", "ControllerRevision", "EndpointSlice", "Endpoints"))
+DISPOSABLE_KINDS = frozenset(
+    ("Pod", "Job", "ReplicaSet", "ControllerRevision", "EndpointSlice", "Endpoints", "IPAddress")
+)
 """Replacing these is how an operator restarts or retries something. They have no data, and no allocated address that
-clients keep."""
+clients keep. An IPAddress only follows its Service."""
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -31,7 +33,7 @@ class Lifetime:
     created: Moment
     deleted: Moment | None = None
     write: Write | None = None
-    """The operator's write that deleted the object, or else its last write before the deletion."""
+    """The operator's write that deleted the object, or else its last write before that, if possible to this object."""
     is_direct: bool = False
     """Whether `write` is the deletion itself."""
 
