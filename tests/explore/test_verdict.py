@@ -182,6 +182,21 @@ def test_test_that_also_fails_without_faults_decides_nothing():
     assert judge(baseline_of(CREATE, CREATE, failed), failed, failed).verdict is Verdict.UNDECIDED
 
 
+SCALED = f"{CREATE}; test scales; operator creates Pod second; test scales"
+OVERTAKEN = f"{CREATE}; test scales; test overtakes"
+
+
+def test_run_in_which_the_operator_fell_behind_does_not_excuse_a_missed_state():
+    missed = f"{CREATE}; test scales; test scales"
+    assert judge(baseline_of(SCALED, SCALED, OVERTAKEN), missed, missed).verdict is Verdict.FAILED
+    assert judge(baseline_of(SCALED, SCALED, missed), missed, missed).verdict is Verdict.PASSED
+
+
+def test_operator_that_falls_behind_in_the_first_runs_is_noted():
+    assert "`miss` may find nothing" in next(baseline_of(SCALED, OVERTAKEN).list_notes())
+    assert list(baseline_of(SCALED, SCALED, OVERTAKEN).list_notes()) == []
+
+
 def test_points_are_grouped_by_the_problem_that_is_closest_to_the_cause():
     usual = f"{CREATE}; operator creates Secret a; operator creates Secret b"
     unready = "operator sets Claim data ready=no"

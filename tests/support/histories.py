@@ -4,6 +4,7 @@ A history consists of these sentences, separated by semicolons:
 
     test ANYTHING                                  a write of the test
     test fails
+    test overtakes                                 a write that did not wait until the operator was idle
     operator creates KIND NAME
     operator sets KIND NAME FIELD=VALUE
     operator sets KIND NAME FIELD=VALUE every N s  for the last ten seconds of the run
@@ -44,6 +45,9 @@ class _Run:
         match words:
             case ["test", "fails"]:
                 self.outcome.failure = "the test exited with code 1"
+            case ["test", "overtakes"]:
+                self.step += 1
+                self.outcome.has_overtaken = True
             case ["test", *_]:
                 self.step += 1
             case ["operator", "creates", kind, name]:

@@ -64,6 +64,8 @@ class Injector:
         self.test_log = WriteLog(point if self._fault is FaultType.MISS else None)
         self.recorder = Recorder(storage)
         self.has_connected = False
+        self.has_overtaken = False
+        """See `Outcome`."""
         self._killed: asyncio.Future[int] = asyncio.Future()
         """Done from the fault point until the next process starts. No request of the operator is served meanwhile."""
         self.sighted = asyncio.Event()
@@ -255,8 +257,10 @@ class Injector:
         path = path.removesuffix(f"/{info.subresource}")
         is_fault_point = self.test_log.record(write) is not None
         if self.sighted.is_set() and (is_fault_point or path in self._unseen):
-            with suppress(TimeoutError):
+            try:
                 await within(self._clock, STEP_DELAY_MAX_S, self._activity.wait_until_idle(self._idle_s))
+            except TimeoutError:
+                self.has_overtaken = True
             self._unseen.clear()
         if path:
             self._unseen.add(path)

@@ -130,6 +130,7 @@ class Run:
             steps=[each for each in injector.test_log.writes if each.resource.split("/")[0] in injector.read_resources],
             children=[child.deletion for child in children],
             reached=self._outcome.reached or injector.reached,
+            has_overtaken=injector.has_overtaken,
             lifetimes=lifetimes,
             failure=failure,
             output=hide_secret_values(output, objects),

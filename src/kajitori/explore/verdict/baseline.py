@@ -13,6 +13,10 @@ from kajitori.explore.verdict.problems import Problem, Symptom
 from kajitori.explore.verdict.states import ExpectedState
 
 _NORMAL_EXITS = "the operator keeps exiting with code 0"
+_OVERTAKEN = (
+    "Even without faults, the operator was still busy when the test changed an object again, so `miss` may find "
+    "nothing. Try a less busy machine, or a shorter --idle."
+)
 
 
 class Baseline:
@@ -22,6 +26,9 @@ class Baseline:
         self.runs = runs
         self.failed_runs = [run for run in runs if run.describe_failure()]
         self._passed = [run for run in runs if not run.describe_failure()]
+        if not any(run.has_overtaken for run in runs[:2]):
+            # A run in which the operator missed a state had a fault after all, and would excuse its effects.
+            self._passed = [run for run in self._passed if not run.has_overtaken]
         self._ignore = ignore
         checkpoints = zip(*(run.states for run in self._passed), strict=True)
         self._expected = [ExpectedState(examples, ignore) for examples in checkpoints]
@@ -98,6 +105,8 @@ class Baseline:
                 yield f"Even without faults, {loop.as_problem()}."
         if any(run.exits_normally for run in self._passed):
             yield f"Even without faults, {_NORMAL_EXITS}."
+        if any(run.has_overtaken for run in self._passed):
+            yield _OVERTAKEN
         if self.failed_runs:
             share = f"{len(self.failed_runs)} of {len(self.runs)}"
             yield f"In {share} runs without faults, {self.failed_runs[0].describe_failure()}."

@@ -27,6 +27,8 @@ class Outcome:
     """The write at which the fault was injected."""
     deleted_child: Key | None = None
     """The object that DRIFT deleted."""
+    has_overtaken: bool = False
+    """Whether the test changed an object again while the operator was still busy, and may miss a state."""
     lifetimes: list[Lifetime] = field(default_factory=list)
     loops: list[Loop] = field(default_factory=list)
     failure: str = ""
