@@ -9,10 +9,10 @@ from kajitori.apiserver.requests.info import request_info
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Request
-from kajitori.explore.runs.activity import Activity
-from kajitori.explore.runs.injector import SETTLE_MAX_S, SETTLE_S, Injector
+from kajitori.explore.runs.activity import SETTLE_S, Activity
+from kajitori.explore.runs.injector import SETTLE_MAX_S, Injector
 from kajitori.explore.runs.outdated import OutdatedReads
-from kajitori.explore.runs.process import OperatorProcess
+from kajitori.explore.runs.process import DOWNTIME_MAX_S, OperatorProcess
 from kajitori.explore.runs.recorder import Recorder
 from kajitori.explore.verdict.keys import Key
 from kajitori.explore.verdict.loops import Attempt
@@ -116,3 +116,26 @@ async def test_garbage_collection_is_traced_to_a_recent_change_of_the_object_or_
     following.cancel()
     collected, kept = recorder.list_lifetimes(Registry())
     assert (str(collected.write), collected.is_direct, kept.deleted) == (blamed, False, None)
+
+
+@pytest.mark.parametrize(
+    ("metadata", "gone_s", "downtime_s"),
+    [
+        ({}, 3, SETTLE_S),
+        ({"deletionTimestamp": "now"}, 3, 3),
+        ({"deletionTimestamp": "now"}, 30, SETTLE_S + DOWNTIME_MAX_S),
+        ({"deletionTimestamp": "now", "finalizers": ["example.com/drain"]}, 3, SETTLE_S),
+    ],
+)
+async def test_killed_operator_stays_down_while_pods_terminate(metadata, gone_s, downtime_s):
+    async def measure():
+        await OperatorProcess(activity).stay_down(lambda: [{"metadata": metadata}] if activity.now_s < gone_s else [])
+        return activity.now_s
+
+    clock = VirtualClock()
+    activity = Activity(clock)
+    counting = asyncio.create_task(activity.count_time())
+    measured = asyncio.create_task(measure())
+    await clock.advance(10)
+    counting.cancel()
+    assert measured.result() == pytest.approx(downtime_s, abs=0.16)

@@ -14,6 +14,8 @@ from kajitori.kit.clock import Clock
 from kajitori.storage.interface import Storage
 
 POLL_S = 0.05
+SETTLE_S = 0.2
+"""The time in which the built-in controllers react to a write."""
 PERIODIC_KEYS = (prefix_of(EVENT), prefix_of(LEASE))
 _SKIPPED_KINDS = frozenset(("Event", "Lease", "IPAddress", "ControllerRevision"))
 IGNORED = tuple(

@@ -21,7 +21,7 @@ from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import JSON, Response
 from kajitori.apiserver.requests.responses import status_response
 from kajitori.apiserver.requests.types import Request
-from kajitori.explore.runs.activity import POLL_S, Activity
+from kajitori.explore.runs.activity import POLL_S, SETTLE_S, Activity
 from kajitori.explore.runs.clusters import Cluster
 from kajitori.explore.runs.outdated import OutdatedReads, accepts_any_state, outdate_object
 from kajitori.explore.runs.recorder import Recorder
@@ -41,8 +41,6 @@ from kajitori.storage.interface import Storage
 
 STEP_DELAY_MAX_S = 8.0
 """The longest that a write of the test waits for the operator. Some clients give up after 10 s."""
-SETTLE_S = 0.2
-"""After this time without a change, the built-in controllers have reacted to a write."""
 SETTLE_MAX_S = 1.0
 _BEFORE_WRITE = (FaultType.REJECT, FaultType.CONFLICT, FaultType.LAG)
 

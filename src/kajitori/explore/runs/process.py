@@ -1,9 +1,10 @@
 """The state of the operator's process in one run: its ports, its readiness and its exits."""
 
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterable, Iterator
 from contextlib import contextmanager
 
-from kajitori.explore.runs.activity import Activity
+from kajitori.api.meta import Object, is_deleting
+from kajitori.explore.runs.activity import SETTLE_S, Activity
 from kajitori.explore.runs.clusters import ADDRESS
 from kajitori.kit.ports import reserve_ports
 
@@ -14,6 +15,8 @@ EXIT_DELAY_S = 1.0
 """A process may close its connections this long before its exit is noticed."""
 RESTART_WAIT_S = 8.0
 """The longest that a request of the test waits for a restart. Some clients give up after 10 s."""
+DOWNTIME_MAX_S = 5.0
+"""The longest that a killed operator waits for terminating pods. It is below RESTART_WAIT_S."""
 
 
 @contextmanager
@@ -46,6 +49,15 @@ class OperatorProcess:
         self.ends += 1
         self.is_ready = False
         self._started_s = None
+
+    async def stay_down(self, list_pods: Callable[[], Iterable[Object]]) -> None:
+        """A real restart takes seconds, in which deleted pods disappear unseen. One with a finalizer may not."""
+
+        def is_terminating(pod: Object) -> bool:
+            return is_deleting(pod) and not pod["metadata"].get("finalizers")
+
+        await self._activity.sleep(SETTLE_S)
+        await self._activity.wait_until(lambda: not any(map(is_terminating, list_pods())), DOWNTIME_MAX_S)
 
     async def update_readiness(self, probe: Callable[[], Awaitable[str]]) -> None:
         """`probe` returns what is missing. Its success does not count if the process has ended meanwhile."""

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds.coordination import LEASE
+from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object, is_deleting, uid_of
 from kajitori.apiserver.http.protocol import Application
 from kajitori.client.kubeconfig import write_kubeconfig
@@ -218,7 +219,10 @@ class Run:
             for name, namespace in list(self._injector.leases):  # the next leader need not wait for them to expire
                 with suppress(StatusError):
                     await cluster.client.delete(LEASE, name, namespace)
-            await self._clock.sleep(RESTARTS.delay_s(max(1, len(self._operator.exit_codes))))
+            if killed.done() and self._point and self._point.fault is FaultType.KILL:
+                await self._operator.stay_down(lambda: cluster.server.objects.cached_list(POD))
+            else:
+                await self._clock.sleep(RESTARTS.delay_s(max(1, len(self._operator.exit_codes))))
 
     async def _wait_for_result(self, cluster: Cluster, is_expected: IsExpected) -> None:
         def is_done() -> bool:
