@@ -153,6 +153,8 @@ async def measure() -> dict[str, float]:
         try:
             async with asyncio.TaskGroup() as group:
                 loads = {str(case): group.create_task(_send_load(port, case)) for case in CASES}
-        except* TimeoutError:
+        except ExceptionGroup as errors:  # `except*` would wrap the exit in a group again
+            if errors.split(TimeoutError)[1]:
+                raise
             raise SystemExit(f"the load is over {_LAG_MAX_S} s late: run this on a less busy machine") from None
     return {name: load.result() for name, load in loads.items()}
