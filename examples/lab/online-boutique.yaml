@@ -5,11 +5,13 @@
 #
 # Facts from there: the services with their requests, limits and readiness delays; the calls of each page and RPC, which
 # of them may fail, and the timeout for ads; the mix of the load generator; and that gRPC keeps one connection.
-# Assumptions, which were not measured: every cpuPerRequest, the SLO, the HPAs, the nodes, and two products in a cart.
-# So compare the policies with each other, and do not read the latencies as those of the real application.
+# Measured at 40 requests per second: each service's CPU time, with a stand-in for cartservice. The hardware and the
+# model's errors are in docs/reference/lab-calls.md.
+# Assumptions: the distributions of CPU times and their ratios between operations, the SLO, the HPAs, the nodes, and two
+# products in a cart.
 name: Online Boutique
 description: >-
-  The users multiply, four services have an HPA, and adservice is slow for a minute. The CPU times are assumptions.
+  The users multiply, four services have an HPA, and adservice is slow for a minute.
   gRPC keeps each connection on its pod. The mesh chooses a pod for each call, and avoids pods that fail.
 duration: 5m
 scrapeInterval: 15s
@@ -25,7 +27,7 @@ workload:
   # The generator pauses for 1 to 10 s after each task. With redirects, 19 tasks are 28 requests.
   users: {steps: {0s: 10, 1m: 60, 2m: 120}}
   thinkTime: {uniform: [680ms, 6800ms]}
-  cpuPerRequest: {exponential: 8ms}
+  cpuPerRequest: {exponential: 5500us}
   operations:
     home:
       weight: 3
@@ -46,8 +48,8 @@ workload:
       - &recommend {service: recommendationservice, optional: true}
       - &recommended {service: productcatalogservice/GetProduct, count: 5, optional: true}
       - *ads
-    set-currency: {weight: 2, cpuPerRequest: 1ms}
-    add-to-cart: {weight: 3, cpuPerRequest: {exponential: 2ms}, calls: [productcatalogservice/GetProduct, cartservice/AddItem]}
+    set-currency: {weight: 2, cpuPerRequest: 680us}
+    add-to-cart: {weight: 3, cpuPerRequest: {exponential: 1400us}, calls: [productcatalogservice/GetProduct, cartservice/AddItem]}
     cart:
       weight: 6
       calls:
@@ -64,7 +66,7 @@ workload:
 
 - service: checkoutservice
   <<: &grpc {<<: *small, balance: {per: connection}}
-  cpuPerRequest: {exponential: 4ms}
+  cpuPerRequest: {exponential: 7600us}
   calls:
   - cartservice/GetCart
   - {service: productcatalogservice/GetProduct, count: 2}
@@ -80,7 +82,7 @@ workload:
   cpu: 200m
   cpuLimit: 300m
   readyAfter: 15s
-  cpuPerRequest: {exponential: 1500us}
+  cpuPerRequest: {exponential: 900us}
   operations:
     GetCart: {calls: [redis-cart]}
     AddItem: {calls: [redis-cart, redis-cart]}
@@ -88,18 +90,18 @@ workload:
 
 - service: currencyservice
   <<: *grpc
-  cpuPerRequest: {exponential: 1500us}
+  cpuPerRequest: {exponential: 890us}
   operations: {GetSupportedCurrencies: {}, Convert: {}}
 
 - service: productcatalogservice
   <<: *grpc
   operations:
-    ListProducts: {cpuPerRequest: {exponential: 1ms}}
-    GetProduct: {cpuPerRequest: {exponential: 500us}}
+    ListProducts: {cpuPerRequest: {exponential: 700us}}
+    GetProduct: {cpuPerRequest: {exponential: 350us}}
 
 - service: shippingservice
   <<: *grpc
-  cpuPerRequest: {exponential: 500us}
+  cpuPerRequest: {exponential: 910us}
   operations: {GetQuote: {}, ShipOrder: {}}
 
 - service: recommendationservice
@@ -107,13 +109,13 @@ workload:
   memory: 220Mi
   memoryLimit: 450Mi
   concurrency: 10
-  cpuPerRequest: {exponential: 4ms}
+  cpuPerRequest: {exponential: 2400us}
   calls: [productcatalogservice/ListProducts]
 
-- {service: adservice, <<: *grpc, cpu: 200m, cpuLimit: 300m, memory: 180Mi, memoryLimit: 300Mi, readyAfter: 20s, cpuPerRequest: {exponential: 2ms}}
-- {service: paymentservice, <<: *grpc, cpuPerRequest: {exponential: 2ms}}
-- {service: emailservice, <<: *grpc, concurrency: 10, cpuPerRequest: {exponential: 3ms}}
-- {service: redis-cart, <<: *grpc, cpu: 70m, cpuLimit: 125m, memory: 200Mi, memoryLimit: 256Mi, cpuPerRequest: 100us}
+- {service: adservice, <<: *grpc, cpu: 200m, cpuLimit: 300m, memory: 180Mi, memoryLimit: 300Mi, readyAfter: 20s, cpuPerRequest: {exponential: 2800us}}
+- {service: paymentservice, <<: *grpc, cpuPerRequest: {exponential: 3100us}}
+- {service: emailservice, <<: *grpc, concurrency: 10, cpuPerRequest: {exponential: 2700us}}
+- {service: redis-cart, <<: *grpc, cpu: 70m, cpuLimit: 125m, memory: 200Mi, memoryLimit: 256Mi, cpuPerRequest: 160us}
 
 events:
 - {at: 3m30s, for: 1m, degrade: adservice, wait: 500ms}
