@@ -16,7 +16,7 @@ class Benchmark:
 
 
 BENCHMARKS = {
-    "summary": Benchmark("summary:main", "the manual's main figures, beside upstream's (needs root)"),
+    "summary": Benchmark("summary:main", "the main figures in one run, beside upstream's (needs root)"),
     "node": Benchmark("overview:main", "start-up, idle cost and latency of one node; with --upstream, a full one"),
     "install": Benchmark("install_size:main", "disk space of the installed control plane"),
     "inner-loop": Benchmark("node.inner_loop:main", "from a changed source file to its pod, with a Dockerfile"),

@@ -1,4 +1,4 @@
-"""Measures the figures that open docs/reference/performance.md, and prints their table. Needs root.
+"""Measures the main figures in one run of about 15 minutes, and prints their table. Needs root and an idle machine.
 
 FOLDER has upstream's etcd, kube-apiserver and kube-scheduler. PROGRAM is client-go-bench of tools/go/.
 """
