@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from kajitori.images.oci import Layer, write_archive
 from kajitori.images.oci_layout import unpack
 from kajitori.images.platforms import Platform
 from tests.support.cluster.one_node import IMAGE, busybox_archive
@@ -96,8 +97,12 @@ def test_images_are_pulled_with_tls_with_a_password_and_from_a_mirror(space: Spa
 
         return eventually(waiting, f"a failed pull of {name}")
 
+    # After a pull, the node verifies every name of that image ID, so other tests could not use their loaded image.
+    layer = unpack(busybox_archive(), Platform.of_host(), tmp_path / "layout").layers[0].path
+    archive = tmp_path / "pulled.tar"
+    write_archive(archive, "pulled:1", [Layer.of(layer)], {"Cmd": ["/bin/sh"], "Env": ["PATH=/bin", "PULLED=1"]})
     with registry(tmp_path, private=True) as private, registry(tmp_path, private=False) as mirror:
-        found = subprocess.check_output((*buildah, "pull", "-q", f"oci-archive:{busybox_archive()}"), text=True)
+        found = subprocess.check_output((*buildah, "pull", "-q", f"oci-archive:{archive}"), text=True)
         target = f"docker://{mirror}/tools/shell:1"
         subprocess.run((*buildah, "push", "-q", "--tls-verify=false", found.strip(), target), check=True)
         login = (f"--docker-server={private}", f"--docker-username={USER}", f"--docker-password={PASSWORD}")
