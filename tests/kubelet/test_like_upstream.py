@@ -7,13 +7,20 @@ from tools.compare.node.command import SELECTION, agrees, read_outcomes
 from tools.compare.node.replay import replay
 
 RECORDED = read_outcomes(SELECTION)
+INTERRUPTED = parse_case("Never; init i ends=0; main a term=0; lose-sandbox")
+"""Upstream counts this pod as a success. docs/reference/limitations.md lists the difference."""
 
 
 @pytest.mark.sweep
-@pytest.mark.parametrize("case", RECORDED, ids=str)
+@pytest.mark.parametrize("case", [each for each in RECORDED if each != INTERRUPTED], ids=str)
 async def test_a_pod_ends_as_on_upstreams_kubelet(case):
     outcome = await replay(case)
     assert agrees(outcome, RECORDED[case]), f"\nupstream: {RECORDED[case]}\nkajitori: {outcome}"
+
+
+async def test_unlike_in_upstream_a_pod_that_is_stopped_for_its_lost_sandbox_fails():
+    assert RECORDED[INTERRUPTED] == "Running > Succeeded Initialized; i exit=0 [start]; a exit=0 [start term]"
+    assert await replay(INTERRUPTED) == "Running > Failed Initialized; i exit=0 [start]; a exit=0 [start term]"
 
 
 def test_the_selection_has_every_disturbance_and_a_line_describes_its_whole_case():
