@@ -174,6 +174,14 @@ def test_nothing_outlives_a_killed_test_command():
         eventually(lambda: not command.is_alive() and not Path(kubeconfig).exists(), "the cleanup")
 
 
+@pytest.mark.skipif(sys.platform == "win32", reason="needs a POSIX shell")
+def test_a_command_does_not_outlive_a_kill_in_its_first_moment():
+    line = "echo $$; kill -s KILL $PPID; read -r _"
+    with started(*KAJITORI, "test", "--", "sh", "-c", line, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as test:
+        pid = int(test.stdout.readline())
+        eventually(lambda: identify(pid) is None, "the end of the command")
+
+
 def test_fixtures_give_each_test_a_cluster(tmp_path):
     (tmp_path / "web.yaml").write_text(WEB, "utf-8")
     (tmp_path / "test_web.py").write_text(USES_FIXTURES, "utf-8")

@@ -10,7 +10,8 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import AsyncIterator, Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import ExitStack, asynccontextmanager, contextmanager, suppress
+from contextlib import ExitStack, asynccontextmanager, contextmanager, nullcontext, suppress
+from functools import partial
 from pathlib import Path
 
 from kajitori.kit.system.children import exit_code_of, spawn
@@ -25,12 +26,19 @@ PassOn = Callable[[int, int], None]
 async def running(command: Sequence[str], environment: Mapping[str, str]) -> AsyncIterator[asyncio.subprocess.Process]:
     """Start a command from the PATH of `environment`. It is terminated if this process is killed. Raises OSError."""
     if sys.platform == "linux":
-        yield await asyncio.create_subprocess_exec(*command, env=environment, preexec_fn=end_with_parent)
-    else:
+        prepare = partial(end_with_parent, parent=os.getpid())
+        yield await asyncio.create_subprocess_exec(*command, env=environment, preexec_fn=prepare)
+    elif sys.platform == "win32":
         program = shutil.which(command[0], path=environment.get("PATH")) or command[0]
         process = await asyncio.create_subprocess_exec(program, *command[1:], env=environment)
         with ending_with_this_process(process.pid):
             yield process
+    else:
+        # The child tells the guard itself, before the command runs: this process may be killed at any moment.
+        with _guard("kill $id") as guard:
+            yield await asyncio.create_subprocess_exec(
+                *command, env=environment, preexec_fn=lambda: os.write(guard, b"%d\n" % os.getpid())
+            )
 
 
 def shell_line(command: Sequence[str]) -> str:
@@ -45,7 +53,7 @@ def process_tree(
     when the block ends. Raises OSError."""
     if not isinstance(command, str):
         command = [shutil.which(command[0], path=environment.get("PATH")) or command[0], *command[1:]]
-    with _guarding_group() as guard:
+    with nullcontext() if sys.platform == "win32" else _guard("kill -s KILL -- -$id") as guard:
         # A shell tells the guard itself, before its line runs. With `preexec_fn`, each start would copy this process.
         stdin = subprocess.DEVNULL
         if guard is not None and isinstance(command, str):
@@ -67,18 +75,15 @@ def process_tree(
 
 
 @contextmanager
-def _guarding_group() -> Iterator[int | None]:
-    """Yields a pipe that takes a line with the ID of a process group, which then ends if this process is killed."""
-    if sys.platform == "win32":
-        yield None
-    else:
-        script = "read -r group && { read -r _ || kill -s KILL -- -$group; }"
-        guard = spawn(["/bin/sh", "-c", script], stdin=subprocess.PIPE, stderr=subprocess.DEVNULL).popen
-        assert guard.stdin is not None
-        try:
-            yield guard.stdin.fileno()
-        finally:
-            guard.communicate(b"\n\n")
+def _guard(action: str) -> Iterator[int]:
+    """Yield a pipe that takes a line with an ID. If this process is killed, a shell runs `action` with it as `$id`."""
+    script = f"read -r id && {{ read -r _ || {action}; }}"
+    guard = spawn(["/bin/sh", "-c", script], stdin=subprocess.PIPE, stderr=subprocess.DEVNULL).popen
+    assert guard.stdin is not None
+    try:
+        yield guard.stdin.fileno()
+    finally:
+        guard.communicate(b"\n\n")
 
 
 @contextmanager
@@ -141,11 +146,9 @@ else:
     @contextmanager
     def ending_with_this_process(pid: int) -> Iterator[None]:
         """If this process is killed within the block, another sends SIGTERM."""
-        guard = spawn(["/bin/sh", "-c", f"read -r _ || kill {pid}"], stdin=subprocess.PIPE, stderr=subprocess.DEVNULL)
-        try:
+        with _guard("kill $id") as guard:
+            os.write(guard, b"%d\n" % pid)
             yield
-        finally:
-            guard.popen.communicate(b"\n")
 
     @contextmanager
     def temporary_directory() -> Iterator[Path]:
