@@ -1,12 +1,13 @@
 """The recording in a real kernel, without privileges. It never changes a verdict."""
 
+import asyncio
 import sys
 from types import SimpleNamespace
 
 import pytest
 
 from kajitori.kit.clock import VirtualClock
-from kajitori.network.failures import sets
+from kajitori.network.failures import recorder, sets
 from kajitori.network.failures.recorder import Recorder
 from kajitori.network.family import IPV4
 from kajitori.network.kernel.tables.kernel_table import KernelTable
@@ -82,6 +83,19 @@ async def test_packets_are_counted_and_a_reused_address_inherits_none(namespace)
     node.knock([7])
     assert await node.read("next") == ({("Denied", 7): 1, ("Refused", 1): 1}, set())
     assert await node.read("client") == ({}, set())
+
+
+async def test_pods_that_start_together_share_the_listings(namespace, monkeypatch):
+    node = await Node(namespace).start()
+    ips = [f"10.244.0.{number}" for number in range(21, 1, -1)]
+    for ip in ips:
+        await node.recorder.admit(pod("client" if ip == CLIENT else ip), [ip])
+    node.knock([7])
+    listed = []
+    monkeypatch.setattr(recorder, "list_set", lambda *where: listed.append(where) or sets.list_set(*where))
+    await asyncio.gather(*(node.recorder.admit(pod(f"next {ip}"), [ip]) for ip in ips))
+    assert len(listed) <= 2 * len(set(listed))
+    assert await node.read(f"next {CLIENT}") == ({}, set())
 
 
 async def test_full_sets_let_nothing_through_and_are_reported(namespace, monkeypatch):

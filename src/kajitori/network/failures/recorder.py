@@ -4,6 +4,8 @@ import asyncio
 import logging
 import math
 from collections.abc import Sequence
+from contextlib import suppress
+from itertools import product
 from typing import NamedTuple
 
 from kajitori.api.meta import Object, status_of
@@ -52,6 +54,8 @@ class Recorder:
         self._without_denials: set[IPFamily] = set()
         self._listings: dict[tuple[IPFamily, str], tuple[float, list[Element] | None]] = {}
         self._listing = asyncio.Lock()
+        self._reused: set[str] = set()
+        self._purging = asyncio.Lock()
 
     async def run(self, pods: Informer, service_cidrs: Informer, kernel: KernelChanges) -> None:
         """Keep the table of refusals until cancelled. `pods` are those of this node."""
@@ -117,22 +121,25 @@ class Recorder:
 
     async def _purge(self, ip: str) -> bool:
         """Delete the elements of a reused address. Returns whether that succeeded."""
-        family = family_of(ip)
+        self._reused.add(ip)
+        with suppress(TimeoutError):
+            await within(self._clock, _PURGE_LIMIT_S, self._purge_waiting())
+        is_purged = ip not in self._reused
+        self._reused.discard(ip)
+        return is_purged
 
-        async def delete() -> bool:
+    async def _purge_waiting(self) -> None:
+        """Pods often start together, so one pass over the sets serves all that have waited for it."""
+        async with self._purging:
+            ips = set(self._reused)
             self._listings.clear()
             lines = []
-            for record in Record:
-                for suffix in ("-share", "-missed", ""):
-                    own = [each.key for each in await self._list(family, record, suffix) or () if each.key[0] == ip]
-                    where = f"{family.nft} {record.table} {record}{suffix}"
-                    lines += [f"delete element {where} {{ {' . '.join(key)} }}\n" for key in own]
-            return await self._apply("".join(lines))
-
-        try:
-            return await within(self._clock, _PURGE_LIMIT_S, delete())
-        except TimeoutError:
-            return False
+            for family, record, suffix in product(set(map(family_of, ips)), Record, ("-share", "-missed", "")):
+                own = (each.key for each in await self._list(family, record, suffix) or () if each.key[0] in ips)
+                where = f"{family.nft} {record.table} {record}{suffix}"
+                lines += [f"delete element {where} {{ {' . '.join(key)} }}\n" for key in own]
+            if await self._apply("".join(lines)):
+                self._reused -= ips
 
     async def _list(self, family: IPFamily, record: Record, suffix: str = "") -> list[Element] | None:
         """Return a set's elements, or None if the kernel has no such set."""
