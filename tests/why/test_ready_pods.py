@@ -144,3 +144,20 @@ def test_a_constant_rewrite_loses_the_rest_of_a_path(path, is_ok):
 def test_a_url_is_doubted_if_its_ingress_sends_http_to_a_port_for_tls():
     found = ask(behind_ingress("/", ports="{port: 80, name: '', targetPort: 8443}", container=""), "http://shop.test/")
     assert not found.result.ok and "seems to expect TLS" in found.text()
+
+
+@pytest.mark.parametrize(
+    ("entry", "script", "is_found"),
+    [
+        ("name: DB_UESR, value: a", "check $DB_USER", True),
+        ("name: LOGIN, valueFrom: {secretKeyRef: {name: db, key: DB_USER, optional: true}}", "check ${DB_USER}", True),
+        ("name: DB_USER, value: a", "check $DB_USER", False),
+        ("name: DB_USERS, value: a", "check ${DB_USER:-admin}", False),
+        ("name: DB_USERS, value: a", "for DB_USER in $DB_USERS; do check $DB_USER; done", False),
+        ("name: DB_HOST, value: localhost", "check $DB_PORT", False),
+    ],
+)
+def test_a_variable_that_a_probe_reads_is_defined_under_a_wrong_name(entry, script, is_found):
+    web = pod("web", f"env: [{{{entry}}}], livenessProbe: {{exec: {{command: [sh, -c, '{script}']}}}}")
+    found = [(each.cause.state, each.cause.parameters["variable"]) for each in ask([web]).result.findings]
+    assert found == ([("unknown", "DB_USER")] if is_found else [])

@@ -66,3 +66,20 @@ def test_errors_from_before_the_repair_of_a_server_are_a_note(ready_since, findi
     response = ask([web, *server])
     assert len(response.result.findings) == findings
     assert "connection refused" in response.text()
+
+
+@pytest.mark.parametrize(
+    ("log", "state"),
+    [
+        (at("59:55", "creating the files of the database"), "unknown"),
+        (at("10:00", "creating the files of the database"), "broken"),
+        (at("59:55", "ERROR: the disk is gone"), "broken"),
+    ],
+)
+def test_a_failing_probe_is_no_certain_cause_while_the_start_goes_on(log, state):
+    web = pod("web", "readinessProbe: {exec: {command: [is-ready]}}", log=log)
+    web["status"]["containerStatuses"][0]["ready"] = False
+    web["status"]["conditions"][0]["status"] = "False"
+    failed = event(web, "Unhealthy", "Readiness probe failed: no response")
+    failed["involvedObject"]["fieldPath"] = "spec.containers{app}"
+    assert [each.state for each in causes([web, failed]) if each.check == "probe-failure"] == [state]

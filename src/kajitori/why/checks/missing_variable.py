@@ -1,14 +1,16 @@
-"""A container lacks a variable that its log names, although a similar one or an object with that key exists."""
+"""A container lacks a variable that its log or one of its scripts names, although a similar one or an object with that
+key exists."""
 
 import re
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from itertools import chain
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.why.check import Finding, Findings, Text, check
-from kajitori.why.explanation import Ref
+from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.names import closest, is_typo
@@ -17,6 +19,8 @@ from kajitori.why.gate.risks import Risk
 from kajitori.why.view import Unreadable, View
 
 _LACKS = "container {container} lacks the variable {variable}"
+_READ = re.compile(r"\$[({]?([A-Z][A-Z0-9]*_[A-Z0-9_]+)\b(?!:?[-=+])")
+"""A variable without a default. Shells and images set short names, such as HOSTNAME, by themselves."""
 _KINDS = {"configMap": core.CONFIG_MAP, "secret": core.SECRET}
 
 
@@ -51,6 +55,24 @@ async def find(pod: Object, view: View) -> Findings:
         if failure and failure.variable and (found := await _cause(each, failure.variable, view)):
             about = {"container": each.name, "variable": failure.variable, **found.parameters}
             yield replace(found, parameters=about, evidence=[failure.evidence])
+        elif found := await _find_misnamed(each, view):
+            yield found
+
+
+async def _find_misnamed(container: Container, view: View) -> Finding | None:
+    """A command or a probe reads one name, and `env` has a mistyped one that nothing reads. The image may define it."""
+    probes = (each.get("exec", {}).get("command", ()) for key, each in container.spec.items() if key.endswith("Probe"))
+    script = " ".join(chain(container.words, *probes))
+    for each in container.spec.get("env") or ():
+        keys = [source.get("key") for source in (each.get("valueFrom") or {}).values()]
+        for wanted in _READ.findall(script) if not re.search(rf"\b{re.escape(each['name'])}\b", script) else ():
+            is_set = f"{wanted}=" in script or any(wanted == other["name"] for other in container.spec["env"])
+            if is_set or not (wanted in keys or is_typo(each["name"], wanted)):
+                continue
+            if wanted not in await variables_of(container, view, with_secrets=True):
+                about = {"container": container.name, "variable": wanted, "similar": each["name"]}
+                return Finding("misspelled", about, [Evidence("read by a command", f"${wanted}")], state="unknown")
+    return None
 
 
 async def _cause(container: Container, wanted: str, view: View) -> Finding | None:

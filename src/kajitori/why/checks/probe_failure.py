@@ -8,6 +8,7 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, labels_of, namespace_of
 from kajitori.why.check import Finding, Findings, Text, check, unrecognized
 from kajitori.why.explanation import Evidence, State
+from kajitori.why.facts.access_log import without_probes
 from kajitori.why.facts.containers import Container, containers, port_number
 from kajitori.why.facts.context import context_of
 from kajitori.why.facts.errors import failure_of
@@ -300,8 +301,16 @@ async def _read_error(probe: _Probe, view: View) -> Finding:
     )
     is_symptom = case in ("other", "unhealthy") and (probe.is_waiting or not probe.is_killing)
     state = probe.state_at(view.now_s) if is_open else "broken"
+    if is_symptom and state == "broken" and await _may_be_starting(probe.container, view):
+        state = "unknown"
     case = "exit" if case == "other" and probe.words and probe.event else case
     return Finding(case, commands=commands, state=state, is_symptom=is_symptom)
+
+
+async def _may_be_starting(container: Container, view: View) -> bool:
+    """Whether its log goes on without an error, as that of a database does while it creates its files."""
+    log = without_probes(await log_of(container, view))
+    return bool(log.times and log.since(view.now_s - GRACE_S).lines) and not await failure_of(container, view)
 
 
 async def _is_tls_port(probe: _Probe, view: View) -> bool:
