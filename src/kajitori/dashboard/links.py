@@ -6,8 +6,7 @@ from dataclasses import replace
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object
 from kajitori.api.objects.forwarded_ports import LOOPBACK, HostAddresses
-from kajitori.api.objects.ingresses import class_names, class_of
-from kajitori.api.services import load_balancer_addresses
+from kajitori.api.objects.ingresses import class_names
 from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.params import Params, Target
 from kajitori.why.exposures import Exposure, of_ingress, of_object
@@ -42,9 +41,7 @@ def _rules(ingress: Object, hosts: HostAddresses) -> Iterator[Object]:
     rules = [(e.get("host"), path) for e in spec.get("rules") or () for path in (e.get("http") or {}).get("paths", ())]
     if "defaultBackend" in spec:
         rules.append((None, {"backend": spec["defaultBackend"], "pathType": "defaultBackend"}))
-    has_own_address = any(each.address in load_balancer_addresses(ingress) for each in hosts.ingress)
-    is_served = has_own_address and class_of(ingress) in hosts.ingress_classes
-    by_scheme = {each.scheme: each for each in of_ingress(hosts) if is_served}
+    by_scheme = {each.scheme: each for each in of_ingress(hosts) if hosts.find_ingress_places(ingress)}
     for host, rule in rules:
         is_secure = any(host in (each.get("hosts") or [host]) for each in spec.get("tls") or ())
         request = replace(_ROOT, host=host or LOOPBACK, path=rule.get("path") or "/")

@@ -18,7 +18,6 @@ from kajitori.api.columns.cells import (
 from kajitori.api.meta import Object, condition_of
 from kajitori.api.objects.default_classes import OF_INGRESS, is_default
 from kajitori.api.objects.forwarded_ports import FORWARDED, HostAddresses, Place
-from kajitori.api.objects.ingresses import class_of
 from kajitori.api.resource import Column
 
 
@@ -123,10 +122,7 @@ def cells_on_host(obj: Object, hosts: HostAddresses) -> dict[str, str]:
             Place(e["value"], *port) for e in at(obj, "status.addresses", ())[:1] for port in ports
         )
         return {"Address": address} if address else {}
-    if class_of(obj) not in hosts.ingress_classes:
-        return {}  # another controller may have the same address, but its ports are unknown
-    ips = [each.get("ip") for each in at(obj, "status.loadBalancer.ingress", ())]
-    own = {scheme: place for place, scheme in hosts.ingress.items() if place.address in ips}
+    own = hosts.find_ingress_places(obj)
     places = [place for scheme, place in own.items() if scheme == "http" or at(obj, "spec.tls")]
     cells = {"Address": hosts.describe(places), "Ports": ", ".join(str(each.port) for each in places)}
     return {name: text for name, text in cells.items() if text}

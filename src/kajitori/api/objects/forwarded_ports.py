@@ -9,7 +9,9 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from kajitori.api.meta import Object, annotations_of
+from kajitori.api.objects.ingresses import class_of
 from kajitori.api.objects.machines import internal_ips, machine_addresses
+from kajitori.api.services import load_balancer_addresses
 
 FORWARDED_PORTS = "kajitori.io/forwarded-ports"
 """The annotation of a Node, with words such as `10.0.2.100:80/TCP=20080`, or `...=192.0.2.1:80` beyond the loopback."""
@@ -33,7 +35,7 @@ class HostAddresses:
     `ingress` has the scheme of each place at which the built-in Ingress listens. It serves `ingress_classes`."""
 
     def __init__(self, nodes: Iterable[Object], ingress_classes: frozenset[str] = frozenset()) -> None:
-        self.ingress_classes = ingress_classes
+        self._ingress_classes = ingress_classes
         self.is_known = False
         self.forwards: dict[Place, Place] = {}
         self.ingress: dict[Place, str] = {}
@@ -55,6 +57,12 @@ class HostAddresses:
             return place
         found = self._on_host.get(Place(LOOPBACK, place.port) if place in self.ingress else place)
         return found._replace(address=LOOPBACK) if found and found.address == "0.0.0.0" else found  # noqa: S104
+
+    def find_ingress_places(self, ingress: Object) -> dict[str, Place]:
+        """Return where the built-in Ingress serves this one, by scheme. Another controller may have the same address,
+        but its ports are unknown."""
+        ips = load_balancer_addresses(ingress) if class_of(ingress) in self._ingress_classes else ()
+        return {scheme: place for place, scheme in self.ingress.items() if place.address in ips}
 
     def describe(self, places: Iterable[Place]) -> str:
         """Return the host's addresses for a column; "" if none of the places is forwarded.
