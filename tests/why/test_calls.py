@@ -70,10 +70,10 @@ def test_an_error_without_a_host_makes_no_address_of_several_certain():
     [
         (
             {"port": 808},
-            "orders cannot reach billing: NetworkPolicy billing isolates its pods and allows only port 808",
+            "orders cannot reach billing:80: NetworkPolicy billing allows only port 808",
         ),
-        ({"client": "ordres"}, "orders cannot reach billing: NetworkPolicy billing selects app=ordres"),
-        ({"server": "biling"}, "orders cannot reach billing: NetworkPolicy billing selects app=biling"),
+        ({"client": "ordres"}, "orders cannot reach billing:80: NetworkPolicy billing selects app=ordres"),
+        ({"server": "biling"}, "orders cannot reach billing:80: NetworkPolicy billing selects app=biling"),
         ({"client": "billing"}, "no rule allows TCP port 8080 from default/orders"),
     ],
 )

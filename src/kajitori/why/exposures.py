@@ -11,10 +11,11 @@ from kajitori.api.meta import Object, key_of, name_of, status_of
 from kajitori.api.objects.exposure import is_internal
 from kajitori.api.objects.forwarded_ports import LOOPBACK, HostAddresses, Place
 from kajitori.api.objects.machines import STREAM_PORTS, internal_ips, machine_addresses
-from kajitori.api.objects.pods import containers_of, is_terminal
+from kajitori.api.objects.pods import is_terminal
 from kajitori.api.services import load_balancer_addresses
 from kajitori.network.envoy.resources.clusters import Backend
 from kajitori.network.ingress.streams import Stream, read_stream
+from kajitori.why.facts.containers import declared_ports
 from kajitori.why.http_request import HttpRequest
 from kajitori.why.view import Unreadable, View
 
@@ -90,7 +91,7 @@ def of_object(obj: Object, nodes: Sequence[Object], listener_sets: Sequence[Obje
             places = [Place(each["value"], listener["port"]) for each in status.get("addresses") or ()]
             yield Exposure(places, obj, {"HTTP": "http", "HTTPS": "https"}.get(listener["protocol"], ""))
     elif status.get("podIP") and not is_terminal(obj):
-        for port in (one for each in containers_of(spec) for one in each.get("ports") or ()):
+        for port in declared_ports(obj):
             if port.get("hostPort") and port["protocol"] == "TCP":
                 ips = node_ips([each for each in nodes if name_of(each) == spec["nodeName"]])
                 places = [Place(ip, port["hostPort"]) for ip in ips if port.get("hostIP") in (None, ip, "0.0.0.0")]  # noqa: S104

@@ -6,12 +6,13 @@ from dataclasses import replace
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds import core, discovery, networking
 from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, name_of, namespace_of, spec_of, status_of
-from kajitori.api.objects.pods import containers_of, is_ready, is_terminal, phase
+from kajitori.api.objects.pods import is_ready, is_terminal, phase
 from kajitori.api.selectors.fields import FieldRequirement
 from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.network.envoy.resources.clusters import Backend, Upstream, find_upstream, ready_addresses
 from kajitori.network.policy.documents import Direction
 from kajitori.why.chain import Hop, State
+from kajitori.why.facts.containers import declared_ports
 from kajitori.why.facts.names import listed
 from kajitori.why.ingress_policies import ingress_hops
 from kajitori.why.policies import End, policy_hop
@@ -111,8 +112,7 @@ def _ips(pod: Object) -> list[str]:
 
 
 def _ports(pod: Object) -> list[Object]:
-    ports = (port for container in containers_of(pod["spec"]) for port in container.get("ports") or ())
-    return [port for port in ports if (port.get("protocol") or "TCP") == "TCP"]
+    return [port for port in declared_ports(pod) if (port.get("protocol") or "TCP") == "TCP"]
 
 
 def _unserved(pod: Object, target: int | str) -> Hop:

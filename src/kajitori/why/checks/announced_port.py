@@ -2,10 +2,9 @@
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object
-from kajitori.api.objects.pods import containers_of
 from kajitori.why.check import Finding, Findings, Rank, Text, check
 from kajitori.why.explanation import Ref
-from kajitori.why.facts.containers import containers, port_number
+from kajitori.why.facts.containers import containers, target_port
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.services import may_be_unused, pods_of
 from kajitori.why.facts.sockets import find_announcements, sockets_of
@@ -36,8 +35,7 @@ async def find(service: Object, view: View) -> Findings:
         return
     log = await log_of(list(containers(pod))[-1], view)
     matches = find_announcements(log)
-    declared = {"ports": [port for each in containers_of(pod["spec"]) for port in each.get("ports") or ()]}
-    target, workload = port_number(declared, ports[0]["targetPort"]), Ref.of((await view.owners(pod))[-1])
+    target, workload = target_port(ports[0], pod), Ref.of((await view.owners(pod))[-1])
     own, about = [e for e in matches if int(e["port"]) == target], {"port": ports[0]["port"], "target": target}
     if own and all(each["host"] == "127.0.0.1" for each in own):
         yield Finding(

@@ -8,12 +8,12 @@ from dataclasses import replace
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, controller_uid_of, name_of, namespace_of, status_of, uid_of
 from kajitori.api.objects.network_failures import FailureType
-from kajitori.api.objects.pods import containers_of, is_ready, phase
+from kajitori.api.objects.pods import is_ready, phase
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Evidence, Ref
-from kajitori.why.facts.containers import Container, containers, port_number
+from kajitori.why.facts.containers import Container, containers, declared_ports, target_port
 from kajitori.why.facts.credentials import mask_for
-from kajitori.why.facts.denials import find_denial
+from kajitori.why.facts.denials import WRONG_LABEL, WRONG_PORT, find_denial
 from kajitori.why.facts.names import listed, name_workload, pairs, services_elsewhere, similar_object
 from kajitori.why.facts.network_log import Failure, failures_of
 from kajitori.why.facts.services import pods_of, selector_of
@@ -54,18 +54,8 @@ _REACH = "{client} cannot reach {address}: "
         _REACH + "it leads to port {port}, but {server} has the ports {ports}",
         "correct the targetPort or the address, or the port on which the application listens",
     ),
-    policy_port=Text(
-        "Isolated",
-        _REACH + "NetworkPolicy {policy} allows only port {verdict}",
-        "correct the policy's port: the connection leads to port {port} of the pod",
-        risk=Risk.PROTECTION,
-    ),
-    policy_label=Text(
-        "Isolated",
-        _REACH + "NetworkPolicy {policy} selects {verdict}, which no pod has; {meant} has {labels}",
-        "correct the policy's selector, or the pod's labels",
-        risk=Risk.PROTECTION,
-    ),
+    policy_port=WRONG_PORT,
+    policy_label=WRONG_LABEL,
     denied=Text("Isolated", _REACH + "{verdict}", "if this traffic is intended, allow it", risk=Risk.PROTECTION),
 )
 async def find(pod: Object, view: View) -> Findings:
@@ -136,7 +126,7 @@ async def _explain(failure: Failure, view: View, *, is_configured: bool) -> Find
         return None
     if target["kind"] == "Pod":
         return await _explain_server(failure, target, failure.port, view, is_configured=is_configured)
-    ports = {(each["port"], each["protocol"]): each["targetPort"] for each in target["spec"].get("ports") or ()}
+    ports = {(each["port"], each["protocol"]): each for each in target["spec"].get("ports") or ()}
     if (failure.port, failure.protocol) not in ports:
         shown = listed(f"{number}/{protocol}".removesuffix("/TCP") for number, protocol in ports)
         return Finding("port", {"name": name_of(target), "ports": shown}, is_symptom=not is_configured)
@@ -148,7 +138,7 @@ async def _explain(failure: Failure, view: View, *, is_configured: bool) -> Find
     server = next(filter(is_ready, pods), None)
     if server is None or failure.type is FailureType.UNSERVED:
         return None
-    number = port_number({"ports": _declared(server)}, ports[failure.port, failure.protocol], failure.protocol)
+    number = target_port(ports[failure.port, failure.protocol], server)
     return await _explain_server(failure, server, number, view, is_configured=is_configured) if number else None
 
 
@@ -182,7 +172,7 @@ async def _explain_server(
     if not status_of(server).get("podIP"):
         return None
     sockets = await sockets_of(server, view) if failure.protocol == "TCP" else None
-    served = set(sockets.reachable) if sockets else {each["containerPort"] for each in _declared(server)}
+    served = set(sockets.reachable) if sockets else {each["containerPort"] for each in declared_ports(server)}
     # A closed port comes first: a policy is right to deny a port that the server does not have.
     if served and port not in served and not (sockets and port in sockets.local):
         about: Object = {"port": port, "server": await name_workload(server, view), "ports": listed(sorted(served))}
@@ -207,10 +197,6 @@ async def _explain_server(
     if not denial.flaw and _is_troubled(failure, view):
         return Finding("denied", about, root=root, state="unknown")
     return None
-
-
-def _declared(pod: Object) -> list[Object]:
-    return [port for each in containers_of(pod["spec"]) for port in each.get("ports") or ()]
 
 
 def _is_troubled(failure: Failure, view: View) -> bool:

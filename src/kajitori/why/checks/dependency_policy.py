@@ -8,14 +8,14 @@ from contextlib import suppress
 
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of, status_of
-from kajitori.api.objects.pods import containers_of, node_name
+from kajitori.api.objects.pods import node_name
 from kajitori.api.selectors import from_label_selector
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of, with_relayed_addresses
-from kajitori.why.facts.containers import port_number
+from kajitori.why.facts.containers import target_port
 from kajitori.why.facts.controllers import find_other_policies
-from kajitori.why.facts.denials import find_denial
+from kajitori.why.facts.denials import WRONG_LABEL, WRONG_PORT, find_denial
 from kajitori.why.facts.names import pairs
 from kajitori.why.facts.services import intended_port, pods_of, port_of, selector_of
 from kajitori.why.facts.sockets import lacks_port
@@ -25,7 +25,6 @@ from kajitori.why.view import Unreadable, View
 
 _CASES = {"port": "port", "label": "label", "unused": "label", "": "blocked"}
 """By the flaw of a denial."""
-_DENIES = "{client} cannot reach {host}: NetworkPolicy {policy} "
 _DROPPED = re.compile(r"(?i)timed? ?out|EAI_AGAIN|temporary failure")
 
 
@@ -38,18 +37,8 @@ _DROPPED = re.compile(r"(?i)timed? ?out|EAI_AGAIN|temporary failure")
         "allow this traffic with a further policy",
         risk=Risk.PROTECTION,
     ),
-    port=Text(
-        "Isolated",
-        _DENIES + "isolates its pods and allows only port {verdict}",
-        "correct the policy's port: the connection leads to port {port} of the pod",
-        risk=Risk.PROTECTION,
-    ),
-    label=Text(
-        "Isolated",
-        _DENIES + "selects {verdict}, which no pod has; {meant} has {labels}",
-        "correct the policy's selector, or the pod's labels",
-        risk=Risk.PROTECTION,
-    ),
+    port=WRONG_PORT,
+    label=WRONG_LABEL,
     other_plugin=Text(
         "OtherPolicies",
         "container {container} cannot reach {host}, on which these may decide: {policies}",
@@ -111,20 +100,15 @@ async def _check_service(address: Address, service: Object, view: View) -> Findi
     server = next(filter(is_healthy, await pods_of(service, view)), None)
     if not port or not server or not _crosses_policies(client, server):
         return None
-    protocol = port.get("protocol", "TCP")
-    target = port.get("targetPort") or port["port"]
-    number = next(filter(None, (port_number(each, target, protocol) for each in containers_of(server["spec"]))), 0)
-    denial = await find_denial(client, server, (protocol, number), view) if number else None
+    number = target_port(port, server) or 0
+    denial = await find_denial(client, server, (port.get("protocol", "TCP"), number), view) if number else None
     # A policy is right to deny a port that the server does not have.
     if denial is None or await lacks_port(server, number, view):
         return None
     if denial.flaw not in ("port", "label") and not _is_in_question(address, view):
         return None
-    about = await denial.describe(client, view) | {
-        "container": address.container.name,
-        "host": address.host,
-        "port": number,
-    }
+    about = await denial.describe(client, view) | {"container": address.container.name, "port": number}
+    about |= {"host": address.host, "address": f"{address.host}:{port['port']}"}
     rules = Evidence(f"spec of {name_of(denial.policy)}", json.dumps(denial.policy["spec"])[:400])
     # A policy that merely selects no pod may be for another workload, which is scaled to zero.
     own_labels = (denial.policy["spec"].get("podSelector") or {}).get("matchLabels") or {}

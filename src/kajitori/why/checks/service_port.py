@@ -11,7 +11,7 @@ from kajitori.api.meta import Object, controller_uid_of, status_of
 from kajitori.api.objects.pods import containers_of
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Evidence, Ref
-from kajitori.why.facts.containers import containers, port_number
+from kajitori.why.facts.containers import containers, declared_ports, target_port
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.services import AUXILIARY_PORT, may_be_unused, pods_of
@@ -86,9 +86,9 @@ async def _check_port(
     ports = service["spec"]["ports"]
     target = ports[index].get("targetPort", ports[index]["port"])
     protocol = ports[index].get("protocol", "TCP")
-    declared = [port for each in containers_of(pod["spec"]) for port in each.get("ports") or ()]
+    declared = declared_ports(pod)
     sockets = await sockets_of(pod, view)
-    number = port_number({"ports": declared}, target, protocol)
+    number = target_port(ports[index], pod)
     own = {each["containerPort"] for each in declared if each.get("protocol", "TCP") == protocol}
     other = next(
         (e.get("protocol", "TCP") for e in declared if target in (e["containerPort"], e.get("name"))), protocol

@@ -4,11 +4,11 @@ from dataclasses import replace
 
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, condition_of, controller_kind_of, labels_of, name_of, namespace_of, status_of
-from kajitori.api.objects.pods import containers_of, node_name
+from kajitori.api.objects.pods import node_name
 from kajitori.network.policy.documents import Direction
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref
-from kajitori.why.facts.containers import port_number
+from kajitori.why.facts.containers import target_port
 from kajitori.why.facts.controllers import find_other_policies
 from kajitori.why.facts.names import closest, listed, pairs
 from kajitori.why.facts.services import may_be_unused, pods_of, ready_endpoints
@@ -69,11 +69,10 @@ async def find(service: Object, view: View) -> Findings:
         e | {"spec": e["spec"] | {"ingress": [{"ports": r.get("ports")} for r in e["spec"].get("ingress") or ()]}}
         for e in policies
     ]
-    declared = {"ports": [port for each in containers_of(pods[0]["spec"]) for port in each.get("ports") or ()]}
     closed = []
     for port in (ports := service["spec"].get("ports") or ()) if policies else ():
         protocol = port.get("protocol", "TCP")
-        if number := port_number(declared, port.get("targetPort", port["port"]), protocol):
+        if number := target_port(port, pods[0]):
             hop = policy_hop(
                 for_anyone, Direction.INGRESS, End(pods[0], status_of(pods[0])["podIP"]), None, (protocol, number)
             )

@@ -7,7 +7,7 @@ from typing import Any
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, status_of
-from kajitori.api.objects.pods import is_sidecar, node_name, phase
+from kajitori.api.objects.pods import containers_of, is_sidecar, node_name, phase
 from kajitori.api.times import parse_timestamp
 from kajitori.why.explanation import Evidence
 from kajitori.why.repairs import Command, Edit, edit_pods
@@ -212,3 +212,13 @@ def port_number(container: Object, port: int | str, protocol: str = "TCP") -> in
         return port
     named = (each for each in container.get("ports") or () if each.get("name") == port)
     return next((each["containerPort"] for each in named if each.get("protocol", "TCP") == protocol), None)
+
+
+def declared_ports(pod: Object) -> list[Object]:
+    return [port for each in containers_of(pod["spec"]) for port in each.get("ports") or ()]
+
+
+def target_port(port: Object, pod: Object) -> int | None:
+    """Return the number in this pod to which the port of a Service leads."""
+    target = port.get("targetPort") or port["port"]
+    return port_number({"ports": declared_ports(pod)}, target, port.get("protocol", "TCP"))

@@ -6,11 +6,26 @@ from typing import Literal, NamedTuple
 
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of, status_of
-from kajitori.api.objects.pods import containers_of
 from kajitori.network.policy.documents import Direction
+from kajitori.why.check import Text
+from kajitori.why.facts.containers import declared_ports
 from kajitori.why.facts.names import closest, is_respelled_label, listed, name_workload, pairs
+from kajitori.why.gate.risks import Risk
 from kajitori.why.policies import End, policy_hop
 from kajitori.why.view import Unreadable, View
+
+WRONG_PORT = Text(
+    "Isolated",
+    "{client} cannot reach {address}: NetworkPolicy {policy} allows only port {verdict}",
+    "correct the policy's port: the connection leads to port {port} of the pod",
+    risk=Risk.PROTECTION,
+)
+WRONG_LABEL = Text(
+    "Isolated",
+    "{client} cannot reach {address}: NetworkPolicy {policy} selects {verdict}, which no pod has; {meant} has {labels}",
+    "correct the policy's selector, or the pod's labels",
+    risk=Risk.PROTECTION,
+)
 
 
 class Denial(NamedTuple):
@@ -26,11 +41,7 @@ class Denial(NamedTuple):
     async def describe(self, client: Object, view: View) -> Object:
         """Return the parameters of a finding."""
         labels = {key: value for key, value in labels_of(self.meant).items() if not key.endswith("-hash")}
-        about = {
-            "policy": name_of(self.policy),
-            "verdict": self.value,
-            "labels": pairs(labels) or "no label",
-        }
+        about = {"policy": name_of(self.policy), "verdict": self.value, "labels": pairs(labels) or "no label"}
         return about | {"client": await name_workload(client, view), "meant": await name_workload(self.meant, view)}
 
 
@@ -91,8 +102,7 @@ def _of_selector(policy: Object, selector: Object, pod: Object) -> Denial:
 
 
 def _declares(pod: Object, allowed: Object) -> bool:
-    declared = (port for each in containers_of(pod["spec"]) for port in each.get("ports") or ())
-    same = (each for each in declared if each.get("protocol") == allowed.get("protocol"))
+    same = (each for each in declared_ports(pod) if each.get("protocol") == allowed.get("protocol"))
     return any(allowed.get("port") in (each["containerPort"], each.get("name", "")) for each in same)
 
 

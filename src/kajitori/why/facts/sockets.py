@@ -12,7 +12,7 @@ from kajitori.client.interface import Disconnected
 from kajitori.kit.clock import within
 from kajitori.why.exec_stream import output_of
 from kajitori.why.explanation import Evidence
-from kajitori.why.facts.containers import containers
+from kajitori.why.facts.containers import containers, declared_ports
 from kajitori.why.facts.log_text import Log
 from kajitori.why.facts.logs import TIMEOUT_S, report_failure
 from kajitori.why.facts.services import AUXILIARY_PORT
@@ -102,6 +102,5 @@ async def lacks_port(pod: Object, port: int, view: View) -> bool:
     if sockets := await sockets_of(pod, view):
         served = set(sockets.reachable | sockets.udp)
     else:
-        declared = (one for each in containers(pod) for one in each.spec.get("ports") or ())
-        served = {each["containerPort"] for each in declared if not AUXILIARY_PORT.search(each.get("name", ""))}
+        served = {e["containerPort"] for e in declared_ports(pod) if not AUXILIARY_PORT.search(e.get("name", ""))}
     return bool(served) and port not in served
