@@ -4,7 +4,7 @@ import re
 
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.exposition import Family
-from kajitori.network.dns.metrics import DnsMetrics, kind_name, rcode_name
+from kajitori.network.dns.metrics import DnsMetrics, kind_name
 from kajitori.network.proxy.metrics import ProxyMetrics
 from tests.support.doubles import read_samples
 
@@ -29,25 +29,26 @@ def totals(registry, prefix):
 
 def test_dns():
     (metrics := DnsMetrics()).register(registry := Registry(), lambda: 9)
-    metrics.ready("A", False, "NXDOMAIN")
-    metrics.ready("A", False, "NOERROR")
-    metrics.worked_out(kind_name(999), True, rcode_name(b"\0\0\x81\x82"), "forward", 3)
-    metrics.count_sizes(bytes(30), bytes(600), True)
+    for rcode in ("NXDOMAIN", "NOERROR", "NOERROR"):
+        metrics.ready("A", False, rcode, bytes(20), bytes(50))
+    metrics.worked_out(kind_name(999), True, bytes(30), b"\0\0\x81\x82".ljust(600), "forward", 3)
     metrics.forwarded.add(4, "forward", "a:53", "NOERROR")
     assert {
         re.sub(r"server=dns://\.:53,(.*)zones?=\.,view=", r"\1", name): value
         for name, value in totals(registry, "coredns_").items()
     } == {
-        "dns_requests_total{,proto=udp,family=1,type=A}": 2,
+        "dns_requests_total{,proto=udp,family=1,type=A}": 3,
         "dns_requests_total{,proto=tcp,family=1,type=other}": 1,
         "dns_responses_total{,rcode=NXDOMAIN,plugin=cache}": 1,
-        "dns_responses_total{,rcode=NOERROR,plugin=cache}": 1,
+        "dns_responses_total{,rcode=NOERROR,plugin=cache}": 2,
         "dns_responses_total{,rcode=SERVFAIL,plugin=forward}": 1,
         "dns_request_duration_seconds_sum{}": 3,
         "dns_request_size_bytes_sum{,proto=tcp}": 30,
         "dns_response_size_bytes_sum{,proto=tcp}": 600,
+        "dns_request_size_bytes_sum{,proto=udp}": 60,
+        "dns_response_size_bytes_sum{,proto=udp}": 150,
         "cache_hits_total{type=denial,}": 1,
-        "cache_hits_total{type=success,}": 1,
+        "cache_hits_total{type=success,}": 2,
         "cache_misses_total{}": 1,
         "cache_entries{type=success,}": 9,
         "proxy_request_duration_seconds_sum{proxy_name=forward,to=a:53,rcode=NOERROR}": 4,

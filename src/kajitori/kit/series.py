@@ -44,12 +44,12 @@ class Counter(_Series[int]):
         """Publish a series as zero, so that its first increase can be seen."""
         self._put(values, 0)
 
-    def add(self, *values: str) -> None:
-        """Count one more with these labels."""
+    def add(self, *values: str, times: int = 1) -> None:
+        """Count one more with these labels, or `times` more."""
         if values in self._kept:
-            self._kept[values] += 1
+            self._kept[values] += times
         else:
-            self._put(values, 1)
+            self._put(values, times)
 
     @property
     def family(self) -> Family:

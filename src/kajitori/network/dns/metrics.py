@@ -1,9 +1,12 @@
 """Metrics of the DNS server, under CoreDNS's names, so that its dashboards work."""
 
-from collections.abc import Callable
+from collections import defaultdict
+from collections.abc import Callable, Iterable
+from dataclasses import replace
+from functools import partial
 
-from kajitori.kit.exposition import Metrics
-from kajitori.kit.series import Counter, Histogram
+from kajitori.kit.exposition import Family, Metrics, Sample
+from kajitori.kit.series import SERIES_MAX, Counter, Histogram
 
 _SERVER = "dns://.:53"
 _ZONE = "."
@@ -35,31 +38,42 @@ class DnsMetrics:
             "proxy_name to rcode",
             _BOUNDS_S,
         )
+        self._hits: defaultdict[tuple[str, bool, str, int, int], int] = defaultdict(int)
 
-    def ready(self, kind: str, tcp: bool, rcode: str) -> None:
-        """Count a response that came from the cache."""
-        self._count(kind, tcp, rcode, "cache")
-        self.hits.add(_SERVER, "denial" if rcode == "NXDOMAIN" else "success", _ZONE, "")
+    def ready(self, kind: str, tcp: bool, rcode: str, query: bytes, response: bytes) -> None:
+        """Count a response that came from the cache. Its five series would take much of its time, so they are
+        updated later, for all equal responses at once."""
+        self._hits[kind, tcp, rcode, len(query), len(response)] += 1
+        if len(self._hits) >= SERIES_MAX:
+            self._publish_hits()
 
-    def worked_out(self, kind: str, tcp: bool, rcode: str, plugin: str, duration_s: float) -> None:
-        self._count(kind, tcp, rcode, plugin)
+    def worked_out(self, kind: str, tcp: bool, query: bytes, response: bytes, plugin: str, duration_s: float) -> None:
+        self._count(kind, tcp, rcode_name(response), len(query), len(response), plugin=plugin, times=1)
         self.misses.add(_SERVER, _ZONE, "")
         self.durations.add(duration_s, _SERVER, _ZONE, "")
 
-    def count_sizes(self, query: bytes, response: bytes, tcp: bool) -> None:
-        protocol = "tcp" if tcp else "udp"
-        self.request_sizes.add(len(query), _SERVER, _ZONE, "", protocol)
-        self.response_sizes.add(len(response), _SERVER, _ZONE, "", protocol)
+    def _publish_hits(self) -> None:
+        while self._hits:
+            response, times = self._hits.popitem()
+            self._count(*response, plugin="cache", times=times)
+            self.hits.add(_SERVER, "denial" if "NXDOMAIN" in response else "success", _ZONE, "", times=times)
 
-    def _count(self, kind: str, tcp: bool, rcode: str, plugin: str) -> None:
-        self.requests.add(_SERVER, _ZONE, "", "tcp" if tcp else "udp", _FAMILY, kind)
-        self.responses.add(_SERVER, _ZONE, "", rcode, plugin)
+    def _count(self, kind: str, tcp: bool, rcode: str, asked: int, sent: int, *, plugin: str, times: int) -> None:
+        protocol = "tcp" if tcp else "udp"
+        self.requests.add(_SERVER, _ZONE, "", protocol, _FAMILY, kind, times=times)
+        self.responses.add(_SERVER, _ZONE, "", rcode, plugin, times=times)
+        self.request_sizes.add(asked, _SERVER, _ZONE, "", protocol, times=times)
+        self.response_sizes.add(sent, _SERVER, _ZONE, "", protocol, times=times)
+
+    def _read(self, family: Family) -> Iterable[Sample]:
+        self._publish_hits()
+        return family.read()
 
     def register(self, metrics: Metrics, entries: Callable[[], int]) -> None:
         """`entries` returns the number of cached responses."""
-        metrics.register(*(series.family for series in (self.requests, self.responses, self.durations)))
-        metrics.register(*(series.family for series in (self.hits, self.misses, self.forwarded)))
-        metrics.register(self.request_sizes.family, self.response_sizes.family)
+        for each in (self.requests, self.responses, self.hits, self.request_sizes, self.response_sizes):
+            metrics.register(replace(each.family, read=partial(self._read, each.family)))
+        metrics.register(self.durations.family, self.misses.family, self.forwarded.family)
         labels = {"server": _SERVER, "type": "success", "zones": _ZONE, "view": ""}
         metrics.gauge("coredns_cache_entries", "Cached responses.", lambda: [(labels, entries())])
 

@@ -16,7 +16,7 @@ from kajitori.network.dns.answers import TTL_S, Answer
 from kajitori.network.dns.chain import Chain, Lookup
 from kajitori.network.dns.custom_rules import CustomRules
 from kajitori.network.dns.messages import bare_rejection, rejection, render, rotations, size_max, truncation
-from kajitori.network.dns.metrics import DnsMetrics, kind_name, rcode_name
+from kajitori.network.dns.metrics import DnsMetrics, kind_name
 from kajitori.network.dns.ready_answers import Ready, ReadyAnswers
 from kajitori.network.dns.upstream import Unreachable, Upstream
 from kajitori.network.dns.wire import ttl_places
@@ -79,9 +79,8 @@ class Responder:
         now_s = self._clock.monotonic()
         if ready is None or ready.expires_s <= now_s:
             return None
-        self._metrics.ready(ready.kind, tcp, ready.rcode)
         answer = ready.next(query[:2], now_s)
-        self._metrics.count_sizes(query, answer, tcp)
+        self._metrics.ready(ready.kind, tcp, ready.rcode, query, answer)
         return answer
 
     async def respond(self, query: bytes, *, tcp: bool, client: str = "") -> bytes | None:
@@ -110,8 +109,7 @@ class Responder:
         if answer is None:
             return None
         duration_s = self._clock.monotonic() - began_s
-        self._metrics.worked_out(kind_name(message.question[0].rdtype), tcp, rcode_name(answer), plugin, duration_s)
-        self._metrics.count_sizes(query, answer, tcp)
+        self._metrics.worked_out(kind_name(message.question[0].rdtype), tcp, query, answer, plugin, duration_s)
         return answer
 
     async def _resolve(
