@@ -83,3 +83,15 @@ def test_a_failing_probe_is_no_certain_cause_while_the_start_goes_on(log, state)
     failed = event(web, "Unhealthy", "Readiness probe failed: no response")
     failed["involvedObject"]["fieldPath"] = "spec.containers{app}"
     assert [each.state for each in causes([web, failed]) if each.check == "probe-failure"] == [state]
+
+
+@pytest.mark.parametrize(
+    ("log", "case"),
+    [
+        ("2026-12-29T03:59:00Z starting\nx509: certificate has expired: 2025-01-01T00:00:00Z", "expired_certificate"),
+        ("2026-12-29T03:59:00Z starting\n2026-12-28 19:59:01 ERROR permission denied", "permission"),
+        ("2026-12-29T03:10:00Z starting\nerror: permission denied\n2026-12-29T03:59:00Z stopping", "permission"),
+    ],
+)
+def test_an_error_in_a_dump_is_old_only_if_the_lines_around_it_agree(log, case):
+    assert causes([pod("web", log=log, exit_code=1)])[0].case == case

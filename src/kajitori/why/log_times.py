@@ -1,8 +1,10 @@
 """Reads the times in a log, and applies `sinceSeconds` to that of a dump. Pure."""
 
 import re
+from bisect import bisect_left
 from contextlib import suppress
 from datetime import UTC, datetime
+from itertools import accumulate
 
 _DATED = re.compile(rb"(\d{4})[-/](\d\d)[-/](\d\d)[T ](\d\d):(\d\d):(\d\d)(?:\.\d+)?([+-]\d\d:?\d\d)?")
 _KLOG = re.compile(rb"[IWEF](\d\d)(\d\d) (\d\d):(\d\d):(\d\d)")
@@ -21,20 +23,22 @@ def split_time(line: str) -> tuple[float | None, str]:
 
 
 def select_lines(lines: list[bytes], since_s: float, now_s: float) -> list[bytes]:
-    """Each line gets its time as a prefix, or that of the line before it. A log without any is kept as it is."""
+    """A line without a time is selected by that of the line before it. A log without any is kept as it is.
+
+    Each line gets a prefix with the latest time at which it may have been written."""
     times = [_read_time(line, now_s) for line in lines]
     time_s = next(filter(None, times), None)
     if time_s is None:
         return lines
+    # A time that goes back is part of a message, such as the expiry of a certificate, or is in another zone.
+    reached = list(accumulate((each or 0 for each in times), max))
+    dated = [index for index, each in enumerate(times) if each] + [len(lines) - 1]
     kept = []
-    for line, own_s in zip(lines, times, strict=True):
-        time_s = own_s or time_s
+    for index, line in enumerate(lines):
+        time_s = times[index] or time_s
         if time_s >= since_s:
-            stamp = (
-                datetime.fromtimestamp(min(max(time_s, 0), now_s), UTC)
-                .strftime("%Y-%m-%dT%H:%M:%S.000000000Z ")
-                .encode()
-            )
+            latest = datetime.fromtimestamp(min(reached[dated[bisect_left(dated, index)]], now_s), UTC)
+            stamp = latest.strftime("%Y-%m-%dT%H:%M:%S.000000000Z ").encode()
             kept.append(line if _OF_RUNTIME.match(line.decode(errors="replace")) else stamp + line)
     return kept
 
