@@ -56,7 +56,9 @@ def test_an_error_explains_only_an_exit_of_its_time(time, case):
     assert causes([pod("web", log=log, exit_code=1)])[0].case == case
 
 
-@pytest.mark.parametrize(("ready_since", "findings"), [(EARLIER, 1), ("2026-12-29T03:58:00Z", 0)])
+@pytest.mark.parametrize(
+    ("ready_since", "findings"), [(EARLIER, 1), ("2026-12-29T03:58:00Z", 0), ("2026-12-29T03:56:55Z", 0)]
+)
 def test_errors_from_before_the_repair_of_a_server_are_a_note(ready_since, findings):
     web = pod("web", "env: [{name: URL, value: 'http://api'}]", log=at("57:00", "api:80: connection refused") * 3)
     server = served("api")
@@ -66,6 +68,7 @@ def test_errors_from_before_the_repair_of_a_server_are_a_note(ready_since, findi
     response = ask([web, *server])
     assert len(response.result.findings) == findings
     assert "connection refused" in response.text()
+    assert ("may have ended" in response.text()) == (not findings)
 
 
 @pytest.mark.parametrize(

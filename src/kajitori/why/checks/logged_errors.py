@@ -64,7 +64,7 @@ async def _judge_log(container: Container, log: Log, view: View) -> Finding | No
         return None
     if failure.known in _OF_A_CALL and await _precedes_change(container, log, view):
         line = (await mask_for(container.pod, view)).hide(failure.line)
-        view.note(f"container {container.name} has logged no error since its servers last changed; before: {line}")
+        view.note(f"the errors of container {container.name} may have ended with a change to its servers: {line}")
         return None
     if is_connection and sum(each.count for each in log.groups if NETWORK_ERROR.search(each.line)) < REPEATED:
         addresses = await addresses_of(container.pod, view)
