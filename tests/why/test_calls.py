@@ -72,6 +72,7 @@ def test_an_error_without_a_host_makes_no_address_of_several_certain():
             {"port": 808},
             "orders cannot reach billing:80: NetworkPolicy billing allows only port 808",
         ),
+        ({"port": "9000, endPort: 9100"}, "allows only port 9000-9100"),
         ({"client": "ordres"}, "orders cannot reach billing:80: NetworkPolicy billing selects app=ordres"),
         ({"server": "biling"}, "orders cannot reach billing:80: NetworkPolicy billing selects app=biling"),
         ({"client": "billing"}, "no rule allows TCP port 8080 from default/orders"),
@@ -168,3 +169,19 @@ def test_a_program_that_falls_back_to_localhost_ignores_its_variable(address, re
     found = scan(*served("billing"), pod("orders", calling(address), log=log))
     assert [(each.case, each.state) for each in found] == expected
     assert all("S0_ADDR" in each.fix for each in found if each.case == "unread")
+
+
+@pytest.mark.parametrize(
+    "rule",
+    [
+        {"ports": [{"port": 9187, "protocol": "TCP"}]},
+        {"from": [{"namespaceSelector": {}, "podSelector": {"matchLabels": {"app": "prometheus"}}}]},
+    ],
+)
+def test_a_rule_for_monitoring_is_not_taken_for_a_mistake(rule):
+    restricted = policy()
+    restricted["spec"]["ingress"].append(rule)
+    objects = [*served("billing"), pod("orders"), doc("Namespace", "other"), pod("other/prometheus"), restricted]
+    assert cases(*objects, pod("web", calling("billing:80"))) == []
+    failing = pod("web", calling("billing:80"), log="dial tcp billing:80: i/o timeout\n" * 3)
+    assert cases(*objects, failing) == ["dependency-policy/blocked"]

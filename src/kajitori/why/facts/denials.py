@@ -81,15 +81,22 @@ def _corrections(
         yield spec | {"podSelector": {}}, labels, _of_selector(policy, labels, own)
     for rule in spec.get(direction) or ():
         ports = rule.get("ports") or ()
-        # An egress rule for any destination, such as one for DNS, says nothing about this server.
-        is_about_server = direction is Direction.INGRESS or any(e.get("podSelector") for e in rule.get("to") or ())
-        if ports and is_about_server and not any(_declares(server, each) for each in ports):
-            shown = listed(f"{e.get('port', '*')}/{e.get('protocol')}".removesuffix(f"/{protocol}") for e in ports)
-            yield spec | {direction: [rule | {"ports": []}]}, {}, Denial(policy, "port", shown, server)
-        for peer in rule.get(peers) or ():
-            if labels := (peer.get("podSelector") or {}).get("matchLabels"):
-                widened = rule | {peers: [peer | {"podSelector": {}}]}
-                yield spec | {direction: [widened]}, labels, _of_selector(policy, labels, other)
+        named = [each for each in rule.get(peers) or () if (each.get("podSelector") or {}).get("matchLabels")]
+        # A rule for any peer, such as one for DNS or metrics, says nothing about this connection.
+        if ports and named and not any(_declares(server, each) for each in ports):
+            shown = listed(_describe_port(each).removesuffix(f"/{protocol}") for each in ports)
+            yield spec | {direction: [rule | {peers: named, "ports": []}]}, {}, Denial(policy, "port", shown, server)
+        for peer in named:
+            labels = peer["podSelector"]["matchLabels"]
+            denial = _of_selector(policy, labels, other)
+            # The pods of such a peer may be in any namespace.
+            if denial.flaw == "label" or "namespaceSelector" not in peer:
+                yield spec | {direction: [rule | {peers: [peer | {"podSelector": {}}]}]}, labels, denial
+
+
+def _describe_port(allowed: Object) -> str:
+    end = f"-{allowed['endPort']}" if allowed.get("endPort") else ""
+    return f"{allowed.get('port', '*')}{end}/{allowed.get('protocol')}"
 
 
 def _of_selector(policy: Object, selector: Object, pod: Object) -> Denial:
