@@ -185,3 +185,10 @@ def test_a_rule_for_monitoring_is_not_taken_for_a_mistake(rule):
     assert cases(*objects, pod("web", calling("billing:80"))) == []
     failing = pod("web", calling("billing:80"), log="dial tcp billing:80: i/o timeout\n" * 3)
     assert cases(*objects, failing) == ["dependency-policy/blocked"]
+
+
+def test_a_crash_at_a_wrong_port_is_not_passed_on_to_a_server_with_the_right_one():
+    web = pod("web", calling("orders:80"), log="dial tcp billing:81: connection refused", exit_code=1)
+    assert cases(*served("billing"), *served("orders", container=calling("billing:80")), web) == [
+        "dependency-address/port"
+    ]

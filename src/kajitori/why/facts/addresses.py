@@ -14,7 +14,7 @@ from kajitori.why.facts.controllers import is_platform
 from kajitori.why.facts.log_text import REPEATED, Log
 from kajitori.why.facts.logs import NETWORK_ERROR, log_of
 from kajitori.why.facts.mounts import mounts_of
-from kajitori.why.facts.services import pods_of, selects
+from kajitori.why.facts.services import pods_of, port_of, selects
 from kajitori.why.facts.variables import variables_of
 from kajitori.why.repairs import Command, patch, restart
 from kajitori.why.view import Unreadable, View
@@ -135,7 +135,9 @@ async def follow_calls(container: Container, view: View) -> list[Address]:
 
 async def _attribute(address: Address, view: View) -> Address:
     """Servers pass their errors on, so a logged address belongs to the nearest caller that is configured with it."""
-    if address.is_logged and address.name:
+    is_served = address.service and (not address.port or port_of(address.service, address.port))
+    # A container that exits over an address that leads nowhere has probably used it itself.
+    if address.is_logged and address.name and (is_served or not address.container.failure(view.now_s)):
         with suppress(Unreadable):
             for each in await follow_calls(address.container, view):
                 if (each.namespace, each.name) == (address.namespace, address.name):
