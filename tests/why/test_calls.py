@@ -192,3 +192,22 @@ def test_a_crash_at_a_wrong_port_is_not_passed_on_to_a_server_with_the_right_one
     assert cases(*served("billing"), *served("orders", container=calling("billing:80")), web) == [
         "dependency-address/port"
     ]
+
+
+@pytest.mark.parametrize(
+    "client",
+    [
+        [pod("web", "env: [{name: CORS_ORIGINS, value: 'http://cart:3000'}]")],
+        [pod("web", calling("cart:80", "card:80"))],
+        served("web", container=calling("web:9001")),
+    ],
+)
+def test_an_address_with_another_purpose_is_no_near_miss(client):
+    assert cases(*served("cart"), *client) == []
+
+
+@pytest.mark.parametrize("log", ["lookup cart: no such host", "FATAL: the basket is not available"])
+def test_the_same_name_in_another_namespace_outweighs_other_words(log):
+    web = pod("web", calling("cart:80"), log=log, exit_code=1)
+    found = cases(doc("Namespace", "other"), *served("other/cart"), *served("card"), web)
+    assert "dependency-address/elsewhere" in found

@@ -15,9 +15,17 @@ from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.errors import NOT_STARTED, failure_of
 from kajitori.why.facts.logs import NETWORK_ERROR
-from kajitori.why.facts.names import elsewhere, listed, services_elsewhere, similar_object
+from kajitori.why.facts.names import elsewhere, is_typo, listed, services_elsewhere, similar_object
 from kajitori.why.facts.network_log import failures_of
-from kajitori.why.facts.services import intended_port, pods_of, port_numbers, port_of, ready_endpoints, selector_of
+from kajitori.why.facts.services import (
+    intended_port,
+    pods_of,
+    port_numbers,
+    port_of,
+    ready_endpoints,
+    selector_of,
+    selects,
+)
 from kajitori.why.facts.settings import read_program
 from kajitori.why.facts.severity import is_error
 from kajitori.why.facts.status import state_since
@@ -29,6 +37,8 @@ _COMMON_PORTS = (80, 443, 8080)
 _POD_LABEL = re.compile(r"(pod-name|-hash|-index)$")
 """Labels that controllers add, and that differ between the pods or revisions of a workload."""
 _UNREACHABLE = re.compile(r"(?i)refused|timed? ?out|no route|unreachable")
+_FOR_BROWSERS = re.compile(r"(?i)origin|cors|public|external|redirect")
+"""In the name of a variable whose address the container does not connect to."""
 _NO_CANDIDATE = ("absent", "ambiguous")
 _USES = "container {container} connects to {host}"
 
@@ -86,16 +96,27 @@ async def find(pod: Object, view: View) -> Findings:
                 "name": each.name,
                 "namespace": each.namespace,
             }
-            # The port of a URL may only be implied, and replaced by another setting.
-            is_implied = each.port in (80, 443) and f"{each.host}:" not in await read_program(each.container, view)
-            is_near_miss = found.case == "misspelled" or (found.case == "port" and not is_implied)
+            is_apparent = _is_stuck(each.container, view.now_s) or await _is_near_miss(each, found, view)
             yield replace(
                 found,
                 parameters={**about, **found.parameters},
                 evidence=[*each.evidence, *found.evidence],
                 state="broken" if each.is_failing and found.state == "broken" else "unknown",
-                is_latent=not (each.is_failing or is_near_miss or await _is_stuck(each.container, view)),
+                is_latent=not (each.is_failing or is_apparent),
             )
+
+
+async def _is_near_miss(address: Address, found: Finding, view: View) -> bool:
+    """Whether the address looks mistyped even without an error."""
+    pod = address.container.pod
+    if any(_FOR_BROWSERS.search(each.source) for each in address.evidence):
+        return False
+    if found.case == "misspelled":  # beside the right name, it names something else
+        return all(each.host != found.parameters["meant"] for each in await addresses_of(pod, view))
+    if found.case != "port" or (address.service and selects(address.service, namespace_of(pod), labels_of(pod))):
+        return False  # a server announces its own address, or listens on it
+    # The port of a URL may only be implied, and replaced by another setting.
+    return address.port not in (80, 443) or f"{address.host}:" in await read_program(address.container, view)
 
 
 async def _without_service(address: Address, view: View) -> Finding | None:
@@ -104,7 +125,7 @@ async def _without_service(address: Address, view: View) -> Finding | None:
     # An address that is only configured may be unused, and a word without a port need not be one.
     is_address = address.port or any("HOST" in each.source.upper() for each in address.evidence)
     found = await _find_meant(address, view) if address.is_failing or is_address else None
-    if found and (found.case == "misspelled" or await _may_be_needed(address, view)):
+    if found and (found.case == "misspelled" or await _may_be_needed(address, found, view)):
         # An error without a host may be about any address. An init container has only those that it needs.
         is_open = found.case in _NO_CANDIDATE and not address.is_logged and not address.container.is_init
         has_others = len(await addresses_of(address.container.pod, view)) > 1
@@ -118,13 +139,17 @@ async def _without_service(address: Address, view: View) -> Finding | None:
     return None
 
 
-async def _may_be_needed(address: Address, view: View) -> bool:
+async def _may_be_needed(address: Address, found: Finding, view: View) -> bool:
     if address.is_logged:
         return True
     recorded = await failures_of(address.container.pod, view)
     if recorded is not None and not address.container.is_init and all(each.host != address.host for each in recorded):
         return False  # the node would have seen the lookup fail
-    return address.is_failing or await _is_stuck(address.container, view)
+    failure = await failure_of(address.container, view)
+    has_other_reason = failure and is_error(failure.line) and not NETWORK_ERROR.search(failure.line)
+    if has_other_reason and found.case in _NO_CANDIDATE:
+        return address.is_failing
+    return address.is_failing or _is_stuck(address.container, view.now_s)
 
 
 async def _find_meant(address: Address, view: View) -> Finding:
@@ -136,9 +161,10 @@ async def _find_meant(address: Address, view: View) -> Finding:
         return _without_headless_service(address)
     if any(each.name == address.host != address.container.name and not each.is_init for each in containers(pod)):
         return await _renamed("sibling", address, "localhost", view)
-    if similar := await similar_object(view, core.SERVICE, name, address.namespace):
-        return await _renamed("misspelled", address, address.host.replace(name, name_of(similar), 1), view)
     others = await services_elsewhere(view, name, pod)
+    similar = await similar_object(view, core.SERVICE, name, address.namespace)
+    if similar and (len(others) != 1 or is_typo(name, name_of(similar))):
+        return await _renamed("misspelled", address, address.host.replace(name, name_of(similar), 1), view)
     if len(others) == 1:
         return await _renamed("elsewhere", address, f"{name}.{namespace_of(others[0])}", view, namespace_of(others[0]))
     services = await view.some(core.SERVICE, address.namespace)
@@ -229,12 +255,9 @@ async def _renamed(case: str, address: Address, meant: str, view: View, namespac
     return Finding(case, about, commands=await address.rewrite(view, meant))
 
 
-async def _is_stuck(container: Container, view: View) -> bool:
-    """Whether it crashes, or has run for a while without becoming ready, and shows no other reason for that."""
-    ended = container.failure(view.now_s) or {}
+def _is_stuck(container: Container, now_s: float) -> bool:
+    """Whether its program exits, or has run for a while without becoming ready."""
+    ended = container.failure(now_s) or {}
     if container.status.get("ready") or ended.get("reason") in ("OOMKilled", *NOT_STARTED):
         return False
-    failure = await failure_of(container, view)
-    if failure and is_error(failure.line) and not NETWORK_ERROR.search(failure.line):
-        return False
-    return bool(ended) or (container.is_running and state_since(container.started_at, view.now_s) == "broken")
+    return bool(ended) or (container.is_running and state_since(container.started_at, now_s) == "broken")
