@@ -77,3 +77,18 @@ async def test_a_scan_has_a_note_for_a_ready_container_at_its_cpu_limit(cluster,
     found = await scan(View(cluster.client, cluster.clock), "default")
     assert found.ok
     assert found.notes.count(f"Deployment default/web: container app is throttled at its CPU limit of {limit}") == notes
+
+
+@pytest.mark.parametrize(
+    ("script", "fields", "is_found"),
+    [
+        ("ls $DATA_DIR", "", True),
+        ("for DATA_DIR in a b; do ls $DATA_DIR; done", "", False),
+        ("list | while read DATA_DIR; do ls $DATA_DIR; done", "", False),
+        (". /opt/env.sh; ls $DATA_DIR", "", False),
+        ("ls $DATA_DIR", "envFrom: [{secretRef: {name: hidden, optional: true}}]", False),
+    ],
+)
+def test_a_variable_of_a_script_is_missing_only_if_nothing_may_set_it(script, fields, is_found):
+    web = pod("web", f"env: [{{name: DATA_DIRS, value: a}}], command: [sh, -c, '{script}'], {fields}")
+    assert [each.cause.check for each in ask([web]).result.findings] == ["missing-variable"] * is_found

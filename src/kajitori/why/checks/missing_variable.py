@@ -5,7 +5,7 @@ import re
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from itertools import chain
+from itertools import chain, product
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of
@@ -21,6 +21,9 @@ from kajitori.why.view import Unreadable, View
 _LACKS = "container {container} lacks the variable {variable}"
 _READ = re.compile(r"\$[({]?([A-Z][A-Z0-9]*_[A-Z0-9_]+)\b(?!:?[-=+])")
 """A variable without a default. Shells and images set short names, such as HOSTNAME, by themselves."""
+_ASSIGNED = re.compile(r"(?<![\w$])(?<!\$[({])\w+")
+"""A name without `$` is set by the script, as by `=`, `for` or `read`."""
+_SOURCES = re.compile(r"(?<![^\s;&])(\.|source|eval) ")
 _KINDS = {"configMap": core.CONFIG_MAP, "secret": core.SECRET}
 
 
@@ -63,15 +66,16 @@ async def _find_misnamed(container: Container, view: View) -> Finding | None:
     """A command or a probe reads one name, and `env` has a mistyped one that nothing reads. The image may define it."""
     probes = (each.get("exec", {}).get("command", ()) for key, each in container.spec.items() if key.endswith("Probe"))
     script = " ".join(chain(container.words, *probes))
-    for each in container.spec.get("env") or ():
+    if container.spec.get("envFrom") or _SOURCES.search(script):
+        return None  # either may define any name
+    entries = container.spec.get("env") or ()
+    unread = [each for each in entries if not re.search(rf"\b{re.escape(each['name'])}\b", script)]
+    defined = {*(each["name"] for each in entries), *_ASSIGNED.findall(script)}
+    for each, wanted in product(unread, _READ.findall(script)):
         keys = [source.get("key") for source in (each.get("valueFrom") or {}).values()]
-        for wanted in _READ.findall(script) if not re.search(rf"\b{re.escape(each['name'])}\b", script) else ():
-            is_set = f"{wanted}=" in script or any(wanted == other["name"] for other in container.spec["env"])
-            if is_set or not (wanted in keys or is_typo(each["name"], wanted)):
-                continue
-            if wanted not in await variables_of(container, view, with_secrets=True):
-                about = {"container": container.name, "variable": wanted, "similar": each["name"]}
-                return Finding("misspelled", about, [Evidence("read by a command", f"${wanted}")], state="unknown")
+        if wanted not in defined and (wanted in keys or is_typo(each["name"], wanted)):
+            about = {"container": container.name, "variable": wanted, "similar": each["name"]}
+            return Finding("misspelled", about, [Evidence("read by a command", f"${wanted}")], state="unknown")
     return None
 
 
