@@ -19,8 +19,8 @@ def scanned(cluster, monkeypatch):
     async def is_real(*_):
         return True
 
-    async def run(kind, *objects, client=cluster.client, namespace="default", **fields):
-        await cluster.apply([server("web"), server("client"), server("friend"), *objects])
+    async def run(kind, *objects, client=cluster.client, namespace="default", caller=None, **fields):
+        await cluster.apply([server("web"), caller or server("client"), server("friend"), *objects])
         (made,) = await cluster.apply([service("web", 8080, namespace=namespace)])
         await cluster.advance(2)
         item = {"type": kind, "host": made["spec"]["clusterIP"], "port": 80, "protocol": "TCP", "count": 41}
@@ -78,3 +78,13 @@ async def test_a_service_that_the_user_may_not_list_is_not_named(cluster, scanne
     findings, notes = await scanned("Denied", *objects, client=cluster.client_of("ann"), namespace="hidden")
     assert "client -> 10." in notes
     assert "hidden" not in findings + notes
+
+
+@pytest.mark.parametrize(("count", "later_s", "is_found"), [(1, 0, False), (3, 0, True), (1, 60, True)])
+async def test_a_single_lookup_at_the_start_of_a_healthy_pod_is_no_finding(cluster, scanned, count, later_s, is_found):
+    client = server("client")
+    client["spec"]["containers"][0]["env"] = [{"name": "TRACE_ADDR", "value": "jaeger:4317"}]
+    await cluster.apply([client])
+    await cluster.advance(later_s)
+    findings, _ = await scanned("Unresolved", host="jaeger", port=0, protocol="DNS", count=count, caller=client)
+    assert ("cannot resolve jaeger" in findings) == is_found

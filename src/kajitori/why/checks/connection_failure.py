@@ -9,6 +9,7 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, controller_uid_of, name_of, namespace_of, status_of, uid_of
 from kajitori.api.objects.network_failures import FailureType
 from kajitori.api.objects.pods import is_ready, phase
+from kajitori.api.times import parse_timestamp
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import Container, containers, declared_ports, target_port
@@ -27,6 +28,7 @@ _REPLICAS_MAX = 3
 _FAILURES_MAX = 20
 _NOTES_MAX = 3
 _REPEATED = 3
+_START_S = 10
 _ONGOING_S = 130
 """gRPC and TCP wait for up to two minutes between attempts."""
 _RESOLVE = "{client} cannot resolve {address}: "
@@ -163,7 +165,11 @@ async def _explain_name(failure: Failure, view: View, *, is_configured: bool) ->
     if not is_configured:
         return None
     root = Ref.to(core.SERVICE, name, namespace)
-    return Finding("absent", root=root) if _is_troubled(failure, view) or failure.age_s < _ONGOING_S else None
+    # A program that tries once at its start, and then runs, does without that server.
+    starts = [parse_timestamp(each.started_at) for each in containers(failure.pod) if each.started_at]
+    is_probe = failure.count < _REPEATED and view.now_s - failure.age_s < max(starts, default=0) + _START_S
+    is_current = failure.age_s < _ONGOING_S and not is_probe
+    return Finding("absent", root=root) if is_current or _is_troubled(failure, view) else None
 
 
 async def _explain_server(
