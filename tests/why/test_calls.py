@@ -211,3 +211,20 @@ def test_the_same_name_in_another_namespace_outweighs_other_words(log):
     web = pod("web", calling("cart:80"), log=log, exit_code=1)
     found = cases(doc("Namespace", "other"), *served("other/cart"), *served("card"), web)
     assert "dependency-address/elsewhere" in found
+
+
+def test_a_longer_name_with_the_same_port_is_no_near_miss():
+    assert cases(*served("redis", "{port: 6379, targetPort: 8080}"), pod("web", calling("redis-replica:6379"))) == []
+
+
+def test_a_policy_for_a_workload_without_pods_is_no_mistake():
+    idle = app(spec="replicas: 0", name="order") | {"status": {"observedGeneration": 1}}
+    objects = [*served("billing"), pod("orders", calling("billing:80")), policy(client="order")]
+    assert cases(*objects) == ["dependency-policy/label"]
+    assert cases(*objects, idle) == []
+
+
+def test_a_policy_whose_name_only_begins_like_a_service_is_not_blamed():
+    other = policy(server="archive")
+    other["metadata"]["name"] = "billing-backup"
+    assert cases(*served("billing"), DENY_ALL, other) == ["service-traffic/isolated"]

@@ -15,7 +15,7 @@ from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.errors import NOT_STARTED, failure_of
 from kajitori.why.facts.logs import NETWORK_ERROR
-from kajitori.why.facts.names import elsewhere, is_typo, listed, services_elsewhere, similar_object
+from kajitori.why.facts.names import closest, elsewhere, is_typo, listed, services_elsewhere, similar_object
 from kajitori.why.facts.network_log import failures_of
 from kajitori.why.facts.services import (
     intended_port,
@@ -111,8 +111,9 @@ async def _is_near_miss(address: Address, found: Finding, view: View) -> bool:
     pod = address.container.pod
     if any(_FOR_BROWSERS.search(each.source) for each in address.evidence):
         return False
-    if found.case == "misspelled":  # beside the right name, it names something else
-        return all(each.host != found.parameters["meant"] for each in await addresses_of(pod, view))
+    if found.case == "misspelled":  # beside the right name, or with a further word, it may name something else
+        meant = found.parameters["meant"]
+        return bool(closest(address.host, [meant])) and all(e.host != meant for e in await addresses_of(pod, view))
     if found.case != "port" or (address.service and selects(address.service, namespace_of(pod), labels_of(pod))):
         return False  # a server announces its own address, or listens on it
     # The port of a URL may only be implied, and replaced by another setting.

@@ -10,6 +10,7 @@ from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import target_port
 from kajitori.why.facts.controllers import find_other_policies
+from kajitori.why.facts.denials import selects_nothing
 from kajitori.why.facts.names import closest, listed, pairs
 from kajitori.why.facts.services import may_be_unused, pods_of, ready_endpoints
 from kajitori.why.facts.sockets import lacks_port
@@ -91,8 +92,8 @@ async def _find_stray_policy(service: Object, pod: Object, policies: list[Object
     for policy in (each for each in policies if each["spec"].get("ingress")):
         selector = (policy["spec"].get("podSelector") or {}).get("matchLabels") or {}
         is_similar = any(closest(value, [labels_of(pod).get(key, "")]) for key, value in selector.items())
-        is_meant = is_similar or f"-{name_of(service)}-" in f"-{name_of(policy)}-"
-        if selector and is_meant and not await view.labeled(core.POD, namespace_of(pod), selector):
+        is_meant = is_similar or f"-{name_of(policy)}".removesuffix("-policy").endswith(f"-{name_of(service)}")
+        if selector and is_meant and await selects_nothing(selector, namespace_of(pod), view):
             about = {"policy": name_of(policy), "selector": pairs(selector), "labels": pairs(labels_of(pod))}
             return Finding("unselected", about, root=Ref.of(policy))
     return None

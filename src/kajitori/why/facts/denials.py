@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import Literal, NamedTuple
 
-from kajitori.api.kinds import core, networking
+from kajitori.api.kinds import apps, batch, core, networking
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of, status_of
 from kajitori.network.policy.documents import Direction
 from kajitori.why.check import Text
@@ -12,6 +12,7 @@ from kajitori.why.facts.containers import declared_ports
 from kajitori.why.facts.names import closest, is_respelled_label, listed, name_workload, pairs
 from kajitori.why.gate.risks import Risk
 from kajitori.why.policies import End, policy_hop
+from kajitori.why.repairs import template_of
 from kajitori.why.view import Unreadable, View
 
 WRONG_PORT = Text(
@@ -62,12 +63,20 @@ async def find_denial(client: Object, server: Object, port: tuple[str, int], vie
                 if policy_hop([policy | {"spec": spec}], direction, own, other, port).reason != "Allowed":
                     continue
                 # A selector that matches other pods was written for those.
-                if not selector or not await view.labeled(core.POD, namespace_of(denial.meant), selector):
+                if not selector or await selects_nothing(selector, namespace_of(denial.meant), view):
                     flawed.append(denial)
         nearest = next(each for each in policies if name_of(each) == verdict.name)
         intended = Denial(nearest, "", verdict.message, server)
         return min(flawed, key=lambda each: (each.flaw == "unused", name_of(each.policy)), default=intended)
     return None
+
+
+async def selects_nothing(selector: Object, namespace: str, view: View) -> bool:
+    """Whether neither a pod has these labels, nor a workload that has no pods now, such as a CronJob."""
+    if await view.labeled(core.POD, namespace, selector):
+        return False
+    workloads = [each for kind in (apps.DEPLOYMENT, batch.CRON_JOB) for each in await view.some(kind, namespace)]
+    return not any(selector.items() <= labels_of(template_of(each)).items() for each in workloads)
 
 
 def _corrections(
