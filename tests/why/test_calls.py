@@ -70,7 +70,7 @@ def test_an_error_without_a_host_makes_no_address_of_several_certain():
     [
         (
             {"port": 808},
-            "orders cannot reach billing:80: NetworkPolicy billing allows only port 808",
+            "orders is isolated from billing:80: NetworkPolicy billing allows only port 808",
         ),
         ({"port": "9000, endPort: 9100"}, "allows only port 9000-9100"),
         ({"client": "ordres"}, "orders cannot reach billing:80: NetworkPolicy billing selects app=ordres"),

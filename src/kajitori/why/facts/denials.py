@@ -17,7 +17,7 @@ from kajitori.why.view import Unreadable, View
 
 WRONG_PORT = Text(
     "Isolated",
-    "{client} cannot reach {address}: NetworkPolicy {policy} allows only port {verdict}",
+    "{client} is isolated from {address}: NetworkPolicy {policy} allows only port {verdict}",
     "correct the policy's port: the connection leads to port {port} of the pod",
     risk=Risk.PROTECTION,
 )
