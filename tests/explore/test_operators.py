@@ -9,6 +9,7 @@ import signal
 import subprocess
 import sys
 import time
+from pathlib import Path
 
 import pytest
 
@@ -69,6 +70,13 @@ def test_printed_command_repeats_one_run():
     section = find_failure(explore("missing_secret", "faulty", "--recovery=2", "--max-runs=2")[1], "missing_secret")
     code, output = run(sys.executable, "-m", *shlex.split(section.partition("Repeat: ")[2].splitlines()[0]))
     assert code == 1 and section in output and output.endswith("0 passed, 1 failed, 0 not reached\n")
+
+
+def test_loss_that_needs_an_old_parent_and_current_children_is_found():
+    program = (sys.executable, "-E", "-S", str(Path(faulty_operators.__file__).with_name("switching_operator.py")))
+    options = (f"--setup-once={shlex.join(program)} setup", f"--operator={shlex.join(program)} operator")
+    code, output = run(*TEST, "--explore", *options, "--fault-point=stale:delete:secrets:tls:1", "--", *program, "test")
+    assert code == 1 and "lost: Secret default/tls was deleted by the operator's `delete secrets tls`" in output, output
 
 
 def test_point_that_is_not_reached_does_not_pass():

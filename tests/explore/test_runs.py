@@ -52,6 +52,16 @@ def test_only_a_list_that_accepts_any_state_is_outdated(query, served):
     assert reads.backdate(request, info) is request
 
 
+@pytest.mark.parametrize(("resource", "is_outdated"), [("secrets", True), ("pods", False)])
+def test_one_resource_can_be_outdated_while_the_others_are_current(resource, is_outdated):
+    reads = OutdatedReads(Activity(SystemClock()))
+    request = Request("GET", f"/api/v1/{resource}", Query("resourceVersion=0"))
+    reads.rewind(7, {"secrets"})
+    served = reads.backdate(request, request_info("GET", request.path, request.query))
+    assert served.query.get("resourceVersion") == ("7" if is_outdated else "0")
+    assert reads.backdated_lists.total() == is_outdated
+
+
 @pytest.mark.parametrize("is_killed", [False, True])
 async def test_operator_that_ends_during_its_probe_is_not_ready(is_killed):
     async def probe():

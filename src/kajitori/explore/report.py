@@ -22,7 +22,7 @@ _FAULTS = {
     FaultType.MISS: "The operator missed the events of the test's `{}`, and had to list again.",
     FaultType.CONFLICT: "The operator's `{}` conflicted with a write of another client.",
     FaultType.LAG: "The operator's watch lagged behind its own `{}`.",
-    FaultType.STALE: "The operator restarted after the test, and first saw the state before its `{}`.",
+    FaultType.STALE: "The operator restarted after the test, with some or all caches from before its `{}`.",
     FaultType.DRIFT: "After the test, another client sent `{}`.",
 }
 _NO_POINT = {

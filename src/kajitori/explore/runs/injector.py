@@ -1,7 +1,7 @@
 """Stands between the API server and its clients in one run: records the writes, and injects the fault."""
 
 import asyncio
-from collections.abc import Coroutine
+from collections.abc import Collection, Coroutine
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any
@@ -83,6 +83,7 @@ class Injector:
         self._reads = OutdatedReads(activity)
         self._lists_any_state = False
         self._stale_revision = 0
+        self._steps_before_stale = 0
         self._unseen: set[str] = set()
         """The paths of the objects that the test has written since it last waited for the operator."""
         self._missed_path = ""
@@ -95,15 +96,23 @@ class Injector:
     @property
     def reached(self) -> Write | None:
         """The write at which the fault was injected."""
-        if self._fault is FaultType.STALE and not self._reads.has_served_past:
+        if self._fault is FaultType.STALE and not self._reads.backdated_lists:
             return None
         return self.operator_log.reached or self.test_log.reached
 
-    async def restart_in_the_past(self, within_s: float) -> None:
-        """Kill the operator. The next one sees the state before the STALE point until it is idle."""
-        self._reads.rewind(self._stale_revision)
+    def list_outdated_inputs(self) -> set[str]:
+        """The cached resources that the test has written since the STALE point. Empty if no others are cached."""
+        written = {step.resource.split("/")[0] for step in self.test_log.writes[self._steps_before_stale :]}
+        cached = set(self._reads.backdated_lists)
+        return set() if cached <= written else cached & written
+
+    async def restart_in_the_past(self, within_s: float, resources: Collection[str] | None = None) -> None:
+        """Kill the operator. Until the next one is idle, it sees `resources`, or else all, as they were before the
+        STALE point."""
+        lists_before = self._reads.backdated_lists.total()
+        self._reads.rewind(self._stale_revision, resources)
         self._kill()
-        await self._activity.wait_until(lambda: self._reads.has_served_past, within_s)
+        await self._activity.wait_until(lambda: self._reads.backdated_lists.total() > lists_before, within_s)
         await self._activity.wait_until(lambda: self._activity.is_quiet(self._idle_s), 4 * self._idle_s)
         await self._catch_up_after(0.0)
 
@@ -202,6 +211,7 @@ class Injector:
         fault = log.record(write, possible, can_inject=self._fault not in _BEFORE_WRITE)
         if fault is FaultType.STALE:
             self._stale_revision = revision
+            self._steps_before_stale = len(self.test_log.writes)
         if fault is FaultType.KILL:
             self._kill()
             await self._clock.sleep(POLL_S)  # the process must end without seeing an error

@@ -1,9 +1,11 @@
 """Outdated reads, within the guarantees of "Resource versions" in Kubernetes' API concepts.
 
 A watch may be late by any time, but keeps its order. A list with `resourceVersion=0` may return any earlier state.
-Every other read is current.
+Every other read is current. Each resource has its own watch cache, so one may be outdated while another is not.
 """
 
+from collections import Counter
+from collections.abc import Collection
 from dataclasses import replace
 from urllib.parse import urlencode
 
@@ -48,10 +50,12 @@ class OutdatedReads:
 
     def __init__(self, activity: Activity) -> None:
         self.watches: dict[OpenWatch, None] = {}
-        self.has_served_past = False
+        self.backdated_lists = Counter[str]()
+        """The number of lists that returned an earlier state, by resource."""
         self._activity = activity
         self._revision = ""
         """The earlier state that lists return."""
+        self._resources: Collection[str] | None = None
 
     def watches_of(self, info: RequestInfo) -> list[OpenWatch]:
         return [each for each in self.watches if (each.info.group, each.info.resource) == (info.group, info.resource)]
@@ -60,8 +64,10 @@ class OutdatedReads:
         watch.delay = lambda: HOLD_MAX_S
         self._activity.is_behind = True
 
-    def rewind(self, revision: int) -> None:
+    def rewind(self, revision: int, resources: Collection[str] | None = None) -> None:
+        """`resources` has the plurals whose lists are outdated, or is None for all."""
         self._revision = str(revision)
+        self._resources = resources
         self._activity.is_behind = True
 
     def catch_up(self) -> None:
@@ -74,7 +80,9 @@ class OutdatedReads:
         """The request for the earlier state, if the client allows that."""
         if not self._revision or not accepts_any_state(request, info):
             return request
-        self.has_served_past = True
+        if self._resources is not None and info.resource not in self._resources:
+            return request
+        self.backdated_lists[info.resource] += 1
         exact = {"resourceVersion": [self._revision], "resourceVersionMatch": ["Exact"], "limit": []}
         return replace(request, query=Query(urlencode({**request.query.values, **exact}, doseq=True)))
 

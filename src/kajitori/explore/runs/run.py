@@ -234,11 +234,20 @@ class Run:
         await self._injector.sighted.wait()
         await self._wait_for_recovery(is_done)
         if self._point and self._point.fault is FaultType.STALE and self._injector.operator_log.reached:
-            await self._injector.restart_in_the_past(START_S)
-            await self._wait_for_recovery(is_done)
+            await self._restart_with_stale_caches(is_done)
         if self._point and self._point.fault is FaultType.DRIFT and await self._delete_child(cluster):
             await self._wait_for_recovery(is_done)
         self._outcome.loops = [*await self._watch_for_hot_loops(), *self._outcome.loops]
+
+    async def _restart_with_stale_caches(self, is_done: Callable[[], bool]) -> None:
+        """First all caches are old, and then only those of the operator's inputs. An old child often hides a bug,
+        because its update conflicts and ends the reconciliation."""
+        await self._injector.restart_in_the_past(START_S)
+        await self._wait_for_recovery(is_done)
+        inputs = self._injector.list_outdated_inputs()
+        if inputs and is_done():
+            await self._injector.restart_in_the_past(START_S, inputs)
+            await self._wait_for_recovery(is_done)
 
     async def _delete_child(self, cluster: Cluster) -> bool:
         """Returns whether the child of the fault point exists."""
