@@ -79,6 +79,25 @@ def test_loss_that_needs_an_old_parent_and_current_children_is_found():
     assert code == 1 and "lost: Secret default/tls was deleted by the operator's `delete secrets tls`" in output, output
 
 
+OVERLOADED = """
+import asyncio
+from kajitori.cli.main import main
+from kajitori.explore.runs import activity, run
+
+activity.Activity.count_time = lambda _: asyncio.sleep(0)
+run.START_S = 0.5
+run.RECOVERIES_MAX = 0
+main()
+"""
+
+
+def test_recording_ends_although_an_overloaded_machine_is_never_idle():
+    options = ("--timeout=10", "--operator=kubectl get pods --watch")
+    code, output = run(sys.executable, "-c", OVERLOADED, "test", "--explore", *options, "--", "true")
+    assert code == 1, output
+    assert "without any fault, the operator was not seen to finish within 10.5 s after the test\nThe waits" in output
+
+
 def test_point_that_is_not_reached_does_not_pass():
     code, output = explore("stuck", "corrected", "--fault-point=kill:create:secrets:ca:2")
     assert code == 1 and "NOT REACHED kill:create:secrets:ca:2" in output

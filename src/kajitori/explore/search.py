@@ -88,7 +88,7 @@ class Search:
             started = [tasks.create_task(self._run_in_slot(None)) for _ in range(2)]
         runs = [task.result() for task in started]
         for run in runs:
-            details = "\n".join([*run.usage.describe_denied(), run.output])
+            details = "\n".join(filter(None, (run.undecided, *run.usage.describe_denied(), run.output)))
             if failure := run.describe_failure():
                 raise CannotExplore(f"without any fault, {failure}\n{details}".rstrip())
             if not run.writes:

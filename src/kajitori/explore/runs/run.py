@@ -39,6 +39,8 @@ OUTPUT_BYTES = 32_768
 RECOVERY_S = 15.0
 RETRY_S = 75.0
 """The default time for recovery after the operator saw an error. kopf retries a handler after 60 s."""
+RECOVERIES_MAX = 3
+"""A run waits for recovery after the test, and after each of the two restarts of STALE."""
 SUSPICION_S = 1.0
 """A run is extended for a write that was repeated for this long."""
 CERTIFICATES = Path("k8s-webhook-server", "serving-certs")
@@ -46,6 +48,7 @@ CERTIFICATES = Path("k8s-webhook-server", "serving-certs")
 _PORT_CONFLICT = re.compile("address (already )?in use|EADDRINUSE|only one usage of each socket", re.IGNORECASE)
 _LATE_RETRY = "The operator retried after the test had failed. Give the test a longer timeout."
 _STILL_BUSY = "Objects were still changing when the time for recovery ended. Raise --recovery."
+_OUT_OF_TIME = "The waits after the test take longer on a busy machine. Use fewer --jobs, or raise --timeout."
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -109,11 +112,7 @@ class Run:
             self._tasks += map(asyncio.create_task, observers)
             try:
                 failure = await self._run_in_time(cluster)
-                if failure:
-                    await self._wait_for_late_retry()
-                    await self._wait_for_crash_loop()
-                else:
-                    await self._wait_for_result(cluster, is_expected)
+                failure = await self._finish_in_time(cluster, is_expected, failure)
                 self._record_exits()
                 objects = list_objects(cluster.server)
                 lifetimes = injector.recorder.list_lifetimes(cluster.server.registry)
@@ -152,6 +151,25 @@ class Run:
             return f"{self._stage} within the timeout of {self._options.timeout_s:g} s"
         except OSError as error:
             return f"a command cannot be started: {error}"
+
+    async def _finish_in_time(self, cluster: Cluster, is_expected: IsExpected, failure: str) -> str:
+        """Returns the reason of a failure, which is the test's if there is one. Each wait has a limit of its own, but
+        in the time of `Activity`, which almost stops on an overloaded machine."""
+        options = self._options
+        is_retried = self._point is not None and self._point.fault in RETRIED_FAULTS
+        recovery_s = options.recovery_s or (RETRY_S if is_retried else RECOVERY_S)
+        limit_s = options.timeout_s + START_S + RECOVERIES_MAX * (recovery_s + 3 * options.idle_s)
+        try:
+            async with asyncio.timeout(limit_s):
+                if failure:
+                    await self._wait_for_late_retry()
+                    await self._wait_for_crash_loop()
+                else:
+                    await self._wait_for_result(cluster, is_expected)
+        except TimeoutError:
+            self._outcome.undecided = _OUT_OF_TIME
+            return failure or f"the operator was not seen to finish within {limit_s:g} s after the test"
+        return failure
 
     async def _run_programs(self, cluster: Cluster) -> str:
         """Returns the reason of a failure."""
