@@ -39,6 +39,26 @@ def test_varying_field_may_have_any_value_but_must_exist():
     ]
 
 
+def pod(address):
+    return make("db", "Pod") | {"status": {"podIPs": [{"ip": address}]}}
+
+
+def service(address):
+    return make("db", "Service") | {"spec": {"clusterIPs": [address]}}
+
+
+@pytest.mark.parametrize("owner", [pod, service])
+@pytest.mark.parametrize(
+    ("copy", "is_current"), [("10.0.0.3", True), ("10.0.0.2", False), ("10.0.0.30", False), ("110.0.0.3", False)]
+)
+def test_copy_of_an_address_has_to_follow_its_owner(owner, copy, is_current):
+    expected = Expected(*([owner("10.0.0.2"), make(url="http://10.0.0.2:80")] for _ in range(2)))
+    kind = owner("")["kind"]
+    difference = f'data.url is "http://{copy}:80", expected "http://<address of {kind} default/db>:80"'
+    problems = expected.compare([owner("10.0.0.3"), make(url=f"http://{copy}:80")])
+    assert problems == ([] if is_current else [f"changed: ConfigMap default/a: {difference}"])
+
+
 @pytest.mark.parametrize(
     "random",
     [

@@ -6,7 +6,8 @@ from typing import Any
 
 import orjson
 
-from kajitori.api.meta import Object, name_of, uid_of, without_managed_fields
+from kajitori.api.meta import Object, name_of, spec_of, status_of, uid_of, without_managed_fields
+from kajitori.api.objects.pods import is_terminal
 from kajitori.explore.verdict.keys import Key, key_of
 from kajitori.explore.verdict.lists import index_schemas, sort_lists
 from kajitori.explore.verdict.times import mask_times, newest_creation_s
@@ -28,8 +29,9 @@ def normalize(
     *,
     keeps_unknown_uids: bool = False,
 ) -> list[Object]:
-    """Replaces times, uids and generated names wherever they occur. A reference to a deleted object stays different
-    from one to its successor of the same name. `known` has objects with their earlier results."""
+    """Replaces times, uids, allocated addresses and generated names wherever they occur. A reference to a deleted
+    object stays different from one to its successor of the same name. `known` has objects with their earlier results.
+    """
     done, remaining = [], []
     for obj in objects:
         if known and (earlier := known.get(key_of(obj))) and earlier[0] == obj:
@@ -40,6 +42,7 @@ def normalize(
     text = _TOKEN_VOLUME.sub(
         "kube-api-access-*", orjson.dumps([without_managed_fields(obj) for obj in remaining]).decode()
     )
+    text = _mask_addresses(text, objects)
     if names := _generated_names(objects):
         pattern = "|".join(map(re.escape, sorted(names, key=len, reverse=True)))
         text = re.sub(pattern, lambda found: names[found[0]], text)
@@ -48,6 +51,25 @@ def normalize(
     masked = mask_times(orjson.loads(text), newest_creation_s(objects))
     schemas = index_schemas(objects)
     return done + [sort_lists(_normalize_object(obj), schemas) for obj in masked]
+
+
+def _mask_addresses(text: str, objects: Iterable[Object]) -> str:
+    """A replaced pod gets another address, which a correct operator copies into its status or configuration."""
+    masks = {address: f"<address of {key_of(obj)}>" for obj in objects for address in _list_allocated_addresses(obj)}
+    if not masks:
+        return text
+    addresses = "|".join(map(re.escape, masks))
+    return re.sub(rf"(?<![\d.])(?:{addresses})(?![\da-f])", lambda found: masks[found[0]], text)
+
+
+def _list_allocated_addresses(obj: Object) -> list[str]:
+    match obj["apiVersion"], obj["kind"]:
+        case "v1", "Service":
+            return [address for address in spec_of(obj).get("clusterIPs") or () if address != "None"]
+        case "v1", "Pod" if not spec_of(obj).get("hostNetwork"):
+            # The address of a finished pod may belong to another one by now.
+            return [] if is_terminal(obj) else [each["ip"] for each in status_of(obj).get("podIPs") or ()]
+    return []
 
 
 def _generated_names(objects: Iterable[Object]) -> Mapping[str, str]:
