@@ -10,6 +10,7 @@ from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Request
 from kajitori.explore.runs.activity import SETTLE_S, Activity
+from kajitori.explore.runs.hot_loops import watch_for_hot_loops
 from kajitori.explore.runs.injector import SETTLE_MAX_S, Injector
 from kajitori.explore.runs.outdated import OutdatedReads
 from kajitori.explore.runs.process import DOWNTIME_MAX_S, OperatorProcess
@@ -149,3 +150,27 @@ async def test_killed_operator_stays_down_while_pods_terminate(metadata, gone_s,
     await clock.advance(10)
     counting.cancel()
     assert measured.result() == pytest.approx(downtime_s, abs=0.16)
+
+
+@pytest.mark.parametrize(
+    ("busy_s", "is_hot"),
+    [([(0, 4.2)], False), ([(0, 6)], False), ([(0, 20)], True), ([(3.5, 20)], True), ([(0, 4.3), (5, 20)], True)],
+    ids=["has just ended", "ends soon", "goes on", "began late", "stalls"],
+)
+async def test_burst_of_writes_is_a_hot_loop_only_if_it_goes_on_after_the_run(busy_s, is_hot):
+    async def watch_after(delay_s):
+        await clock.sleep(delay_s)
+        return await watch_for_hot_loops(attempts, activity, clock)
+
+    attempts = []
+    clock = VirtualClock()
+    activity = Activity(clock)
+    counting = asyncio.create_task(activity.count_time())
+    watching = asyncio.create_task(watch_after(5))
+    for tenths in range(100):
+        if any(start_s <= tenths / 10 <= end_s for start_s, end_s in busy_s):
+            write = Write("update", "secrets", "a")
+            attempts.append(Attempt(write, Key("Secret", "default", "a"), clock.monotonic(), has_effect=False))
+        await clock.advance(0.1)
+    counting.cancel()
+    assert bool(watching.result()) is is_hot

@@ -17,12 +17,13 @@ from kajitori.apiserver.http.protocol import Application
 from kajitori.client.kubeconfig import write_kubeconfig
 from kajitori.explore.runs.activity import POLL_S, Activity, list_objects
 from kajitori.explore.runs.clusters import Cluster, Template
+from kajitori.explore.runs.hot_loops import watch_for_hot_loops
 from kajitori.explore.runs.injector import Injector
 from kajitori.explore.runs.permissions import Account, Identity
 from kajitori.explore.runs.process import WEBHOOK_PORT, OperatorProcess
 from kajitori.explore.runs.webhooks import Webhooks, write_certificate
 from kajitori.explore.verdict.keys import Key, key_of
-from kajitori.explore.verdict.loops import HOT_S, Loop, Pace, find_hot_loops, find_repeated_changes
+from kajitori.explore.verdict.loops import Pace, find_repeated_changes
 from kajitori.explore.verdict.outcome import Outcome
 from kajitori.explore.verdict.points import RETRIED_FAULTS, FaultPoint, FaultType, WriteLog
 from kajitori.explore.verdict.secret_values import hide_secret_values
@@ -41,8 +42,6 @@ RETRY_S = 75.0
 """The default time for recovery after the operator saw an error. kopf retries a handler after 60 s."""
 RECOVERIES_MAX = 3
 """A run waits for recovery after the test, and after each of the two restarts of STALE."""
-SUSPICION_S = 1.0
-"""A run is extended for a write that was repeated for this long."""
 CERTIFICATES = Path("k8s-webhook-server", "serving-certs")
 """Where controller-runtime expects them, below the temporary directory."""
 _PORT_CONFLICT = re.compile("address (already )?in use|EADDRINUSE|only one usage of each socket", re.IGNORECASE)
@@ -255,7 +254,8 @@ class Run:
             await self._restart_with_stale_caches(is_done)
         if self._point and self._point.fault is FaultType.DRIFT and await self._delete_child(cluster):
             await self._wait_for_recovery(is_done)
-        self._outcome.loops = [*await self._watch_for_hot_loops(), *self._outcome.loops]
+        hot_loops = await watch_for_hot_loops(self._injector.recorder.attempts, self._activity, self._clock)
+        self._outcome.loops = [*hot_loops, *self._outcome.loops]
 
     async def _restart_with_stale_caches(self, is_done: Callable[[], bool]) -> None:
         """First all caches are old, and then only those of the operator's inputs. An old child often hides a bug,
@@ -286,15 +286,6 @@ class Run:
         self._outcome.reached = log.reached
         self._outcome.deleted_child = key
         return True
-
-    async def _watch_for_hot_loops(self) -> list[Loop]:
-        """An operator whose writes change nothing counts as idle, so the run may have to go on for a while."""
-
-        def find_loops(duration_s: float) -> list[Loop]:
-            return find_hot_loops(self._injector.recorder.attempts, self._clock.monotonic(), duration_s)
-
-        await self._activity.wait_until(lambda: bool(find_loops(HOT_S)) or not find_loops(SUSPICION_S), HOT_S)
-        return find_loops(HOT_S)
 
     async def _wait_for_recovery(self, is_done: Callable[[], bool]) -> None:
         """A run without faults waits longer, because nothing says when it is complete."""
