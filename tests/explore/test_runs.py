@@ -2,6 +2,7 @@
 
 import asyncio
 
+import orjson
 import pytest
 
 from kajitori.api.registry import Registry
@@ -127,6 +128,25 @@ async def test_garbage_collection_is_traced_to_a_recent_change_of_the_object_or_
     following.cancel()
     collected, kept = recorder.list_lifetimes(Registry())
     assert (str(collected.write), collected.is_direct, kept.deleted) == (blamed, False, None)
+
+
+async def test_lifetime_has_the_controller_of_the_creation():
+    async def put(name, controller):
+        owners = [{"kind": controller, "controller": True}] if controller else []
+        value = orjson.dumps({"metadata": {"ownerReferences": owners}})
+        await storage.commit(Put(f"/registry/core/secrets/default/{name}", value))
+
+    clock = VirtualClock()
+    storage = MemoryStorage()
+    recorder = Recorder(storage)
+    following = asyncio.create_task(recorder.follow())
+    await clock.settle()
+    await put("owned", "Pod")
+    await put("adopted", None)
+    await put("adopted", "Pod")
+    await clock.settle()
+    following.cancel()
+    assert [each.controller_kind for each in recorder.list_lifetimes(Registry())] == ["Pod", None]
 
 
 @pytest.mark.parametrize(

@@ -74,6 +74,12 @@ def test_loss_through_the_garbage_collector_names_the_write_before_it():
     ]
 
 
+@pytest.mark.parametrize(("controller", "is_lost"), [("Pod", False), ("Job", False), ("Database", True)])
+def test_object_is_as_disposable_as_the_controller_that_it_was_created_for(controller, is_lost):
+    usual = f"operator creates StatefulSet workers for {controller}"
+    assert bool(problems(usual, f"{usual}; cluster deletes StatefulSet workers; {usual}")) is is_lost
+
+
 def test_address_of_a_service_is_no_loss_of_its_own():
     usual = "operator creates IPAddress a"
     assert problems(usual, f"{usual}; cluster deletes IPAddress a; {usual}") == []

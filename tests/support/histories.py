@@ -6,6 +6,7 @@ A history consists of these sentences, separated by semicolons:
     test fails
     test overtakes                                 a write that did not wait until the operator was idle
     operator creates KIND NAME
+    operator creates KIND NAME for KIND            with a controller of the second kind
     operator sets KIND NAME FIELD=VALUE
     operator sets KIND NAME FIELD=VALUE every N s  for the last ten seconds of the run
     operator rewrites KIND NAME every N s          the same, without an effect
@@ -52,6 +53,8 @@ class _Run:
                 self.step += 1
             case ["operator", "creates", kind, name]:
                 self._create(Key(kind, "default", name))
+            case ["operator", "creates", kind, name, "for", controller_kind]:
+                self._create(Key(kind, "default", name), controller_kind)
             case [actor, "deletes", kind, name]:
                 self._delete(actor, Key(kind, "default", name))
             case ["operator", "sets", kind, name, assignment]:
@@ -64,11 +67,11 @@ class _Run:
             case _:
                 raise ValueError(f"not a sentence of a history: {words}")
 
-    def _create(self, key):
+    def _create(self, key, controller_kind=None):
         metadata = {"name": key.name, "namespace": key.namespace, "uid": "none"}
         self.objects[key] = {"apiVersion": "v1", "kind": key.kind, "metadata": metadata, "spec": {}}
         self.outcome.writes.append(_write("create", key))
-        self.outcome.lifetimes.append(Lifetime(key, Moment(self.step, self.revision)))
+        self.outcome.lifetimes.append(Lifetime(key, Moment(self.step, self.revision), controller_kind=controller_kind))
 
     def _set(self, key, assignment):
         field, value = assignment.split("=")

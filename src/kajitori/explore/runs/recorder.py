@@ -3,11 +3,11 @@
 from bisect import bisect_left
 from collections import deque
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import orjson
 
-from kajitori.api.meta import Object, controller_of, is_deleting, status_of
+from kajitori.api.meta import Object, controller_kind_of, controller_of, is_deleting, status_of
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
 from kajitori.apiserver.store.documents import ROOT, SEALED, prefix_of
@@ -16,7 +16,7 @@ from kajitori.explore.verdict.keys import Key, key_of
 from kajitori.explore.verdict.loops import Attempt
 from kajitori.explore.verdict.losses import Lifetime, Moment
 from kajitori.explore.verdict.points import ANY_NAME, Write
-from kajitori.storage.interface import Event, Storage
+from kajitori.storage.interface import Event, Record, Storage
 
 ATTEMPTS_MAX = 20_000
 """Older attempts are dropped. Only the last seconds of a run are searched for loops."""
@@ -50,6 +50,7 @@ class _Span:
 
     stored_key: str
     created: int
+    controller_kind: str | None
     deleted: int | None = None
 
 
@@ -68,17 +69,17 @@ class Recorder:
     async def follow(self) -> None:
         page = await self._storage.scan(ROOT)
         for record in page.records:
-            self._begin_span(record.key, record.created)
+            self._begin_span(record)
         async for event in self._storage.watch(ROOT, page.revision):
-            if event.previous is None:
-                self._begin_span(event.key, event.revision)
+            if event.previous is None and event.record is not None:
+                self._begin_span(event.record)
             elif event.key in self._alive and _is_deletion(event):
                 self._alive.pop(event.key).deleted = event.revision
 
-    def _begin_span(self, stored_key: str, revision: int) -> None:
-        if not stored_key.startswith(PERIODIC_KEYS):
-            self._alive[stored_key] = _Span(stored_key, revision)
-            self._spans.append(self._alive[stored_key])
+    def _begin_span(self, record: Record) -> None:
+        if not record.key.startswith(PERIODIC_KEYS):
+            self._alive[record.key] = _Span(record.key, record.created, _read_controller_kind(record.value))
+            self._spans.append(self._alive[record.key])
 
     async def record_step(self) -> None:
         """Call it just before a write of the test."""
@@ -96,18 +97,18 @@ class Recorder:
         return [self._describe_span(span, _parse_key(span.stored_key, resources)) for span in self._spans]
 
     def _describe_span(self, span: _Span, key: Key) -> Lifetime:
-        created = self._moment_of(span.created)
+        lifetime = Lifetime(key, self._moment_of(span.created), controller_kind=span.controller_kind)
         if span.deleted is None:
-            return Lifetime(key, created)
+            return lifetime
         deleted = self._moment_of(span.deleted)
         earlier = [change for change in self._changes if change.revisions.start <= span.deleted]
         for change in earlier:
             if change.write.verb.startswith("delete") and change.includes(key, span.deleted):
-                return Lifetime(key, created, deleted, change.write, is_direct=True)
+                return replace(lifetime, deleted=deleted, write=change.write, is_direct=True)
         # A changed owner reference makes the garbage collector delete an object, several writes later.
         own = [change for change in earlier if change.key == key and change.revisions.start > span.created]
         suspects = [change for change in own if self._moment_of(change.revisions.start).step == deleted.step] or earlier
-        return Lifetime(key, created, deleted, suspects[-1].write if suspects else None)
+        return replace(lifetime, deleted=deleted, write=suspects[-1].write if suspects else None)
 
     def _moment_of(self, revision: int) -> Moment:
         return Moment(bisect_left(self._step_revisions, revision), revision)
@@ -133,6 +134,13 @@ def _should_be_recreated(obj: Object) -> bool:
     # Work that is done need not be done again.
     has_ended = obj["kind"] == "Pod" and status_of(obj).get("phase") in ("Succeeded", "Failed")
     return obj["kind"] != "Job" and not has_ended
+
+
+def _read_controller_kind(value: bytes) -> str | None:
+    """None also for an encrypted object."""
+    if value.startswith(SEALED) or b'"ownerReferences"' not in value:
+        return None
+    return controller_kind_of(orjson.loads(value))
 
 
 def _is_deletion(event: Event) -> bool:

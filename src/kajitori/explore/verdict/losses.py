@@ -36,6 +36,13 @@ class Lifetime:
     """The operator's write that deleted the object, or else its last write before that, if possible to this object."""
     is_direct: bool = False
     """Whether `write` is the deletion itself."""
+    controller_kind: str | None = None
+    """That at its creation. A later one does not count: a StatefulSet hands a claim to its pod to have it deleted."""
+
+    @property
+    def is_disposable(self) -> bool:
+        """An object that was created for a pod or a Job is meant to go with it."""
+        return self.key.kind in DISPOSABLE_KINDS or self.controller_kind in DISPOSABLE_KINDS
 
 
 class KeptObjects:
@@ -58,7 +65,7 @@ class KeptObjects:
     def _group(self, lifetimes: Iterable[Lifetime]) -> dict[Key, list[Lifetime]]:
         groups = defaultdict(list)
         for lifetime in lifetimes:
-            if lifetime.key.kind not in DISPOSABLE_KINDS and not is_ignored(self._ignore, lifetime.key, IDENTITY):
+            if not lifetime.is_disposable and not is_ignored(self._ignore, lifetime.key, IDENTITY):
                 groups[self._names.mask(lifetime.key)].append(lifetime)
         return groups
 
