@@ -101,8 +101,13 @@ class Injector:
         return self.operator_log.reached or self.test_log.reached
 
     def list_outdated_inputs(self) -> set[str]:
-        """The cached resources that the test has written since the STALE point. Empty if no others are cached."""
-        written = {step.resource.split("/")[0] for step in self.test_log.writes[self._steps_before_stale :]}
+        """The cached resources that the test has updated since the STALE point. Empty if no others are cached.
+
+        A parent that was deleted or created does not count. The usual defense there is a uid precondition on the
+        cached child, and it holds only if that child is as old as the parent.
+        """
+        steps = self.test_log.writes[self._steps_before_stale :]
+        written = {step.resource.split("/")[0] for step in steps if step.verb in ("update", "patch")}
         cached = set(self._reads.backdated_lists)
         return set() if cached <= written else cached & written
 
