@@ -112,7 +112,7 @@ async def _is_near_miss(address: Address, found: Finding, view: View) -> bool:
     if any(_FOR_BROWSERS.search(each.source) for each in address.evidence):
         return False
     if found.case == "misspelled":  # beside the right name, or with a further word, it may name something else
-        meant = found.parameters["meant"]
+        meant = str(found.parameters["meant"])
         return bool(closest(address.host, [meant])) and all(e.host != meant for e in await addresses_of(pod, view))
     if found.case != "port" or (address.service and selects(address.service, namespace_of(pod), labels_of(pod))):
         return False  # a server announces its own address, or listens on it
