@@ -164,7 +164,7 @@ LEAK = f"{CREATE}; operator creates Pod extra"
         ([CREATE], Verdict.PASSED),
         ([LEAK, LEAK], Verdict.FAILED),
         ([LEAK, CREATE], Verdict.INTERMITTENT),
-        ([LEAK, f"{CREATE}; operator creates Pod other"], Verdict.INTERMITTENT),
+        ([LEAK, f"{CREATE}; operator creates Secret other"], Verdict.INTERMITTENT),
         ([LEAK, f"{CREATE}; {REPLACE}"], Verdict.FAILED),
     ],
 )
@@ -243,3 +243,37 @@ def test_suggested_rule_accepts_its_finding_and_no_other(then, rule):
 
 def test_no_rule_is_suggested_for_a_failed_test():
     assert suggest_rules(baseline_of(CREATE).list_problems(record(f"{LEAK}; test fails"))) == []
+
+
+@pytest.mark.parametrize(
+    ("then", "rule"),
+    [
+        ("operator creates Secret tmp-{}", "Secret/tmp-*"),
+        ("operator sets Claim data op_{}=1", "Claim/data:spec.op_*"),
+        ("operator rewrites Secret w-{} every 0.1 s", "Secret/w-*:metadata.resourceVersion"),
+    ],
+)
+def test_problem_with_another_random_name_in_each_run_persists(then, rule):
+    runs = [f"{CREATE}; {then.format(name)}" for name in ("a1", "a2")]
+    result = judge(baseline_of(CREATE), *runs)
+    assert result.verdict is Verdict.FAILED
+    assert suggest_rules(result.problems) == [rule]
+    assert judge(baseline_of(CREATE, ignore=[rule]), *runs).verdict is Verdict.PASSED
+
+
+def test_suggested_rules_also_accept_the_dependents_of_a_lost_object():
+    usual = f"{CREATE}; operator creates Volume disk"
+    run = record(f"{usual}; {REPLACE}; cluster deletes Volume disk; operator creates Volume disk")
+    rules = suggest_rules(baseline_of(usual).list_problems(run))
+    assert baseline_of(usual, ignore=rules).list_problems(run) == []
+
+
+def test_heartbeat_takes_no_points_from_the_work_before_it():
+    phases = "; ".join(f"operator sets Claim data phase={number}" for number in (1, 2))
+    run = record(f"{CREATE}; {phases}; operator creates Secret password")
+    beat = Write("patch", "claims", "data")
+    run.writes += [beat] * 9
+    run.loops.append(Loop(beat, Key("Claim", "default", "data"), Pace.PERIODIC))
+    baseline = Baseline([run, run])
+    assert {point.number for point in baseline.list_points() if point.write == beat} == {1, 2, 3}
+    assert "keeps repeating `patch claims data`" in next(baseline.list_notes())

@@ -2,13 +2,14 @@
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from itertools import dropwhile
 
 from kajitori.api.meta import Object, is_deleting
 from kajitori.explore.verdict.keys import OWNERS, VERSION, IgnoreRule, Key, is_ignored
 from kajitori.explore.verdict.loops import Loop, Pace
 from kajitori.explore.verdict.losses import KeptObjects
 from kajitori.explore.verdict.outcome import Outcome
-from kajitori.explore.verdict.points import FaultPoint, FaultType, list_points, list_read_points
+from kajitori.explore.verdict.points import FaultPoint, FaultType, Write, list_points, list_read_points
 from kajitori.explore.verdict.problems import Problem, Symptom
 from kajitori.explore.verdict.states import ExpectedState
 
@@ -37,18 +38,32 @@ class Baseline:
 
     def list_points(self) -> list[FaultPoint]:
         """Those of all kinds of fault."""
+        return [point for point in self._list_all_points() if not self._is_repetition(point)]
+
+    def _list_all_points(self) -> list[FaultPoint]:
         writes = [run.writes for run in self._passed]
         points = list_points(writes, (FaultType.KILL, FaultType.REJECT, FaultType.LOSE))
         points += list_points([run.steps for run in self._passed], (FaultType.MISS,))
         points += list_read_points(writes, [run.possible for run in self._passed])
-        points += list_points([run.children for run in self._passed], (FaultType.DRIFT,))
-        return [point for point in points if not self._is_repetition(point)]
+        return points + list_points([run.children for run in self._passed], (FaultType.DRIFT,))
 
     def _is_repetition(self, point: FaultPoint) -> bool:
         """A loop would give as many points as the run has time for."""
         if point.number == 1 or point.fault in (FaultType.MISS, FaultType.DRIFT):
             return False
-        return any(loop.has_effect and loop.write in (point.write, point.write.with_any_name()) for loop in self._loops)
+        paces = {loop.pace for loop in self._find_loops(point.write)}
+        if not paces or Pace.HOT in paces:
+            return bool(paces)
+        # A heartbeat may be the same kind of write as the steps of the operator's work.
+        return point.number > max(self._count_during_work(point.write, run) for run in self._passed)
+
+    def _find_loops(self, write: Write) -> list[Loop]:
+        return [loop for loop in self._loops if loop.has_effect and loop.write in (write, write.with_any_name())]
+
+    def _count_during_work(self, write: Write, run: Outcome) -> int:
+        """How often the write occurs until the last one that is in no loop, and once more."""
+        during_work = dropwhile(self._find_loops, reversed(run.writes))
+        return 1 + sum(write in (each, each.with_any_name()) for each in during_work)
 
     def list_problems(self, run: Outcome) -> list[Problem]:
         problems = [Problem(Symptom.FAILURE, run.failure)] if run.failure else []
@@ -103,6 +118,9 @@ class Baseline:
         for loop in self._list_unignored_loops(Pace.HOT, Pace.ENDLESS):
             if loop.as_problem() not in reported:
                 yield f"Even without faults, {loop.as_problem()}."
+        for write in dict.fromkeys(point.write for point in self._list_all_points() if self._is_repetition(point)):
+            if all(loop.pace is not Pace.HOT for loop in self._find_loops(write)):  # a hot loop has been named
+                yield f"The operator keeps repeating `{write}`, so its later repetitions are no fault points."
         if any(run.exits_normally for run in self._passed):
             yield f"Even without faults, {_NORMAL_EXITS}."
         if any(run.has_overtaken for run in self._passed):

@@ -64,7 +64,8 @@ def suggest_rules(problems: Sequence[Problem]) -> list[str]:
     for problem in problems:
         if problem.key is None:
             return []
-        paths_by_key[problem.key].append(problem.path)
+        for key in (problem.key, *problem.followers):
+            paths_by_key[key].append(problem.path)
     rules = (format_rule(key, path) for key, paths in paths_by_key.items() for path in _shorten(paths))
     return list(dict.fromkeys(rules))
 

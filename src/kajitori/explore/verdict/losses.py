@@ -56,10 +56,12 @@ class KeptObjects:
     def list_losses(self, lifetimes: Sequence[Lifetime], deleted_child: Key | None = None) -> list[Problem]:
         """`deleted_child` is the object that the fault itself deleted."""
         lost = [each for key, group in self._group(lifetimes).items() for each in self._find_lost(key, group)]
+        followers: tuple[Key, ...] = ()
         if deleted_child is not None or any(each.is_direct for each in lost):
             # The garbage collector's deletions only follow from the first one.
+            followers = tuple(self._names.mask(each.key) for each in lost if not each.is_direct and not deleted_child)
             lost = [each for each in lost if each.is_direct]
-        problems = (_describe(self._names.mask(each.key), each) for each in lost)
+        problems = (_describe(self._names.mask(each.key), each, followers) for each in lost)
         return list(dict.fromkeys(problems))
 
     def _group(self, lifetimes: Iterable[Lifetime]) -> dict[Key, list[Lifetime]]:
@@ -108,8 +110,8 @@ def _step_of_deletion(lifetime: Lifetime) -> int | None:
     return lifetime.deleted.step if lifetime.deleted else None
 
 
-def _describe(key: Key, lost: Lifetime) -> Problem:
+def _describe(key: Key, lost: Lifetime, followers: tuple[Key, ...]) -> Problem:
     text = f"lost: {key} was deleted"
     if lost.write is not None:
         text += f" {'by' if lost.is_direct else 'after'} the operator's `{lost.write}`"
-    return Problem(Symptom.LOSS, f"{text}; the runs without faults kept it", key, IDENTITY)
+    return Problem(Symptom.LOSS, f"{text}; the runs without faults kept it", key, IDENTITY, followers)

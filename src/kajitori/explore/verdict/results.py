@@ -7,7 +7,7 @@ from enum import StrEnum
 from kajitori.explore.verdict.baseline import Baseline
 from kajitori.explore.verdict.outcome import Outcome
 from kajitori.explore.verdict.points import FaultPoint, Write
-from kajitori.explore.verdict.problems import Problem, Symptom
+from kajitori.explore.verdict.problems import Problem, Symptom, find_in_all
 
 _FLAKY_TEST = "A run without faults has failed too. Make the test and the operator pass reliably."
 
@@ -58,7 +58,8 @@ def judge_point(point: FaultPoint, runs: Sequence[Outcome], baseline: Baseline) 
             return Result(point, Verdict.PASSED, faulted[0].run.reached)
         return Result(point, Verdict.NOT_REACHED, None)
     run = suspect.run
-    persistent = [problem for problem in suspect.problems if all(problem in each.problems for each in faulted)]
+    problems_by_run = [each.problems for each in faulted]
+    persistent = list(filter(None, (find_in_all(problem, problems_by_run) for problem in suspect.problems)))
     is_unconfirmed = len(faulted) < min(2, len(runs))
     if is_unconfirmed or not persistent:
         return Result(point, Verdict.INTERMITTENT, run.reached, suspect.problems, run.output, _explain(run, faulted))

@@ -1,6 +1,5 @@
 """Compares the objects of runs, apart from what differs by chance. Pure."""
 
-import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from fnmatch import fnmatchcase
@@ -11,7 +10,7 @@ from kajitori.api.difference import difference
 from kajitori.api.meta import Object
 from kajitori.api.redaction import HIDDEN, redacted
 from kajitori.explore.verdict.copies import Field, find_copies, list_mismatches, list_texts
-from kajitori.explore.verdict.keys import IgnoreRule, Key, RandomNames, is_ignored, key_of
+from kajitori.explore.verdict.keys import LAST_PART, IgnoreRule, Key, RandomNames, is_ignored, key_of
 from kajitori.explore.verdict.normal_form import UID, normalize, refers_to_nothing
 from kajitori.explore.verdict.problems import Problem, Symptom
 from kajitori.explore.verdict.secret_values import hide_secret_values
@@ -19,7 +18,6 @@ from kajitori.explore.verdict.times import mask_times, newest_creation_s
 
 VALUE_MAX = 200
 """The characters of a value that are shown."""
-_LAST_PART = re.compile(r"(\.[\w-]+|\[[^\[]*\])$")
 
 
 class ExpectedState:
@@ -135,7 +133,7 @@ def _list_variations(old: Object, new: Object) -> list[Object]:
     """A map or list in which each run has an entry that the other lacks has random keys, and varies as a whole."""
     changes = difference(old, new)
     removed, added = (
-        {_LAST_PART.sub("", each["path"]) for each in changes if side not in each} for side in ("new", "old")
+        {LAST_PART.sub("", each["path"]) for each in changes if side not in each} for side in ("new", "old")
     )
     return [*changes, *({"path": parent} for parent in removed & added)]
 
