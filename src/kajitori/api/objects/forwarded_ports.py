@@ -8,10 +8,9 @@ import re
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from kajitori.api.meta import Object, annotations_of
+from kajitori.api.meta import Object, annotations_of, status_of
 from kajitori.api.objects.ingresses import class_of
 from kajitori.api.objects.machines import internal_ips, machine_addresses
-from kajitori.api.services import load_balancer_addresses
 
 FORWARDED_PORTS = "kajitori.io/forwarded-ports"
 """The annotation of a Node, with words such as `10.0.2.100:80/TCP=20080`, or `...=192.0.2.1:80` beyond the loopback."""
@@ -61,7 +60,9 @@ class HostAddresses:
     def find_ingress_places(self, ingress: Object) -> dict[str, Place]:
         """Return where the built-in Ingress serves this one, by scheme. Another controller may have the same address,
         but its ports are unknown."""
-        ips = load_balancer_addresses(ingress) if class_of(ingress) in self._ingress_classes else ()
+        if class_of(ingress) not in self._ingress_classes:
+            return {}
+        ips = [each.get("ip") for each in (status_of(ingress).get("loadBalancer") or {}).get("ingress") or ()]
         return {scheme: place for place, scheme in self.ingress.items() if place.address in ips}
 
     def describe(self, places: Iterable[Place]) -> str:
