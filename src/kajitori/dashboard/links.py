@@ -41,7 +41,7 @@ def _rules(ingress: Object, hosts: HostAddresses) -> Iterator[Object]:
     rules = [(e.get("host"), path) for e in spec.get("rules") or () for path in (e.get("http") or {}).get("paths", ())]
     if "defaultBackend" in spec:
         rules.append((None, {"backend": spec["defaultBackend"], "pathType": "defaultBackend"}))
-    by_scheme = {each.scheme: each for each in of_ingress(hosts) if hosts.find_ingress_places(ingress)}
+    by_scheme = {each.scheme: each for each in of_ingress(hosts)} if hosts.find_ingress_places(ingress) else {}
     for host, rule in rules:
         is_secure = any(host in (each.get("hosts") or [host]) for each in spec.get("tls") or ())
         request = replace(_ROOT, host=host or LOOPBACK, path=rule.get("path") or "/")

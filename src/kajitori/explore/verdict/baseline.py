@@ -52,8 +52,10 @@ class Baseline:
         if point.number == 1 or point.fault in (FaultType.MISS, FaultType.DRIFT):
             return False
         paces = {loop.pace for loop in self._find_loops(point.write)}
-        if not paces or Pace.HOT in paces:
-            return bool(paces)
+        if not paces:
+            return False
+        if Pace.HOT in paces:
+            return True
         # A heartbeat may be the same kind of write as the steps of the operator's work.
         return point.number > max(self._count_during_work(point.write, run) for run in self._passed)
 

@@ -38,13 +38,13 @@ class DnsMetrics:
             "proxy_name to rcode",
             _BOUNDS_S,
         )
-        self._hits: defaultdict[tuple[str, bool, str, int, int], int] = defaultdict(int)
+        self._unpublished: defaultdict[tuple[str, bool, str, int, int], int] = defaultdict(int)
 
     def ready(self, kind: str, tcp: bool, rcode: str, query: bytes, response: bytes) -> None:
         """Count a response that came from the cache. Its five series would take much of its time, so they are
         updated later, for all equal responses at once."""
-        self._hits[kind, tcp, rcode, len(query), len(response)] += 1
-        if len(self._hits) >= SERIES_MAX:
+        self._unpublished[kind, tcp, rcode, len(query), len(response)] += 1
+        if len(self._unpublished) >= SERIES_MAX:
             self._publish_hits()
 
     def worked_out(self, kind: str, tcp: bool, query: bytes, response: bytes, plugin: str, duration_s: float) -> None:
@@ -53,10 +53,10 @@ class DnsMetrics:
         self.durations.add(duration_s, _SERVER, _ZONE, "")
 
     def _publish_hits(self) -> None:
-        while self._hits:
-            response, times = self._hits.popitem()
-            self._count(*response, plugin="cache", times=times)
-            self.hits.add(_SERVER, "denial" if "NXDOMAIN" in response else "success", _ZONE, "", times=times)
+        while self._unpublished:
+            (kind, tcp, rcode, asked, sent), times = self._unpublished.popitem()
+            self._count(kind, tcp, rcode, asked, sent, plugin="cache", times=times)
+            self.hits.add(_SERVER, "denial" if rcode == "NXDOMAIN" else "success", _ZONE, "", times=times)
 
     def _count(self, kind: str, tcp: bool, rcode: str, asked: int, sent: int, *, plugin: str, times: int) -> None:
         protocol = "tcp" if tcp else "udp"
