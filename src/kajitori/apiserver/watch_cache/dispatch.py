@@ -25,8 +25,7 @@ MANY = 50
 get different changes."""
 PAUSE_S = 0.001
 PAUSES_MAX = 6
-"""With fewer pauses per round, few changes are batched; with more, a change is delayed for little gain
-(docs/reference/performance.md)."""
+"""With fewer pauses per round, few changes are batched; with more, a change is delayed for little gain."""
 BUSY_S = 0.005
 """A round may pause if it begins this soon after one with more than `MANY` watchers."""
 
