@@ -21,7 +21,8 @@ log = logging.getLogger("kajitori.http")
 _Verify = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_void_p, ctypes.c_void_p)
 _CONTEXT_IS_FIRST = ((3, 11), (3, 12), (3, 13), (3, 14), (3, 15))
 """Versions of CPython in which an SSLContext begins with its SSL_CTX, right after the fields of every object."""
-_SET_SESSION_CACHE_MODE, _CACHE_OFF = 44, 0
+_SET_SESSION_CACHE_MODE = 44
+_CACHE_OFF = 0
 # X509_V_FLAG_NO_CHECK_TIME of OpenSSL, for which Python's ssl has no name: the times are checked at each request.
 _TIMES_UNCHECKED = 0x200000
 
@@ -85,9 +86,10 @@ def _library() -> Any:
         return None
     try:
         library = ctypes.CDLL(_ssl.__file__)
-        pointer, number = ctypes.c_void_p, ctypes.c_int
-        library.SSL_CTX_get_options.argtypes, library.SSL_CTX_get_options.restype = [pointer], ctypes.c_uint64
-        library.SSL_CTX_ctrl.argtypes = [pointer, number, ctypes.c_long, pointer]
+        pointer = ctypes.c_void_p
+        library.SSL_CTX_get_options.argtypes = [pointer]
+        library.SSL_CTX_get_options.restype = ctypes.c_uint64
+        library.SSL_CTX_ctrl.argtypes = [pointer, ctypes.c_int, ctypes.c_long, pointer]
         library.SSL_CTX_set_cert_verify_callback.argtypes = [pointer, _Verify, pointer]
     except (AttributeError, OSError) as error:
         log.info("client certificates from unknown CAs will fail the TLS handshake instead of getting a 401: %s", error)

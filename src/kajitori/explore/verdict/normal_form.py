@@ -32,7 +32,8 @@ def normalize(
     """Replaces times, uids, allocated addresses and generated names wherever they occur. A reference to a deleted
     object stays different from one to its successor of the same name. `known` has objects with their earlier results.
     """
-    done, remaining = [], []
+    done = []
+    remaining = []
     for obj in objects:
         if known and (earlier := known.get(key_of(obj))) and earlier[0] == obj:
             done.append(earlier[1])

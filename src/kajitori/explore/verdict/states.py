@@ -98,7 +98,8 @@ class ExpectedState:
 
     def _pair(self, key: Key, expected: list[Object], actual: list[Object]) -> Iterator[tuple[Object, Object]]:
         """Pairs the objects that have no equivalent, the most similar ones first."""
-        olds, news = dict(enumerate(expected)), dict(enumerate(actual))
+        olds = dict(enumerate(expected))
+        news = dict(enumerate(actual))
         distances = []
         for old in list(olds):
             for new in list(news):
@@ -132,9 +133,8 @@ def _describe_count(key: Key, count: int, usual: Sequence[int]) -> str:
 def _list_variations(old: Object, new: Object) -> list[Object]:
     """A map or list in which each run has an entry that the other lacks has random keys, and varies as a whole."""
     changes = difference(old, new)
-    removed, added = (
-        {LAST_PART.sub("", each["path"]) for each in changes if side not in each} for side in ("new", "old")
-    )
+    removed = {LAST_PART.sub("", each["path"]) for each in changes if "new" not in each}
+    added = {LAST_PART.sub("", each["path"]) for each in changes if "old" not in each}
     return [*changes, *({"path": parent} for parent in removed & added)]
 
 
@@ -153,7 +153,8 @@ def _format_change(change: Object | None, known: Sequence[Object]) -> str:
     old, new = (hide_secret_values(text, known) for text in (old, new))
     shared = next((at for at, (one, other) in enumerate(zip(old, new, strict=False)) if one != other), 0)
     if (start := shared - VALUE_MAX // 2) > 0:
-        old, new = f"...{old[start:]}", f"...{new[start:]}"
+        old = f"...{old[start:]}"
+        new = f"...{new[start:]}"
     return f"is {_truncate(new)}, expected {_truncate(old)}"
 
 

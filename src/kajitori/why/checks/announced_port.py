@@ -35,7 +35,8 @@ async def find(service: Object, view: View) -> Findings:
         return
     log = await log_of(list(containers(pod))[-1], view)
     matches = find_announcements(log)
-    target, workload = target_port(ports[0], pod), Ref.of((await view.owners(pod))[-1])
+    target = target_port(ports[0], pod)
+    workload = Ref.of((await view.owners(pod))[-1])
     own, about = [e for e in matches if int(e["port"]) == target], {"port": ports[0]["port"], "target": target}
     if own and all(each["host"] == "127.0.0.1" for each in own):
         yield Finding(

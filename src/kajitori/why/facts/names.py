@@ -9,6 +9,7 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.resource import Resource
 from kajitori.api.well_known import LABEL_APP_NAME
+from kajitori.kit.lists import list_first
 from kajitori.why.kinds import workload_kind
 from kajitori.why.view import View
 
@@ -83,9 +84,7 @@ def _is_misspelled(one: str, other: str) -> bool:
 
 
 def listed(names: Iterable[object]) -> str:
-    every = list(dict.fromkeys(map(str, names)))
-    more = f" and {len(every) - _LISTED_MAX} more" if len(every) > _LISTED_MAX else ""
-    return ", ".join(every[:_LISTED_MAX]) + more or "none"
+    return list_first(dict.fromkeys(map(str, names)), _LISTED_MAX) or "none"
 
 
 def pairs(labels: Mapping[str, object]) -> str:
