@@ -12,6 +12,7 @@ PROGRAMS_WITHOUT_LIMIT = {
 }
 COMMANDS = ("app/commands/", "app/test_cluster/", "cli/", "cluster/", "explore/", "images/", "machines/", "testing/")
 HAS_LIMIT = re.compile(r"monotonic\(\)|deadline|now_s")
+IS_SET = re.compile(r"[\w.]+ is (not )?None")
 BACKGROUND = "a task of a running component, which no command waits for"
 LOOPS_WITHOUT_LIMIT = {
     "app/commands/logs.py:logs": "--follow runs until it is interrupted",
@@ -50,19 +51,30 @@ def awaits_something(loop):
 
 def has_limit(loop):
     """Whether the loop's condition, or that of a branch that leaves it, depends on the time."""
-    conditions = [loop.test]
-    for branch in ast.walk(loop):
-        if isinstance(branch, ast.If) and any(
-            isinstance(node, ast.Return | ast.Break | ast.Raise) for node in ast.walk(branch)
-        ):
-            conditions.append(branch.test)
-    return any(HAS_LIMIT.search(ast.unparse(each)) for each in conditions)
+    conditions = [ast.unparse(each) for each in (loop.test, *find_exit_conditions(loop.body, may_break=True))]
+    return any(HAS_LIMIT.search(IS_SET.sub("", each)) for each in conditions)
+
+
+def find_exit_conditions(statements, *, may_break):
+    """Yield the conditions of the branches that leave the loop. A `break` in an inner loop does not."""
+    exits = (ast.Return, ast.Raise, ast.Break) if may_break else (ast.Return, ast.Raise)
+    for node in statements:
+        if isinstance(node, ast.If):
+            steps = [*(inner for each in node.body for inner in ast.walk(each)), *node.orelse]
+            if any(isinstance(each, exits) for each in steps):
+                yield node.test
+        is_loop = isinstance(node, ast.While | ast.For | ast.AsyncFor)
+        yield from find_exit_conditions(ast.iter_child_nodes(node), may_break=may_break and not is_loop)
 
 
 def test_a_deadline_that_ends_nothing_is_no_limit():
     for step, expected in (
         ("print(deadline)", False),
         ("if now > deadline: log()", False),
+        ("if now > deadline: log()\n elif done: return", False),
+        ("if deadline is None: break", False),
+        ("for each in peers:\n  if now > deadline: break", False),
+        ("for each in peers:\n  if now > deadline: raise TimeoutError", True),
         ("if now > deadline: break", True),
     ):
         assert has_limit(ast.parse(f"while waiting():\n {step}\n sleep(1)").body[0]) == expected
