@@ -25,7 +25,8 @@ jobs:
       matrix:
         command:
           - test
-          - slow tests site other-systems minimal newest-python wheels
+          - slow tests site other-systems minimal wheels
+          - slow newest-python
           - slow browser
           - slow clusters
           - slow machines
@@ -43,12 +44,13 @@ jobs:
         with:
           micromamba-binary-path: ${{ runner.temp }}/bin/micromamba
           init-shell: none
-      # With CI set, a test fails if its program is missing.
+      # With CI set, a test fails if its program is missing. The wheels for the newest Python need Debian 13's glibc.
       - run: >-
           docker run --rm --init --privileged --cgroupns=private --env CI
           --volume "$RUNNER_TEMP/bin/micromamba:/usr/local/bin/micromamba:ro"
           --volume /lib/modules:/lib/modules:ro --volume /tmp --volume /var/lib/kajitori
-          --volume "$PWD:/kajitori" --workdir /kajitori debian:12
+          --volume "$PWD:/kajitori" --workdir /kajitori
+          debian:${{ matrix.command == 'slow newest-python' && 13 || 12 }}
           ./run ${{ matrix.command }}
 
   # The fast tests, on every Python that `requires-python` allows.
