@@ -68,13 +68,13 @@ def _measure_node() -> Iterator[Row]:
         figures = json.loads(subprocess.check_output(command))
     yield Row("rootless `up`, until a real node is Ready", "s", figures["starts_s"])
     yield Row("a pod, from its creation until it runs", "s", [figures["pod_s"]])
-    yield Row("memory of that whole cluster, idle", "MB", [figures["memory_mb"]])
+    yield Row("memory of an idle rootless cluster", "MB", [figures["memory_mb"]])
 
 
 def _measure_test_clusters(upstream: Path) -> Iterator[Row]:
     first_s, further_s = zip(*(test_clusters.time_first_and_further() for _ in range(ROUNDS)), strict=True)
-    yield Row("first test cluster in pytest", "s", first_s)
-    yield Row("each further test cluster", "s", further_s)
+    yield Row("first test cluster of a run", "s", first_s)
+    yield Row("each further test with its own cluster", "s", further_s)
     sides = (test_clusters.write_own_assets(), upstream)
     rounds = [[test_clusters.time_envtest_start(assets) for assets in sides] for _ in range(ROUNDS)]
     yield Row("start of `envtest`", "s", *zip(*rounds, strict=True))
@@ -90,7 +90,7 @@ def _measure_api_server(upstream: Path, program: Path) -> Iterator[Row]:
         upstream_ms = [theirs.wall_ms for _, theirs in pairs]
         yield Row(f"client-go: {name}", "ms", own_ms, upstream_ms)
     upstream_mb, own_mb = zip(*(memory_mb for _, memory_mb in rounds), strict=True)
-    yield Row("memory of the API server and its datastore afterwards", "MB", own_mb, upstream_mb)
+    yield Row("memory of the API server and its datastore after those requests", "MB", own_mb, upstream_mb)
 
 
 def _measure_scheduler(upstream: Path) -> Iterator[Row]:
