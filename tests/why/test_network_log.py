@@ -5,6 +5,7 @@ import json
 import pytest
 
 from kajitori.api.kinds import core
+from kajitori.why.examination import Examination
 from kajitori.why.scan import scan
 from kajitori.why.view import View
 from tests.support.cluster.own_namespace import obj
@@ -19,11 +20,13 @@ def scanned(cluster, monkeypatch):
     async def is_real(*_):
         return True
 
-    async def run(kind, *objects, client=cluster.client, namespace="default", caller=None, **fields):
+    async def run(kind, *objects, client=cluster.client, web=None, caller=None, is_direct=False, **fields):
         await cluster.apply([server("web"), caller or server("client"), server("friend"), *objects])
-        (made,) = await cluster.apply([service("web", 8080, namespace=namespace)])
+        (made,) = await cluster.apply([web or service("web", 8080)])
         await cluster.advance(2)
         item = {"type": kind, "host": made["spec"]["clusterIP"], "port": 80, "protocol": "TCP", "count": 41}
+        if is_direct:
+            item |= {"host": (await cluster.client.get(core.POD, "web", "default"))["status"]["podIP"], "port": 8080}
         record = {
             "recorded": True,
             "sinceSeconds": 9,
@@ -39,10 +42,17 @@ def scanned(cluster, monkeypatch):
 
         monkeypatch.setattr(client, "raw", respond)
         found = (await scan(View(client, cluster.clock), "default")).document()
+        run.findings = found["findings"]
         return str(found["findings"]), str(found["notes"])
 
     monkeypatch.setattr("kajitori.why.facts.network_log._may_record", is_real)
     return run
+
+
+def configured(address, variable="SERVER_ADDR"):
+    client = server("client")
+    client["spec"]["containers"][0]["env"] = [{"name": variable, "value": address}]
+    return client
 
 
 def policy(client, port):
@@ -74,17 +84,95 @@ async def test_a_single_lookup_of_an_unconfigured_name_is_no_finding(scanned):
 
 
 async def test_a_service_that_the_user_may_not_list_is_not_named(cluster, scanned):
+    web = service("web", 8080, namespace="hidden")
     objects = [obj("Namespace", "hidden"), *grant("ann", ["get", "list"], "*", "default")]
-    findings, notes = await scanned("Denied", *objects, client=cluster.client_of("ann"), namespace="hidden")
+    findings, notes = await scanned("Denied", *objects, client=cluster.client_of("ann"), web=web)
     assert "client -> 10." in notes
     assert "hidden" not in findings + notes
 
 
 @pytest.mark.parametrize(("count", "later_s", "is_found"), [(1, 0, False), (3, 0, True), (1, 60, True)])
 async def test_a_single_lookup_at_the_start_of_a_healthy_pod_is_no_finding(cluster, scanned, count, later_s, is_found):
-    client = server("client")
-    client["spec"]["containers"][0]["env"] = [{"name": "TRACE_ADDR", "value": "jaeger:4317"}]
+    client = configured("jaeger:4317")
     await cluster.apply([client])
     await cluster.advance(later_s)
     findings, _ = await scanned("Unresolved", host="jaeger", port=0, protocol="DNS", count=count, caller=client)
-    assert ("cannot resolve jaeger" in findings) == is_found
+    assert ("client -> jaeger: " in findings) == is_found
+
+
+def quoting(findings):
+    """The reason and the state of the findings that quote the record."""
+    return [(each["reason"], each["state"]) for each in findings if "client -> " in str(each["evidence"])]
+
+
+@pytest.mark.parametrize("is_configured", [False, True])
+@pytest.mark.parametrize(
+    ("host", "meant"),
+    [
+        ("wbe", "web"),
+        ("db", "db.data"),
+        ("web.data", "web.default"),
+        ("web.defualt", "web.default"),
+        ("web.default.svc.cluster.lokal", "web.default"),
+        ("web.io", ""),
+        ("web.example.com", ""),
+        ("web", ""),
+        ("localhost", ""),
+    ],
+)
+async def test_a_name_that_misses_a_service_is_corrected(scanned, host, meant, is_configured):
+    objects = [obj("Namespace", "data"), service("db", 8080, namespace="data")]
+    caller = configured(host if is_configured else "")
+    await scanned("Unresolved", *objects, host=host, port=0, protocol="DNS", caller=caller)
+    assert [each["fix"] for each in scanned.findings] == ([f"use the name {meant}"] if meant else [])
+    assert quoting(scanned.findings) == ([("NoService", "broken")] if meant else [])
+
+
+@pytest.mark.parametrize(
+    ("address", "age_s", "is_found"),
+    [("tracer", 2, True), ("tracer:14268", 2, True), ("tracer:14268", 300, False), ("", 2, False)],
+)
+async def test_an_absent_service_must_be_configured_and_still_be_looked_up(scanned, address, age_s, is_found):
+    lookup = {"host": "tracer", "port": 0, "protocol": "DNS", "ageSeconds": age_s}
+    findings, _ = await scanned("Unresolved", caller=configured(address, "TRACING"), **lookup)
+    assert quoting(scanned.findings) == ([("NoService", "broken")] if is_found else [])
+    assert (findings != "[]") == is_found
+
+
+@pytest.mark.parametrize("address", ["", "web:81", "http://web"])
+@pytest.mark.parametrize("fields", [{"port": 81}, {"protocol": "UDP"}])
+async def test_a_port_that_the_service_lacks_is_named(scanned, address, fields):
+    findings, _ = await scanned("Unserved", caller=configured(address), **fields)
+    assert quoting(scanned.findings) == [("NoPort", "broken")]
+    assert "has the ports 80" in findings
+
+
+@pytest.mark.parametrize(("kind", "state"), [("Refused", "broken"), ("Denied", "unknown")])
+async def test_a_closed_port_comes_before_a_policy(scanned, kind, state):
+    findings, _ = await scanned(kind, policy("client", 8080), web=service("web", 9090))
+    assert quoting(scanned.findings)[0][1] == state
+    assert "9090" in scanned.findings[0]["message"]
+    assert "Isolated" not in findings
+
+
+@pytest.mark.parametrize(("age_s", "is_found"), [(2, True), (300, False)])
+async def test_a_service_that_selects_no_pod_is_named_while_it_is_called(scanned, age_s, is_found):
+    web = service("web", 8080, app="gone")
+    web["spec"]["ports"][0]["name"] = "metrics"  # by itself, such a Service may be unused
+    findings, _ = await scanned("Unserved", web=web, caller=configured("web:80"), ageSeconds=age_s)
+    assert ("app=gone" in findings) == is_found
+
+
+@pytest.mark.parametrize(("allowed", "port", "is_found"), [("client", 808, True), ("friend", 8080, False)])
+async def test_a_connection_to_the_ip_of_a_pod_is_judged_too(scanned, allowed, port, is_found):
+    _, notes = await scanned("Denied", policy(allowed, port), is_direct=True)
+    assert quoting(scanned.findings) == ([("Isolated", "broken")] if is_found else [])
+    assert ("client -> web:8080: 41" in notes) != is_found
+
+
+async def test_an_intended_denial_is_a_note_also_for_a_named_pod(cluster, scanned):
+    await scanned("Denied", policy("friend", 8080))
+    pod = await cluster.client.get(core.POD, "client", "default")
+    found = await Examination(View(cluster.client, cluster.clock)).explain(pod)
+    assert not found.root_causes()
+    assert "client -> web:80: 41" in str(found.notes)
