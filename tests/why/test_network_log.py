@@ -113,7 +113,7 @@ def quoting(findings):
         ("db", "db.data"),
         ("web.data", "web.default"),
         ("web.defualt", "web.default"),
-        ("web.default.svc.cluster.lokal", "web.default"),
+        ("web.default.svc.cluster.lokal", "web.default.svc"),
         ("web.io", ""),
         ("web.example.com", ""),
         ("web", ""),

@@ -12,7 +12,7 @@ from kajitori.network.policy.documents import PORT_MAX, Direction
 from kajitori.why.chain import Chain, Hop
 from kajitori.why.explanation import WhyError
 from kajitori.why.facts.controllers import find_other_policies
-from kajitori.why.policies import End, policy_hop
+from kajitori.why.policies import End, is_local, policy_hop
 from kajitori.why.reader import Reader
 from kajitori.why.view import View
 
@@ -82,8 +82,7 @@ def connection_hops(
     policies: Mapping[str, Sequence[Object] | None], source: End, target: End, port: tuple[str, int]
 ) -> list[Hop]:
     """The verdicts for the source's egress and the target's ingress. `policies` has those of both namespaces."""
-    is_local = node_name(source.document) == node_name(target.document) and None in (source.pod, target.pod)
-    if source.ip == target.ip or is_local:
+    if is_local(source, target):
         message = "traffic between a pod and itself or its node is always allowed"
         return [Hop("NetworkPolicy", namespace_of(target.document), "", "ok", "Local", message)]
     return [

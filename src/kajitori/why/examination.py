@@ -24,6 +24,7 @@ from kajitori.why.check import Check, Rank, checks_for
 from kajitori.why.explanation import STATES, Cause, Explanation, Ref
 from kajitori.why.facts.claims import claim_names
 from kajitori.why.facts.containers import containers, has_restarted, mark_node_restarts
+from kajitori.why.facts.network_log import note_failures
 from kajitori.why.facts.scheduling import decision_of, is_unscheduled, rejection_of
 from kajitori.why.facts.status import is_healthy, summary_of
 from kajitori.why.kinds import has_pod_spec, is_a, workload_kind
@@ -91,6 +92,7 @@ class Examination:
         found.summary = _summary(obj, found, summary, is_settled=is_settled, now_s=view.now_s)
         if is_a(obj, core.POD):
             found.node = node_name(obj)
+            await note_failures(obj, found.causes, view)
             if is_unscheduled(obj) and not view.is_scan:
                 found.decision = await decision_of(obj, view)
         return found
@@ -112,7 +114,6 @@ class Examination:
             except _MALFORMED as error:  # anyone may write a status
                 view.note(f"the check {each.id} could not interpret the object: {error!r}")
                 view.has_gaps = True
-        found = _keep_one_per_host(found)
         explained = {
             cause.parameters.get("container", "")
             for rank, cause in found
@@ -184,23 +185,6 @@ class Examination:
             *conditions,
             *states,
         )
-
-
-def _keep_one_per_host(found: list[tuple[Rank, Cause]]) -> list[tuple[Rank, Cause]]:
-    """The configuration and the node's record may show the same failed connection. The more certain finding stays."""
-    kept: dict[Hashable, tuple[Rank, Cause]] = {}
-    for position, (rank, cause) in enumerate(found):
-        key = (cause.parameters.get("host") or position, cause.reason)
-        if key not in kept:
-            kept[key] = (rank, cause)
-            continue
-        earlier = kept[key][1]
-        if earlier.check == cause.check:  # such as two containers or ports
-            kept[position] = (rank, cause)
-            continue
-        best = cause if cause.state == "broken" else earlier
-        kept[key] = (rank, replace(best, evidence=list(dict.fromkeys([*earlier.evidence, *cause.evidence]))))
-    return list(kept.values())
 
 
 def _has_finding(found: Explanation) -> bool:

@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from kajitori.api.meta import Object, key_of, labels_of, name_of, namespace_of
+from kajitori.api.objects.pods import node_name
 from kajitori.api.selectors import EVERYTHING
 from kajitori.network.family import family_of
 from kajitori.network.policy.blocks import contains
@@ -29,6 +30,11 @@ class End:
     def pod(self) -> Pod | None:
         """None for a pod on the host's network, which no selector chooses."""
         return pod_of(self.document, family=family_of(self.ip))
+
+
+def is_local(one: End, other: End) -> bool:
+    """Whether the traffic is between a pod and itself or its node, which no policy restricts."""
+    return one.ip == other.ip or (node_name(one.document) == node_name(other.document) and None in (one.pod, other.pod))
 
 
 def policy_hop(

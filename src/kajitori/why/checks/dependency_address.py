@@ -1,22 +1,25 @@
 """A container connects to a Service that does not exist, has no such port, or has no ready pod.
 
-The addresses come from its variables, its command and its log. A scan needs a sign that the container fails,
-unless the address just misses the name or the port of a Service."""
+The addresses come from its variables, its command, its log and its network log. A scan needs a sign that the container
+fails, unless the address just misses the name or the port of a Service."""
 
 import re
 from dataclasses import replace
 
 from kajitori.api.kinds import core, discovery
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of
+from kajitori.api.objects.network_failures import FailureType
+from kajitori.api.times import parse_timestamp
 from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.errors import NOT_STARTED, failure_of
+from kajitori.why.facts.log_text import REPEATED
 from kajitori.why.facts.logs import NETWORK_ERROR
-from kajitori.why.facts.names import closest, elsewhere, is_typo, listed, services_elsewhere, similar_object
-from kajitori.why.facts.network_log import failures_of
+from kajitori.why.facts.names import closest, elsewhere, is_typo, listed, pairs, services_elsewhere, similar_object
+from kajitori.why.facts.network_log import Failure, failures_of
 from kajitori.why.facts.services import (
     intended_port,
     pods_of,
@@ -28,12 +31,14 @@ from kajitori.why.facts.services import (
 )
 from kajitori.why.facts.settings import read_program
 from kajitori.why.facts.severity import is_error
+from kajitori.why.facts.sockets import find_other_ports, sockets_of
 from kajitori.why.facts.status import state_since
 from kajitori.why.gate.risks import Risk
 from kajitori.why.repairs import create_headless_service
 from kajitori.why.view import View
 
 _COMMON_PORTS = (80, 443, 8080)
+_START_S = 10
 _POD_LABEL = re.compile(r"(pod-name|-hash|-index)$")
 """Labels that controllers add, and that differ between the pods or revisions of a workload."""
 _UNREACHABLE = re.compile(r"(?i)refused|timed? ?out|no route|unreachable")
@@ -70,6 +75,11 @@ _USES = "container {container} connects to {host}"
         "create the Service, or correct the address",
     ),
     port=Text("NoPort", _USES + ":{port}, but that Service has the ports {ports}", "use one of the Service's ports"),
+    closed=Text(
+        "NotListening",
+        _USES + ", which leads to port {port} of {server}, but that pod has the ports {ports}",
+        "correct the targetPort or the address, or the port on which the application listens",
+    ),
     headless=Text(
         "NoPort", _USES + ":{port}, but a headless Service does not map ports", "use the pods' own port, {ports}"
     ),
@@ -89,20 +99,17 @@ _USES = "container {container} connects to {host}"
 )
 async def find(pod: Object, view: View) -> Findings:
     for each in await addresses_of(pod, view):
-        if found := await (_of_service(each, view) if each.service else _without_service(each, view)):
-            about = {
-                "container": each.container.name,
-                "host": each.host,
-                "name": each.name,
-                "namespace": each.namespace,
-            }
+        found = await (_of_service(each, view) if each.service else _without_service(each, view))
+        if found := found or await _find_closed_port(each, view):
+            about = {"container": each.caller, "host": each.host, "name": each.name, "namespace": each.namespace}
+            has_failed = each.is_failing or each.failure
             is_apparent = _is_stuck(each.container, view.now_s) or await _is_near_miss(each, found, view)
             yield replace(
                 found,
                 parameters={**about, **found.parameters},
-                evidence=[*each.evidence, *found.evidence],
-                state="broken" if each.is_failing and found.state == "broken" else "unknown",
-                is_latent=not (each.is_failing or is_apparent),
+                evidence=[*each.quotations, *found.evidence],
+                state="broken" if has_failed and found.state == "broken" else "unknown",
+                is_latent=not (has_failed or is_apparent),
             )
 
 
@@ -123,6 +130,9 @@ async def _is_near_miss(address: Address, found: Finding, view: View) -> bool:
 async def _without_service(address: Address, view: View) -> Finding | None:
     if not address.namespace:
         return await _outside(address, view)
+    if address.failure and not address.is_logged:
+        meant = await _find_meant(address, view)
+        return meant if meant.case not in _NO_CANDIDATE or _is_missed(address, address.failure, view.now_s) else None
     # An address that is only configured may be unused, and a word without a port need not be one.
     is_address = address.port or any("HOST" in each.source.upper() for each in address.evidence)
     found = await _find_meant(address, view) if address.is_failing or is_address else None
@@ -140,11 +150,18 @@ async def _without_service(address: Address, view: View) -> Finding | None:
     return None
 
 
+def _is_missed(address: Address, failure: Failure, now_s: float) -> bool:
+    """Whether a program needs a name that resembles no Service. Libraries probe for names of their own, such as that of
+    a tracing agent, and a program that tries once at its start, and then runs, does without that server."""
+    starts = [parse_timestamp(each.started_at) for each in containers(failure.pod) if each.started_at]
+    is_probe = failure.count < REPEATED and now_s - failure.age_s < max(starts, default=0) + _START_S
+    return bool(address.evidence) and ((failure.is_current and not is_probe) or address.container.is_troubled(now_s))
+
+
 async def _may_be_needed(address: Address, found: Finding, view: View) -> bool:
     if address.is_logged:
         return True
-    recorded = await failures_of(address.container.pod, view)
-    if recorded is not None and not address.container.is_init and all(each.host != address.host for each in recorded):
+    if not address.container.is_init and await failures_of(address.container.pod, view) is not None:
         return False  # the node would have seen the lookup fail
     failure = await failure_of(address.container, view)
     has_other_reason = failure and is_error(failure.line) and not NETWORK_ERROR.search(failure.line)
@@ -194,21 +211,25 @@ async def _outside(address: Address, view: View) -> Finding | None:
     """A name outside the cluster that begins with the name of a Service."""
     first, *rest = address.host.split(".")
     is_unresolved = any(UNRESOLVABLE.search(each.text) for each in address.evidence)
+    if address.has_failed_lookup and rest and not is_unresolved:  # `redis.io` fails whenever the node is offline
+        is_unresolved = await similar_object(view, core.NAMESPACE, rest[0]) is not None
     if not ({"svc", "cluster"} & set(rest) or (len(rest) == 1 and is_unresolved)):
         return None
     own = [e for e in await view.some(core.SERVICE, namespace_of(address.container.pod)) if name_of(e) == first]
     services = await elsewhere(view, core.SERVICE, first)
     meant = [each for each in services if namespace_of(each) in rest] or own or services
-    if len(meant) != 1 or not (address.is_failing or "svc" not in rest[1:]):
+    if len(meant) != 1 or not (address.is_failing or address.has_failed_lookup or "svc" not in rest[1:]):
         return None
     return await _renamed("malformed", address, f"{first}.{namespace_of(meant[0])}", view)
 
 
 async def _of_service(address: Address, view: View) -> Finding | None:
     service, domain = address.service or {}, address.host.partition(".svc.")[2]
-    if domain and domain != await view.cluster_domain() and any(UNRESOLVABLE.search(e.text) for e in address.evidence):
+    is_unresolved = address.has_failed_lookup or any(UNRESOLVABLE.search(each.text) for each in address.evidence)
+    if domain and domain != await view.cluster_domain() and is_unresolved:
         return await _renamed("malformed", address, address.host.removesuffix(f".{domain}"), view)
-    is_headless, entry = service["spec"].get("clusterIP") == "None", port_of(service, address.port) or {}
+    is_headless = service["spec"].get("clusterIP") == "None"
+    entry = port_of(service, address.port, address.protocol) or {}
     if service["spec"].get("type") == "ExternalName":
         return None
     if is_headless and isinstance(target := entry.get("targetPort"), int) and target != address.port:
@@ -219,8 +240,13 @@ async def _of_service(address: Address, view: View) -> Finding | None:
         commands = await address.rewrite(view, address.host, port) if port else []
         # If its settings have the right port, the question is why the program does not use them.
         is_symptom = not commands and f"{address.host}:{port}" in await read_program(address.container, view)
-        about = {"port": address.port, "ports": listed(port_numbers(service))}
+        ports = (f"{each['port']}/{each.get('protocol', 'TCP')}" for each in service["spec"].get("ports") or ())
+        about = {"port": address.port, "ports": listed(each.removesuffix("/TCP") for each in ports)}
         return Finding("port", about, commands=commands, is_symptom=is_symptom)
+    # While a Service has pods that are not ready, those have their own findings.
+    if address.failure and address.failure.is_current and selector_of(service) and not await pods_of(service, view):
+        selector = Evidence(f"selector of {name_of(service)}, which no pod has", pairs(selector_of(service)))
+        return Finding("unserved", evidence=[selector], root=Ref.of(service), is_symptom=True)
     if address.is_failing and not await ready_endpoints(service, view):
         return Finding("unserved", root=Ref.of(service), is_symptom=True)
     return await _of_endpoints(address, service, view) if address.is_failing else None
@@ -249,6 +275,21 @@ async def _of_endpoints(address: Address, service: Object, view: View) -> Findin
         if f"{first}.{name}" not in names:
             return Finding("member", {"names": listed(names)})
     return None
+
+
+async def _find_closed_port(address: Address, view: View) -> Finding | None:
+    """Also for a denial, because a policy is right to deny a port that the server does not have."""
+    kind = address.failure.type if address.failure else None
+    if kind not in (FailureType.REFUSED, FailureType.DENIED) or not (found := await address.find_server(view)):
+        return None
+    server, (_, port) = found
+    if not (ports := await find_other_ports(server, port, view)):
+        return None
+    about = {"port": port, "server": name_of(server), "ports": listed(ports)}
+    root = Ref.of(address.service) if address.service else None
+    if sockets := await sockets_of(server, view):  # service-port then finds the same, and can propose the right port
+        return Finding("closed", about, [sockets.evidence], root=root, is_symptom=root is not None)
+    return Finding("closed", about, root=root, state="broken" if kind is FailureType.REFUSED else "unknown")
 
 
 async def _renamed(case: str, address: Address, meant: str, view: View, namespace: str = "") -> Finding:

@@ -8,18 +8,15 @@ from contextlib import suppress
 
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of, status_of
-from kajitori.api.objects.pods import node_name
 from kajitori.api.selectors import from_label_selector
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of, with_relayed_addresses
-from kajitori.why.facts.containers import target_port
 from kajitori.why.facts.controllers import find_other_policies
-from kajitori.why.facts.denials import WRONG_LABEL, WRONG_PORT, find_denial
-from kajitori.why.facts.names import pairs
-from kajitori.why.facts.services import intended_port, pods_of, port_of, selector_of
-from kajitori.why.facts.sockets import lacks_port
-from kajitori.why.facts.status import is_healthy
+from kajitori.why.facts.denials import find_denial
+from kajitori.why.facts.names import name_workload, pairs
+from kajitori.why.facts.services import selector_of
+from kajitori.why.facts.sockets import find_other_ports
 from kajitori.why.gate.risks import Risk
 from kajitori.why.view import Unreadable, View
 
@@ -37,8 +34,19 @@ _DROPPED = re.compile(r"(?i)timed? ?out|EAI_AGAIN|temporary failure")
         "allow this traffic with a further policy",
         risk=Risk.PROTECTION,
     ),
-    port=WRONG_PORT,
-    label=WRONG_LABEL,
+    port=Text(
+        "Isolated",
+        "{client} is isolated from {address}: NetworkPolicy {policy} allows only port {verdict}",
+        "correct the policy's port: the connection leads to port {port} of the pod",
+        risk=Risk.PROTECTION,
+    ),
+    label=Text(
+        "Isolated",
+        "{client} cannot reach {address}: NetworkPolicy {policy} selects {verdict}, which no pod has; "
+        "{meant} has {labels}",
+        "correct the policy's selector, or the pod's labels",
+        risk=Risk.PROTECTION,
+    ),
     other_plugin=Text(
         "OtherPolicies",
         "container {container} cannot reach {host}, on which these may decide: {policies}",
@@ -86,48 +94,45 @@ async def find(pod: Object, view: View) -> Findings:
             about = {"container": each.container.name, "host": each.host, "policy": name_of(isolating[0])}
             yield Finding("outside", about, each.evidence, root=Ref.of(isolating[0]))
     for each in every:
-        if each.service and (found := await _check_service(each, each.service, view)):
+        if found := await _find_blocked(each, view):
             yield found
 
 
 def _is_in_question(address: Address, view: View) -> bool:
-    return address.is_failing or address.container.is_troubled(view.now_s) or not view.is_scan
+    """Whether a denial matters even if it looks intended."""
+    return (
+        address.is_failing or address.container.is_troubled(view.now_s) or bool(address.evidence and not view.is_scan)
+    )
 
 
-async def _check_service(address: Address, service: Object, view: View) -> Finding | None:
+async def _find_blocked(address: Address, view: View) -> Finding | None:
     client = address.container.pod
-    port = port_of(service, address.port or intended_port(service, 0) or 0)
-    server = next(filter(is_healthy, await pods_of(service, view)), None)
-    if not port or not server or not _crosses_policies(client, server):
+    if not (found := await address.find_server(view)):
         return None
-    number = target_port(port, server) or 0
-    denial = await find_denial(client, server, (port.get("protocol", "TCP"), number), view) if number else None
+    server, port = found
+    denial = await find_denial(client, server, port, view)
     # A policy is right to deny a port that the server does not have.
-    if denial is None or await lacks_port(server, number, view):
+    if denial is None or await find_other_ports(server, port[1], view):
         return None
-    if denial.flaw not in ("port", "label") and not _is_in_question(address, view):
+    is_mistyped = denial.flaw in ("port", "label")
+    if not (is_mistyped or _is_in_question(address, view) or (denial.flaw and address.failure and address.evidence)):
         return None
-    about = await denial.describe(client, view) | {"container": address.container.name, "port": number}
-    about |= {"host": address.host, "address": f"{address.host}:{port['port']}"}
+    labels = {key: value for key, value in labels_of(denial.meant).items() if not key.endswith("-hash")}
+    about = {"container": address.caller, "host": address.host, "port": port[1], "labels": pairs(labels) or "no label"}
+    about |= {"client": await name_workload(client, view), "meant": await name_workload(denial.meant, view)}
+    about["address"] = f"{address.host}:{address.port}" if address.port else address.host
     rules = Evidence(f"spec of {name_of(denial.policy)}", json.dumps(denial.policy["spec"])[:400])
     # A policy that merely selects no pod may be for another workload, which is scaled to zero.
     own_labels = (denial.policy["spec"].get("podSelector") or {}).get("matchLabels") or {}
     is_guess = denial.flaw == "unused" and denial.value == pairs(own_labels)
-    is_certain = not is_guess and (address.is_failing or not view.is_scan)
+    is_shown = address.is_failing or (address.failure and is_mistyped) or (address.evidence and not view.is_scan)
     return Finding(
         _CASES[denial.flaw],
-        about,
-        [*address.evidence, rules],
+        about | {"policy": name_of(denial.policy), "verdict": denial.value},
+        [*address.quotations, rules],
         root=Ref.of(denial.policy),
-        state="broken" if is_certain else "unknown",
+        state="broken" if is_shown and not is_guess else "unknown",
     )
-
-
-def _crosses_policies(client: Object, server: Object) -> bool:
-    """Traffic between a pod and itself or its node is always allowed."""
-    ips = {status_of(each).get("podIP") for each in (client, server)}
-    has_node_end = any(each["spec"].get("hostNetwork") for each in (client, server))
-    return len(ips - {None}) == 2 and not (has_node_end and node_name(client) == node_name(server))
 
 
 def _is_for_dns(rule: Object) -> bool:

@@ -13,7 +13,7 @@ from kajitori.why.facts.controllers import find_other_policies
 from kajitori.why.facts.denials import selects_nothing
 from kajitori.why.facts.names import closest, listed, pairs
 from kajitori.why.facts.services import may_be_unused, pods_of, ready_endpoints
-from kajitori.why.facts.sockets import lacks_port
+from kajitori.why.facts.sockets import find_other_ports
 from kajitori.why.facts.status import is_healthy, state_since
 from kajitori.why.gate.risks import Risk
 from kajitori.why.policies import End, policy_hop
@@ -78,7 +78,7 @@ async def find(service: Object, view: View) -> Findings:
                 for_anyone, Direction.INGRESS, End(pods[0], status_of(pods[0])["podIP"]), None, (protocol, number)
             )
             # A policy is right to deny a port that the pods do not have.
-            if hop.state == "broken" and not await lacks_port(pods[0], number, view):
+            if hop.state == "broken" and not await find_other_ports(pods[0], number, view):
                 closed.append((hop.name, number))
     if closed and len(closed) == len(ports) and not await find_other_policies(view, namespace_of(service)):
         root = Ref.to(networking.NETWORK_POLICY, closed[0][0], namespace_of(service))

@@ -1,4 +1,4 @@
-"""The addresses to which a container connects, from its environment, its command and its log."""
+"""The addresses to which a container connects, from its environment, its command, its log and its network log."""
 
 import re
 from collections.abc import AsyncIterator, Iterator
@@ -8,13 +8,16 @@ from itertools import islice
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of, uid_of
+from kajitori.api.objects.network_failures import FailureType
 from kajitori.why.explanation import Evidence
-from kajitori.why.facts.containers import Container, containers
+from kajitori.why.facts.containers import Container, containers, target_port
 from kajitori.why.facts.controllers import is_platform
 from kajitori.why.facts.log_text import REPEATED, Log
 from kajitori.why.facts.logs import NETWORK_ERROR, log_of
 from kajitori.why.facts.mounts import mounts_of
-from kajitori.why.facts.services import pods_of, port_of, selects
+from kajitori.why.facts.network_log import Failure, with_replicas
+from kajitori.why.facts.services import intended_port, pods_of, port_of, selects
+from kajitori.why.facts.status import is_healthy
 from kajitori.why.facts.variables import variables_of
 from kajitori.why.repairs import Command, patch, restart
 from kajitori.why.view import Unreadable, View
@@ -73,6 +76,37 @@ class Address:
     config_map: Object | None
     is_logged: bool = False
     """An error in the log names this address, so `is_failing` is more than a suspicion."""
+    failure: Failure | None = None
+    """The network log shows that the address is in use. Without other `evidence`, it is configured nowhere."""
+
+    @property
+    def protocol(self) -> str:
+        """That of a recorded connection, or else empty."""
+        return self.failure.protocol if self.failure and self.failure.port else ""
+
+    @property
+    def has_failed_lookup(self) -> bool:
+        return self.failure is not None and self.failure.type is FailureType.UNRESOLVED
+
+    @property
+    def caller(self) -> str:
+        """The name of the container. The network log does not tell those of a pod apart."""
+        possible = (each for each in containers(self.container.pod) if each.is_init == self.container.is_init)
+        return self.container.name if self.evidence else "/".join(each.name for each in possible)
+
+    @property
+    def quotations(self) -> list[Evidence]:
+        return [self.failure.evidence, *self.evidence] if self.failure else list(self.evidence)
+
+    async def find_server(self, view: View) -> tuple[Object, tuple[str, int]] | None:
+        """Return a pod to which the address leads, with the protocol and the port there."""
+        if self.service is None:
+            return (self.failure.target, (self.protocol, self.port)) if self.failure and self.failure.target else None
+        port = port_of(self.service, self.port or intended_port(self.service, 0) or 0, self.protocol)
+        server = next(filter(is_healthy, await pods_of(self.service, view)), None)
+        if port and server and (number := target_port(port, server)):
+            return server, (port.get("protocol", "TCP"), number)
+        return None
 
     async def rewrite(self, view: View, host: str, port: int = 0) -> list[Command]:
         """Changes the address where it is written."""
@@ -111,7 +145,10 @@ async def with_relayed_addresses(pod: Object, view: View) -> list[Address]:
 
     async def read() -> list[Address]:
         started = (each for each in containers(pod) if each.is_running or each.failure(view.now_s))
-        return [await _attribute(address, view) for each in started for address in await _of_container(each, view)]
+        found = [await _attribute(address, view) for each in started for address in await _of_container(each, view)]
+        for failure in await with_replicas(pod, view):
+            await _add_failure(found, failure, pod, view)
+        return found
 
     return await view.once(("addresses", uid_of(pod)), read)
 
@@ -143,6 +180,34 @@ async def _attribute(address: Address, view: View) -> Address:
                 if (each.namespace, each.name) == (address.namespace, address.name):
                     return replace(address, container=each.container)
     return address
+
+
+async def _add_failure(found: list[Address], failure: Failure, pod: Object, view: View) -> None:
+    """Attach a recorded failure to its address among those that were `found`, or append that address."""
+    target = failure.target
+    for at, each in enumerate(found):
+        is_same = each.service and uid_of(each.service) == uid_of(target) if target else each.host == failure.host
+        has_port = not failure.port or each.port in (0, failure.port)
+        if is_same and has_port and not each.failure and uid_of(each.container.pod) == uid_of(pod):
+            found[at] = replace(each, port=failure.port or each.port, failure=failure)
+            return
+    place: tuple[str, str, Object | None] = ("", "", None)
+    if failure.type is FailureType.UNRESOLVED and failure.host != "localhost":
+        place = await _resolve(failure.host, pod, view)
+    elif target and target["kind"] == "Service":
+        place = (namespace_of(target), name_of(target), target)
+    likeliest = max(containers(pod), key=lambda each: (each.is_troubled(view.now_s), not each.is_init))
+    address = Address(likeliest, failure.host, failure.port, (), False, *place, None, failure=failure)
+    other_port = rf"(?![\w.]*:(?!{failure.port}\b)\d)" if failure.port else ""
+    for container in containers(pod):
+        for where, text, source in await _read_settings(container, view):
+            if re.search(rf"(?i)(?<![\w.-]){re.escape(failure.host)}(?![\w-]){other_port}", text):
+                setting = Evidence(f"name in {where}", failure.host)
+                found.append(replace(address, container=container, evidence=(setting,), config_map=source))
+                return
+    # A single attempt at an address that is configured nowhere is probably somebody's `kubectl exec`.
+    if failure.count >= REPEATED and failure.is_current:
+        found.append(address)
 
 
 async def _of_container(container: Container, view: View) -> list[Address]:
@@ -203,8 +268,8 @@ def _host_of(service: Object, places: dict[str, tuple[str, str, Object | None]])
     return next((host for host, place in places.items() if place[2] and uid_of(place[2]) == uid_of(service)), "")
 
 
-async def _mentioned(container: Container, view: View) -> list[tuple[str, int, Evidence, Object | None]]:
-    """The possible addresses in arguments, variables and mounted files. One counts only if it names a Service."""
+async def _read_settings(container: Container, view: View) -> list[tuple[str, str, Object | None]]:
+    """Return the command, the variables and the mounted files, each with its description and its ConfigMap."""
     texts: list[tuple[str, str, Object | None]] = [("the command", _join_command(container), None)]
     for name, each in (await variables_of(container, view, with_secrets=container.is_troubled(view.now_s))).items():
         texts.append((f"the variable {name}", each.value[:_TEXT_MAX], None if each.is_secret else each.source))
@@ -212,8 +277,13 @@ async def _mentioned(container: Container, view: View) -> list[tuple[str, int, E
         for name, text in (await mount.files(container.pod, view) or {}).items():
             source = await view.get(core.CONFIG_MAP, mount.source["name"], namespace_of(container.pod))
             texts.append((f"the file {name}", re.sub(r"(?m)^[ \t]*#.*", "", text[:_FILE_MAX]), source))
+    return texts
+
+
+async def _mentioned(container: Container, view: View) -> list[tuple[str, int, Evidence, Object | None]]:
+    """The possible addresses in arguments, variables and mounted files. One counts only if it names a Service."""
     found: list[tuple[str, int, Evidence, Object | None]] = []
-    for where, text, source in texts:
+    for where, text, source in await _read_settings(container, view):
         pairs = [(each["host"], int(each["port"])) for each in _LOGGED.finditer(text) if each["host"]]
         pairs += [(each["host"], int(each["port"] or 0)) for each in _OPTION.finditer(text)]
         for host, port in (each for each in (*pairs, *_in_urls(text)) if not each[0][0].isdigit()):

@@ -1,32 +1,18 @@
 """Finds the mistake in NetworkPolicies that deny a connection, by evaluating them with one field corrected."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Set
 from contextlib import suppress
 from typing import Literal, NamedTuple
 
 from kajitori.api.kinds import apps, batch, core, networking
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of, status_of
 from kajitori.network.policy.documents import Direction
-from kajitori.why.check import Text
 from kajitori.why.facts.containers import declared_ports
-from kajitori.why.facts.names import closest, is_respelled_label, listed, name_workload, pairs
-from kajitori.why.gate.risks import Risk
-from kajitori.why.policies import End, policy_hop
+from kajitori.why.facts.names import closest, is_respelled_label, listed, pairs
+from kajitori.why.facts.sockets import sockets_of
+from kajitori.why.policies import End, is_local, policy_hop
 from kajitori.why.repairs import template_of
 from kajitori.why.view import Unreadable, View
-
-WRONG_PORT = Text(
-    "Isolated",
-    "{client} is isolated from {address}: NetworkPolicy {policy} allows only port {verdict}",
-    "correct the policy's port: the connection leads to port {port} of the pod",
-    risk=Risk.PROTECTION,
-)
-WRONG_LABEL = Text(
-    "Isolated",
-    "{client} cannot reach {address}: NetworkPolicy {policy} selects {verdict}, which no pod has; {meant} has {labels}",
-    "correct the policy's selector, or the pod's labels",
-    risk=Risk.PROTECTION,
-)
 
 
 class Denial(NamedTuple):
@@ -39,17 +25,13 @@ class Denial(NamedTuple):
     meant: Object
     """The pod that the flawed field fails to match."""
 
-    async def describe(self, client: Object, view: View) -> Object:
-        """Return the parameters of a finding."""
-        labels = {key: value for key, value in labels_of(self.meant).items() if not key.endswith("-hash")}
-        about = {"policy": name_of(self.policy), "verdict": self.value, "labels": pairs(labels) or "no label"}
-        return about | {"client": await name_workload(client, view), "meant": await name_workload(self.meant, view)}
-
 
 async def find_denial(client: Object, server: Object, port: tuple[str, int], view: View) -> Denial | None:
     """Return None if the policies now allow the connection. Raises Unreadable."""
     source = await _end(client, view)
     target = await _end(server, view)
+    if is_local(source, target):
+        return None
     for direction, own, other in ((Direction.EGRESS, source, target), (Direction.INGRESS, target, source)):
         policies = await view.all(networking.NETWORK_POLICY, namespace_of(own.document))
         verdict = policy_hop(policies, direction, own, other, port)
@@ -57,9 +39,12 @@ async def find_denial(client: Object, server: Object, port: tuple[str, int], vie
             raise Unreadable(f"{verdict.subject}: {verdict.message}")
         if verdict.state == "ok":
             continue
+        served = await _list_ports(server, view)
         flawed = []
         for policy in policies:
-            for spec, selector, denial in _corrections(policy, direction, own.document, other.document, port[0]):
+            for spec, selector, denial in _corrections(
+                policy, direction, own.document, other.document, port[0], served
+            ):
                 if policy_hop([policy | {"spec": spec}], direction, own, other, port).reason != "Allowed":
                     continue
                 # A selector that matches other pods was written for those.
@@ -80,7 +65,7 @@ async def selects_nothing(selector: Object, namespace: str, view: View) -> bool:
 
 
 def _corrections(
-    policy: Object, direction: Direction, own: Object, other: Object, protocol: str
+    policy: Object, direction: Direction, own: Object, other: Object, protocol: str, served: Set[tuple[str, int | str]]
 ) -> Iterator[tuple[Object, Object, Denial]]:
     """Yield the policy's spec with one restriction removed, the labels of a removed selector, and the flaw."""
     spec = policy["spec"]
@@ -91,8 +76,9 @@ def _corrections(
     for rule in spec.get(direction) or ():
         ports = rule.get("ports") or ()
         named = [each for each in rule.get(peers) or () if (each.get("podSelector") or {}).get("matchLabels")]
-        # A rule for any peer, such as one for DNS or metrics, says nothing about this connection.
-        if ports and named and not any(_declares(server, each) for each in ports):
+        # A rule for any peer, such as one for DNS, says nothing about this connection. One for another port of the
+        # server keeps this one closed on purpose.
+        if ports and named and served.isdisjoint((each.get("protocol"), each.get("port")) for each in ports):
             shown = listed(_describe_port(each).removesuffix(f"/{protocol}") for each in ports)
             yield spec | {direction: [rule | {peers: named, "ports": []}]}, {}, Denial(policy, "port", shown, server)
         for peer in named:
@@ -117,9 +103,13 @@ def _of_selector(policy: Object, selector: Object, pod: Object) -> Denial:
     return Denial(policy, "label" if is_misspelled else "unused", pairs(selector), pod)
 
 
-def _declares(pod: Object, allowed: Object) -> bool:
-    same = (each for each in declared_ports(pod) if each.get("protocol") == allowed.get("protocol"))
-    return any(allowed.get("port") in (each["containerPort"], each.get("name", "")) for each in same)
+async def _list_ports(pod: Object, view: View) -> set[tuple[str, int | str]]:
+    """Return those on which it listens, and those that it declares, also by name."""
+    sockets = await sockets_of(pod, view)
+    declared = {
+        (e.get("protocol", "TCP"), e.get(key, "")) for e in declared_ports(pod) for key in ("containerPort", "name")
+    }
+    return declared | {("TCP", each) for each in (sockets.reachable if sockets else ())}
 
 
 async def _end(pod: Object, view: View) -> End:

@@ -1,23 +1,30 @@
 """Reads the names that a pod could not resolve, and its failed connections, as Kajitori's nodes record them."""
 
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
 import orjson
 
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, labels_of, name_of, namespace_of, status_of, uid_of
+from kajitori.api.meta import Object, controller_uid_of, labels_of, name_of, namespace_of, status_of, uid_of
 from kajitori.api.objects.machines import SIMULATED
 from kajitori.api.objects.network_failures import LOG_PART, FailureType, NetworkFailure
-from kajitori.api.objects.pods import is_terminal, node_name
+from kajitori.api.objects.pods import is_ready, is_terminal, node_name, phase
 from kajitori.api.objects.services import cluster_ips
 from kajitori.client.interface import Disconnected
 from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import within
-from kajitori.why.explanation import Evidence
-from kajitori.why.view import Unreadable, View
+from kajitori.why.explanation import Cause, Evidence
+from kajitori.why.facts.credentials import mask_for
+from kajitori.why.view import Unreadable, View, owner_uids
 
 _READS_MAX = 200
+_REPLICAS_MAX = 3
+_FAILURES_MAX = 20
+_NOTES_MAX = 3
+_CURRENT_S = 130
+"""gRPC and TCP wait for up to two minutes between attempts."""
 _TIMEOUT_S = 15.0
 _COUNTED = {
     FailureType.UNRESOLVED: "lookup{s} failed",
@@ -41,14 +48,40 @@ class Failure:
     target: Object | None
 
     @property
+    def is_current(self) -> bool:
+        return self.age_s < _CURRENT_S
+
+    @property
     def address(self) -> str:
-        address = with_port(self.host, self.port) if self.port else self.host
-        return address if self.protocol in ("TCP", "DNS") else f"{address}/{self.protocol}"
+        return with_port(self.host, self.port) + f"/{self.protocol}".removesuffix("/TCP") if self.port else self.host
 
     @property
     def evidence(self) -> Evidence:
         counted = f"{self.count} {_COUNTED[self.type].format(s='' if self.count == 1 else 's')}"
         return Evidence("network log", f"{name_of(self.pod)} -> {self.address}: {counted}, the last {self.age_s} s ago")
+
+
+async def with_replicas(pod: Object, view: View) -> list[Failure]:
+    """Return the latest failure for each address. One pod is examined for its replicas, but with long-lived
+    connections another may get all requests."""
+    failures = None if phase(pod) == "Succeeded" else await failures_of(pod, view)
+    if failures is not None and view.has_listed(core.POD, namespace_of(pod)):
+        replicas = (await view.index(core.POD, namespace_of(pod), owner_uids)).get(controller_uid_of(pod), [])
+        for other in [each for each in replicas if is_ready(each) and uid_of(each) != uid_of(pod)][:_REPLICAS_MAX]:
+            failures += await failures_of(other, view) or []
+    latest: dict[str, Failure] = {}
+    for each in sorted(failures or (), key=lambda one: one.age_s):
+        latest.setdefault(each.address, each)
+    return list(latest.values())[:_FAILURES_MAX]
+
+
+async def note_failures(pod: Object, causes: Sequence[Cause], view: View) -> None:
+    """Note the failures that no cause quotes, such as an intended denial. A scan leaves out those that have ended."""
+    quoted = {each.text for cause in causes for each in cause.evidence}
+    failures = (each for each in await with_replicas(pod, view) if each.is_current or not view.is_scan)
+    texts = [(await mask_for(pod, view)).hide(each.evidence.text) for each in failures]
+    for text in [each for each in texts if each not in quoted][:_NOTES_MAX]:
+        view.note(text)
 
 
 async def failures_of(pod: Object, view: View) -> list[Failure] | None:

@@ -118,8 +118,9 @@ async def ready_endpoints(service: Object, view: View) -> list[Object]:
     return [each for each in endpoints if (each.get("conditions") or {}).get("ready") is not False]
 
 
-def port_of(service: Object, port: int | str) -> Object | None:
-    return next((each for each in service["spec"].get("ports") or () if port in (each["port"], each.get("name"))), None)
+def port_of(service: Object, port: int | str, protocol: str = "") -> Object | None:
+    ports = (each for each in service["spec"].get("ports") or () if protocol in ("", each.get("protocol", "TCP")))
+    return next((each for each in ports if port in (each["port"], each.get("name"))), None)
 
 
 def port_numbers(service: Object) -> list[int]:

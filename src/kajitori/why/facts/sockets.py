@@ -97,10 +97,10 @@ async def sockets_of(pod: Object, view: View) -> Sockets | None:
         return None
 
 
-async def lacks_port(pod: Object, port: int, view: View) -> bool:
-    """Whether the pod serves only other ports, by its sockets or else by those that it declares."""
+async def find_other_ports(pod: Object, port: int, view: View) -> list[int]:
+    """Return the ports of a pod that does not serve this one, by its sockets or else by those that it declares."""
     if sockets := await sockets_of(pod, view):
-        served = set(sockets.reachable | sockets.udp)
-    else:
-        served = {e["containerPort"] for e in declared_ports(pod) if not AUXILIARY_PORT.search(e.get("name", ""))}
-    return bool(served) and port not in served
+        served = sockets.reachable | sockets.udp
+        return [] if port in served | sockets.local else sorted(served)
+    declared = {each["containerPort"]: each.get("name", "") for each in declared_ports(pod)}
+    return [] if port in declared else [each for each in declared if not AUXILIARY_PORT.search(declared[each])]
