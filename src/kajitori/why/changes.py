@@ -98,8 +98,7 @@ async def last_change(ref: Ref, view: View) -> tuple[Change, list[Command]] | No
 
 async def _undo(entry: Object, ref: Ref, resource: Resource, view: View) -> list[Command]:
     before = entry.get("before") or {}
-    with suppress(Unreadable):
-        current = await view.get(resource, ref.name, ref.namespace) if resource in WORKLOADS else None
-        if current and uid_of(current) == entry["uid"] and not manager_of(before or current):
-            return patch(current, lambda each: each.update(spec=before["spec"]))
+    current = await view.find(resource, ref.name, ref.namespace) if resource in WORKLOADS else None
+    if current and uid_of(current) == entry["uid"] and not manager_of(before or current):
+        return patch(current, lambda each: each.update(spec=before["spec"]))
     return []

@@ -1,7 +1,6 @@
 """The addresses and TCP ports at which a cluster serves clients outside it, and their URLs on the host."""
 
 from collections.abc import AsyncIterator, Iterator, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -17,7 +16,7 @@ from kajitori.network.envoy.resources.clusters import Backend
 from kajitori.network.ingress.streams import Stream, read_stream
 from kajitori.why.facts.containers import declared_ports
 from kajitori.why.http_request import HttpRequest
-from kajitori.why.view import Unreadable, View
+from kajitori.why.view import View
 
 
 class Exposure(NamedTuple):
@@ -54,11 +53,10 @@ async def find_exposures(view: View, hosts: HostAddresses) -> AsyncIterator[Expo
     nodes = await view.some(core.NODE)
     for each in of_ingress(hosts):
         yield each
-    with suppress(Unreadable):
-        streams = await view.get(core.CONFIG_MAP, STREAM_PORTS["TCP"].name, STREAM_PORTS["TCP"].namespace) or {}
-        for port, target in (streams.get("data") or {}).items():
-            if isinstance(stream := read_stream("TCP", port, target), Stream):
-                yield Exposure([Place(e.address, stream.port) for e in hosts.ingress], streams, backend=stream.backend)
+    streams = await view.find(core.CONFIG_MAP, STREAM_PORTS["TCP"].name, STREAM_PORTS["TCP"].namespace) or {}
+    for port, target in (streams.get("data") or {}).items():
+        if isinstance(stream := read_stream("TCP", port, target), Stream):
+            yield Exposure([Place(e.address, stream.port) for e in hosts.ingress], streams, backend=stream.backend)
     # The Gateway of another controller has the address of its proxy's Service, and its routes say more.
     for resource in (gateway.GATEWAY, core.SERVICE, core.POD):
         for obj in await view.some(resource):

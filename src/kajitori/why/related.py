@@ -31,7 +31,7 @@ from kajitori.why.facts.names import closest
 from kajitori.why.facts.operators import operators_of
 from kajitori.why.facts.rbac import ACCOUNT_PREFIX, Request, is_bound, role_of, visible_bindings
 from kajitori.why.facts.servers import find_servers
-from kajitori.why.facts.services import FRONTS, ROUTES, backends_of, likeness, pods_of, selector_of, selects
+from kajitori.why.facts.services import FRONTS, ROUTES, backends_of, find_dns_service, likeness, pods_of, selects
 from kajitori.why.facts.status import is_healthy, last_written, state_since
 from kajitori.why.kinds import WORKLOADS, is_a, is_custom, workload_kind
 from kajitori.why.repairs import template_of
@@ -101,10 +101,8 @@ async def can_do_without(obj: Object, view: View) -> bool:
 async def _of_pod(pod: Object, view: View) -> list[Object]:
     addresses = [each for each in await addresses_of(pod, view) if each.is_failing or not view.is_scan]
     services = [each.service for each in addresses if each.service]
-    if any(each.is_failing for each in addresses):
-        with suppress(Unreadable):
-            dns = await view.get(core.SERVICE, "kube-dns", "kube-system")
-            services += [dns] if dns and selector_of(dns) else []
+    if any(each.is_failing for each in addresses) and (dns := await find_dns_service(view)):
+        services.append(dns)
     return [each for each in services if not selects(each, namespace_of(pod), labels_of(pod))]
 
 
@@ -139,10 +137,8 @@ async def _services(front: Object, view: View) -> list[Object]:
 async def _gateways(route: Object, view: View) -> list[Object]:
     found: list[Object | None] = []
     for each in route["spec"].get("parentRefs") or () if is_a(route, *ROUTES) else ():
-        with suppress(Unreadable):
-            if each.get("kind", "Gateway") == "Gateway":
-                namespace = each.get("namespace") or namespace_of(route)
-                found.append(await view.get(gateway.GATEWAY, each["name"], namespace))
+        if each.get("kind", "Gateway") == "Gateway":
+            found.append(await view.find(gateway.GATEWAY, each["name"], each.get("namespace") or namespace_of(route)))
     return list(filter(None, found))
 
 

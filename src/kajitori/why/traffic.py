@@ -1,12 +1,10 @@
 """Explains traffic down to its root causes: the hops of a URL or a connection, and what the checks find in them."""
 
-from contextlib import suppress
 from dataclasses import replace
 from urllib.parse import urlsplit
 
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import key_of
-from kajitori.api.resource import Resource
 from kajitori.network.envoy.resources.clusters import Backend
 from kajitori.why.chain import DOUBTFUL, Chain, Hop, State
 from kajitori.why.changes import add_changes
@@ -40,9 +38,9 @@ async def follow_connection(
     view: View, source: tuple[str, str], target: tuple[str, str], port: str, protocol: str
 ) -> Chain:
     """The target is a pod, or else a Service: `NAME`, `NAME.NAMESPACE.svc`, or `svc` in place of the namespace."""
-    is_service = target[0] in ("svc", "service", "services") and not await _exists(view, core.POD, *target)
+    is_service = target[0] in ("svc", "service", "services") and not await view.find(core.POD, target[1], target[0])
     namespace = source[0] if is_service else target[0]
-    if not is_service and await _exists(view, core.POD, namespace, target[1]):
+    if not is_service and await view.find(core.POD, target[1], namespace):
         return await _with_causes(await explain_connection(view.client, source, target, port, protocol, view), view)
     name, other, *_ = *target[1].split("."), ""
     try:
@@ -70,20 +68,14 @@ async def follow_connection(
     return await _with_causes(chain, view)
 
 
-async def _exists(view: View, resource: Resource, namespace: str, name: str) -> bool:
-    with suppress(Unreadable):
-        return await view.get(resource, name, namespace) is not None
-    return False
-
-
 async def _with_causes(chain: Chain, view: View) -> Chain:
     """A listening port, a certificate or a log can confirm or overrule a hop."""
     examination = Examination(view)
     for hop in list(chain.hops):
         resource = {"Service": core.SERVICE, "Ingress": networking.INGRESS}.get(hop.kind)
-        if not resource or not await _exists(view, resource, hop.namespace, hop.name):
+        if not resource or not (obj := await view.find(resource, hop.name, hop.namespace)):
             continue
-        found = await examination.explain(await view.get(resource, hop.name, hop.namespace) or {})
+        found = await examination.explain(obj)
         await add_changes([found], view)
         if hop.kind == "Ingress":
             causes = [each for each in found.causes if _concerns_url(each, hop, chain.subject)]
@@ -128,13 +120,12 @@ async def _find_application_errors(chain: Chain, causes: list[Cause], view: View
     """The request reaches its pods, but their last response for its path was an error, or they show another one."""
     path, hops = urlsplit(chain.subject).path or "/", [each for each in chain.hops if each.kind == "Pod"]
     for hop in hops:
-        with suppress(Unreadable):
-            pod = await view.get(core.POD, hop.name, hop.namespace)
-            for log in [await log_of(each, view) for each in containers(pod)] if pod else ():
-                own = [each for each in find_responses(log) if each["path"] == path]
-                if own and own[-1]["status"] >= "400":
-                    line = (await mask_for(pod, view)).hide(own[-1].string)
-                    return [replace(hop, state="broken", reason="ErrorResponse", message=f"it has responded: {line}")]
+        pod = await view.find(core.POD, hop.name, hop.namespace)
+        for log in [await log_of(each, view) for each in containers(pod)] if pod else ():
+            own = [each for each in find_responses(log) if each["path"] == path]
+            if own and own[-1]["status"] >= "400":
+                line = (await mask_for(pod, view)).hide(own[-1].string)
+                return [replace(hop, state="broken", reason="ErrorResponse", message=f"it has responded: {line}")]
     sources = " ".join(one.source for each in causes if each.state != "progressing" for one in each.evidence)
     failing = [each for each in hops if f"log of {each.name}," in sources][:1]
     return [replace(each, state="unknown", reason=DOUBTFUL, message="it logs an error") for each in failing]

@@ -1,7 +1,6 @@
 """Explains the way of a request for a URL: Ingress or HTTPRoute, Service, endpoints and pods. Nothing is sent."""
 
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import replace
 
 from kajitori.api.gateway.kinds import GATEWAY
@@ -26,7 +25,7 @@ from kajitori.why.ingress_policies import ADMIT_THE_PROXY
 from kajitori.why.ingress_routes import Entrance, through_ingress
 from kajitori.why.reader import Reader
 from kajitori.why.services import pod_hops, service_hops
-from kajitori.why.view import Unreadable, View
+from kajitori.why.view import View
 
 _FROM_A_POD = "check a client with `kajitori why pod/CLIENT --to POD:PORT`"
 _INSIDE = "this address is for clients in the cluster, so the result holds for a pod"
@@ -110,11 +109,10 @@ async def _find_inside(view: View, request: HttpRequest, own: str) -> Exposure |
     """Return the way to a Service by its short name or cluster IP, or to a pod by its IP."""
     name, _, namespace = request.host.partition(".")
     found = None
-    with suppress(Unreadable):
-        if request.is_ip and not request.is_local:
-            found = await find_by_ip(request.host, own, view)
-        elif "." not in namespace and not _paths(request, await view.some(networking.INGRESS)):
-            found = await view.get(core.SERVICE, name, namespace or own)
+    if request.is_ip and not request.is_local:
+        found = await find_by_ip(request.host, own, view)
+    elif "." not in namespace and not _paths(request, await view.some(networking.INGRESS)):
+        found = await view.find(core.SERVICE, name, namespace or own)
     if found is None or found["kind"] == "Pod":
         return Exposure([], found, pod_port=request.port) if found else None
     return Exposure([], backend=Backend(*key_of(found), str(request.port)))
@@ -223,9 +221,8 @@ async def service_at(view: View, request: HttpRequest, own: str, *, has_route: b
     """The Service with this short name, IP address or node port."""
     host, port = request.host, request.port
     name, _, namespace = host.partition(".")
-    with suppress(Unreadable):
-        if host != "localhost" and "." not in namespace and await view.get(core.SERVICE, name, namespace or own):
-            return Backend(namespace or own, name, str(port))
+    if host != "localhost" and "." not in namespace and await view.find(core.SERVICE, name, namespace or own):
+        return Backend(namespace or own, name, str(port))
     is_node = host in ("localhost", "127.0.0.1") or any(
         each["address"] == host
         for node in await view.some(core.NODE)

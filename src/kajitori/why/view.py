@@ -87,6 +87,14 @@ class View:
             raise Unreadable(str(result))
         return result  # type: ignore[no-any-return]
 
+    async def once_or_note(self, key: Hashable, read: Callable[[], Awaitable[T]]) -> T | None:
+        """Like `once`, for what a check can do without: None, and a note, if it is Unreadable."""
+        try:
+            return await self.once(key, read)
+        except Unreadable as error:
+            self.note(str(error))
+            return None
+
     def spend(self, what: str, most: int) -> None:
         """Counts a costly read. Raises Unreadable beyond its allowance."""
         self._spent[what] += 1
@@ -132,6 +140,12 @@ class View:
                 raise self._unreadable(resource, "get", error) from None
 
         return await self.once((resource.qualified_name, namespace, name), read)
+
+    async def find(self, resource: Resource, name: str, namespace: str = "") -> Object | None:
+        """Like `get`, but None also if it cannot be read. So None does not show that the object is missing."""
+        with suppress(Unreadable):
+            return await self.get(resource, name, namespace)
+        return None
 
     async def all(self, resource: Resource, namespace: str = "", *, labels: str = "", fields: str = "") -> list[Object]:
         """Without a namespace, those of the cluster; none if the kind is not served. Raises Unreadable."""
@@ -192,11 +206,9 @@ class View:
         """The object and the built-in workloads that control it, as far as they are readable; the topmost last."""
         found = [obj]
         while (owner := controller_of(found[-1])) and len(found) < _OWNERS_MAX:
-            wanted, parent = (owner["apiVersion"], owner["kind"]), None
-            with suppress(Unreadable):
-                for resource in (each for each in WORKLOADS if (each.api_version, each.kind) == wanted):
-                    parent = await self.get(resource, owner["name"], namespace_of(obj))
-            if parent is None:
+            wanted = owner["apiVersion"], owner["kind"]
+            resource = next((each for each in WORKLOADS if (each.api_version, each.kind) == wanted), None)
+            if not resource or not (parent := await self.find(resource, owner["name"], namespace_of(obj))):
                 break
             found.append(parent)
         return found

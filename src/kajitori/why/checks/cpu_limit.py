@@ -13,7 +13,7 @@ from kajitori.client.paging import list_all
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import containers
-from kajitori.why.view import Unreadable, View
+from kajitori.why.view import View
 
 _THROTTLED_SHARE = 0.9
 
@@ -58,6 +58,4 @@ async def _read_metrics(pod: Object, view: View) -> Object:
 
     if view.is_scan:
         return (await view.once(("pod metrics", namespace), read_all)).get(name_of(pod), {})
-    with suppress(Unreadable):
-        return await view.get(resource, name_of(pod), namespace) or {}
-    return {}
+    return await view.find(resource, name_of(pod), namespace) or {}

@@ -4,7 +4,6 @@ A scan needs a sign that the container fails, unless a port or a label in the po
 
 import json
 import re
-from contextlib import suppress
 
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of, status_of
@@ -15,10 +14,10 @@ from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of, wi
 from kajitori.why.facts.controllers import find_other_policies
 from kajitori.why.facts.denials import find_denial
 from kajitori.why.facts.names import name_workload, pairs
-from kajitori.why.facts.services import selector_of
+from kajitori.why.facts.services import find_dns_service
 from kajitori.why.facts.sockets import find_other_ports
 from kajitori.why.gate.risks import Risk
-from kajitori.why.view import Unreadable, View
+from kajitori.why.view import View
 
 _CASES = {"port": "port", "label": "label", "unused": "label", "": "blocked"}
 """By the flaw of a denial."""
@@ -141,11 +140,8 @@ def _is_for_dns(rule: Object) -> bool:
 
 async def _needs_dns_rule(addresses: list[Address], view: View) -> bool:
     """Kajitori's DNS server is on the pod's node, which no policy blocks."""
-    with suppress(Unreadable):
-        if (dns := await view.get(core.SERVICE, "kube-dns", "kube-system")) and selector_of(dns):
-            return True
     lines = (one.text for each in addresses if each.service or not each.namespace for one in each.evidence)
-    return any(UNRESOLVABLE.search(each) or ":53:" in each for each in lines)
+    return bool(await find_dns_service(view)) or any(UNRESOLVABLE.search(each) or ":53:" in each for each in lines)
 
 
 def _may_allow_dns(rule: Object, namespace: str) -> bool:

@@ -1,17 +1,17 @@
 """A container may not read, write or run a file. The check compares the path with its volumes and securityContext."""
 
 import re
-from contextlib import suppress
 from functools import partial
 
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, namespace_of
+from kajitori.api.meta import Object
 from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.facts.claims import find_volume
 from kajitori.why.facts.containers import Container, container_named, containers, volume_named
 from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.mounts import Mount, mount_at, mounts_of, paths_in
 from kajitori.why.repairs import edit_pods, put
-from kajitori.why.view import Unreadable, View
+from kajitori.why.view import View
 
 _SCRATCH = re.compile(r"(/tmp|/var/tmp|/var/run|/run|/var/(?:cache|log)/[^/]+)(?=/)")
 _PRIVILEGED = re.compile(r"(?i)(chown|chmod|set[gu]id|setgroups|setres[gu]id|su-exec|gosu).*not permitted")
@@ -122,12 +122,8 @@ async def _denied(container: Container, path: str, mount: Mount | None, view: Vi
 
 
 async def _is_host_path(mount: Mount, pod: Object, view: View) -> bool:
-    with suppress(Unreadable):
-        name = (mount.volume.get("persistentVolumeClaim") or {}).get("claimName", "")
-        claim = await view.get(core.PERSISTENT_VOLUME_CLAIM, name, namespace_of(pod))
-        if claim and (volume := await view.get(core.PERSISTENT_VOLUME, claim["spec"].get("volumeName", ""))):
-            return "hostPath" in volume["spec"]
-    return "hostPath" in mount.volume
+    volume = await find_volume((mount.volume.get("persistentVolumeClaim") or {}).get("claimName", ""), pod, view)
+    return "hostPath" in (volume["spec"] if volume else mount.volume)
 
 
 async def _read_only(container: Container, path: str, mount: Mount | None, view: View) -> Finding | None:

@@ -214,7 +214,5 @@ def _registries(secret: Object) -> list[str]:
 
 
 async def _images(pod: Object, view: View) -> list[str]:
-    with suppress(Unreadable):
-        images = status_of(await view.get(core.NODE, node_name(pod)) or {}).get("images") or ()
-        return [name for each in images for name in each.get("names") or ()]
-    return []
+    images = status_of(await view.find(core.NODE, node_name(pod)) or {}).get("images") or ()
+    return [name for each in images for name in each.get("names") or ()]

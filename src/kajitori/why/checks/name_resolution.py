@@ -1,14 +1,12 @@
 """A container fails on the name of an existing Service, because hostAliases or the cluster's DNS give it wrong."""
 
-from contextlib import suppress
-
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, namespace_of
 from kajitori.why.check import Finding, Findings, Rank, Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.addresses import UNRESOLVABLE, addresses_of
 from kajitori.why.facts.errors import failure_of
-from kajitori.why.view import Unreadable, View
+from kajitori.why.view import View
 
 _SETTINGS = ("coredns-custom", "coredns")
 
@@ -37,10 +35,9 @@ async def find(pod: Object, view: View) -> Findings:
         if not (each.service and failure and UNRESOLVABLE.search(failure.line)):
             continue
         for name in _SETTINGS:
-            with suppress(Unreadable):
-                settings = await view.get(core.CONFIG_MAP, name, "kube-system") or {}
-                lines = (line for text in (settings.get("data") or {}).values() for line in text.splitlines())
-                own = f"{each.name}.{namespace_of(each.service)}."
-                if rules := [line.strip() for line in lines if own in line.replace("\\", "")]:
-                    evidence = [*each.evidence, Evidence(f"ConfigMap {name}", "\n".join(rules))]
-                    yield Finding("overridden", about | {"source": Ref.of(settings)}, evidence, root=Ref.of(settings))
+            settings = await view.find(core.CONFIG_MAP, name, "kube-system") or {}
+            lines = (line for text in (settings.get("data") or {}).values() for line in text.splitlines())
+            own = f"{each.name}.{namespace_of(each.service)}."
+            if rules := [line.strip() for line in lines if own in line.replace("\\", "")]:
+                evidence = [*each.evidence, Evidence(f"ConfigMap {name}", "\n".join(rules))]
+                yield Finding("overridden", about | {"source": Ref.of(settings)}, evidence, root=Ref.of(settings))

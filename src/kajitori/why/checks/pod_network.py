@@ -8,7 +8,7 @@ from kajitori.api.meta import Object, name_of, spec_of, uid_of
 from kajitori.api.objects.other_networks import other_network_of
 from kajitori.api.objects.pods import node_name
 from kajitori.why.check import Finding, Findings, Rank, Text, check
-from kajitori.why.view import Unreadable, View
+from kajitori.why.view import View
 
 
 @check(
@@ -27,10 +27,8 @@ from kajitori.why.view import Unreadable, View
     ),
 )
 async def find(pod: Object, view: View) -> Findings:
-    try:
-        node = await view.get(core.NODE, node_name(pod))
-    except Unreadable:  # most users of a namespace may not read Nodes, which is no reason to doubt their pods
-        return
+    # Most users of a namespace may not read Nodes, which is no reason to doubt their pods.
+    node = await view.find(core.NODE, node_name(pod))
     if node is None:
         return
     other = other_network_of(node)

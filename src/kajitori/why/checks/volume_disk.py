@@ -1,17 +1,15 @@
 """A machine reports a problem with the disk of its volumes, and a pod that has already mounted one of them fails."""
 
-from contextlib import suppress
-
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, condition_is, name_of, namespace_of
+from kajitori.api.meta import Object, condition_is, name_of
 from kajitori.api.objects.local_path import is_local_path
 from kajitori.api.objects.pods import node_name, phase
 from kajitori.machines.facts import facts_of
 from kajitori.why.check import Finding, Findings, Text, check
-from kajitori.why.facts.claims import claim_names
+from kajitori.why.facts.claims import claim_names, find_volume
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.setup import setup_failures
-from kajitori.why.view import Unreadable, View
+from kajitori.why.view import View
 
 
 @check(
@@ -41,10 +39,7 @@ async def find(pod: Object, view: View) -> Findings:
 
 async def _local_claim(pod: Object, view: View) -> str:
     """Return the name of a claim whose volume the machine has provisioned; empty if none is known."""
-    with suppress(Unreadable):
-        for name in claim_names(pod):
-            claim = await view.get(core.PERSISTENT_VOLUME_CLAIM, name, namespace_of(pod))
-            volume = claim and await view.get(core.PERSISTENT_VOLUME, claim["spec"].get("volumeName", ""))
-            if volume and is_local_path(volume):
-                return name
+    for name in claim_names(pod):
+        if (volume := await find_volume(name, pod, view)) and is_local_path(volume):
+            return name
     return ""

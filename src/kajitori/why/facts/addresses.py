@@ -356,7 +356,7 @@ async def _resolve(host: str, pod: Object, view: View) -> tuple[str, str, Object
         labels[1] == pod["spec"].get("subdomain") or await view.get(core.SERVICE, labels[1], own)
     ):
         name, namespace = labels[1], own  # a pod of a headless Service
-    elif len(labels) == 2 and (labels[1] == own or await _is_namespace(labels[1], view)):
+    elif len(labels) == 2 and (labels[1] == own or await view.find(core.NAMESPACE, labels[1])):
         name, namespace = labels
     else:
         return "", "", None
@@ -367,9 +367,3 @@ async def _resolve(host: str, pod: Object, view: View) -> tuple[str, str, Object
             raise
         view.note(str(error))  # the users of one namespace may rarely read another
         return "", "", None
-
-
-async def _is_namespace(name: str, view: View) -> bool:
-    with suppress(Unreadable):
-        return await view.get(core.NAMESPACE, name) is not None
-    return False

@@ -20,6 +20,12 @@ def claim_names(pod: Object) -> list[str]:
     return list(dict.fromkeys(name for kind, _, name in targets_of_pod(pod) if kind == "persistentvolumeclaims"))
 
 
+async def find_volume(claim_name: str, pod: Object, view: View) -> Object | None:
+    """Return the PersistentVolume of one of a pod's claims, if that is known."""
+    claim = await view.find(core.PERSISTENT_VOLUME_CLAIM, claim_name, namespace_of(pod))
+    return await view.find(core.PERSISTENT_VOLUME, claim["spec"].get("volumeName", "")) if claim else None
+
+
 async def claims_of(obj: Object, view: View) -> list[Object]:
     """The claim itself, or the existing claims of a pod that has not started."""
     if not is_a(obj, core.POD):

@@ -30,10 +30,9 @@ async def _read_mask(pod: Object, view: View) -> Mask:
     names = {name_of(pod), namespace_of(pod), *(each["name"] for each in containers_of(pod["spec"]))}
     for plural, namespace, name in set(targets_of_pod(pod)):
         names.add(name)
-        with suppress(Unreadable):
-            if plural == "secrets":
-                values.update(decode_secret(await view.get(core.SECRET, name, namespace) or {}))
-            elif plural == "configmaps":
-                values.update(find_credentials(await view.get(core.CONFIG_MAP, name, namespace)))
+        if plural == "secrets":
+            values.update(decode_secret(await view.find(core.SECRET, name, namespace) or {}))
+        elif plural == "configmaps":
+            values.update(find_credentials(await view.find(core.CONFIG_MAP, name, namespace)))
     # To hide a word of a name that is shown anyway would give the value away.
     return Mask(values - names - {word for name in names for word in re.split(r"[-.]", name)})

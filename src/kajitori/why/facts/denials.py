@@ -1,7 +1,6 @@
 """Finds the mistake in NetworkPolicies that deny a connection, by evaluating them with one field corrected."""
 
 from collections.abc import Iterator, Set
-from contextlib import suppress
 from typing import Literal, NamedTuple
 
 from kajitori.api.kinds import apps, batch, core, networking
@@ -113,7 +112,5 @@ async def _list_ports(pod: Object, view: View) -> set[tuple[str, int | str]]:
 
 
 async def _end(pod: Object, view: View) -> End:
-    labels = None
-    with suppress(Unreadable):
-        labels = labels_of(await view.get(core.NAMESPACE, namespace_of(pod)) or {"metadata": {}})
-    return End(pod, status_of(pod)["podIP"], labels)
+    namespace = await view.find(core.NAMESPACE, namespace_of(pod))
+    return End(pod, status_of(pod)["podIP"], labels_of(namespace) if namespace else None)

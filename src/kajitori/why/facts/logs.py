@@ -69,10 +69,7 @@ async def log_of(container: Container, view: View, *, with_finished: bool = Fals
             note = f"of longer logs, a scan reads only the last {extent.lines} lines: name an object to have more read"
         return Log(source, lines[-_END.lines :], lines[: -_END.lines], end.times), "" if is_whole else note
 
-    try:
-        log, note = await view.once(("log", uid_of(container.pod), container.name), read)
-    except Unreadable as error:
-        log, note = Log(source), str(error)
+    log, note = await view.once_or_note(("log", uid_of(container.pod), container.name), read) or (Log(source), "")
     if note:
         view.note(note)
     return log

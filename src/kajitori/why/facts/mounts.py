@@ -1,13 +1,12 @@
 """The volumes of a container, and the files that their ConfigMaps and Secrets provide."""
 
 import re
-from contextlib import suppress
 from dataclasses import dataclass
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, namespace_of
 from kajitori.why.facts.containers import Container
-from kajitori.why.view import Unreadable, View
+from kajitori.why.view import View
 
 _PATH = re.compile(r"(?<![\w:/.])(?:/[\w.@+-]+)++(?!: line |: ?\d)")
 """Not the name of the script that reports an error."""
@@ -42,10 +41,9 @@ class Mount:
 
     async def files(self, pod: Object, view: View) -> dict[str, str] | None:
         """The names, with their texts unless they are secret. None if they are not known."""
-        resource, found = core.SECRET if "secret" in self.volume else core.CONFIG_MAP, None
-        with suppress(Unreadable):
-            if name := self.source.get("name") or self.source.get("secretName"):
-                found = await view.get(resource, name, namespace_of(pod))
+        resource = core.SECRET if "secret" in self.volume else core.CONFIG_MAP
+        name = self.source.get("name") or self.source.get("secretName")
+        found = await view.find(resource, name, namespace_of(pod)) if name else None
         if found is None:
             return None
         texts = dict.fromkeys((*(found.get("data") or ()), *(found.get("binaryData") or ())), "")

@@ -87,12 +87,8 @@ async def note_failures(pod: Object, causes: Sequence[Cause], view: View) -> Non
 async def failures_of(pod: Object, view: View) -> list[Failure] | None:
     """Return the pod's failures of the last ten minutes, the latest first; None if it has no record to read. A note
     says if the record is incomplete."""
-    try:
-        record = await view.once(("network log", uid_of(pod)), lambda: _read(pod, view))
-    except Unreadable as error:
-        view.note(str(error))
-        return None
-    if not record.get("recorded"):
+    record = await view.once_or_note(("network log", uid_of(pod)), lambda: _read(pod, view))
+    if not record or not record.get("recorded"):
         return None
     for reason in record["incomplete"]:
         view.note(f"the network log of {name_of(pod)} is incomplete: {reason}")

@@ -34,16 +34,15 @@ async def waits_for_old_pod(obj: Object, error: str, view: View) -> bool:
 
 async def has_quota_now(workload: Object, error: str, view: View) -> bool:
     """A controller's backoff outlasts the shortage that it has reported."""
-    with suppress(Unreadable):
-        if match := _REQUESTED.search(error):
-            status = status_of(await view.get(core.RESOURCE_QUOTA, match[1], namespace_of(workload)) or {})
-            hard, used = status.get("hard") or {}, status.get("used") or {}
-            requested = (each.partition("=")[::2] for each in match[2].split(","))
-            return all(
-                name in used and parse(used[name]).nanos + parse(amount).nanos <= parse(hard[name]).nanos
-                for name, amount in requested
-            )
-    return False
+    if not (match := _REQUESTED.search(error)):
+        return False
+    status = status_of(await view.find(core.RESOURCE_QUOTA, match[1], namespace_of(workload)) or {})
+    hard, used = status.get("hard") or {}, status.get("used") or {}
+    requested = (each.partition("=")[::2] for each in match[2].split(","))
+    return all(
+        name in used and parse(used[name]).nanos + parse(amount).nanos <= parse(hard[name]).nanos
+        for name, amount in requested
+    )
 
 
 async def _find_leaving_pods(obj: Object, view: View) -> list[Object]:

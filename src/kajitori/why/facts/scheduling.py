@@ -34,11 +34,7 @@ async def ask_scheduler(pod: Object, view: View) -> Object | None:
             what = "no scores" if node_name(pod) else "no details from the scheduler"
             raise Unreadable(f"{what}: {without_scheduler(error)}") from None
 
-    try:
-        return None if view.is_offline else await view.once(("scheduler", uid_of(pod)), read)
-    except Unreadable as error:
-        view.note(str(error))
-        return None
+    return None if view.is_offline else await view.once_or_note(("scheduler", uid_of(pod)), read)
 
 
 async def decision_of(pod: Object, view: View) -> Object | None:

@@ -111,6 +111,12 @@ async def pods_of(service: Object, view: View) -> list[Object]:
     return await view.once(("pods of", key_of(service)), read)
 
 
+async def find_dns_service(view: View) -> Object | None:
+    """Return the Service of the cluster's DNS, if pods serve it."""
+    dns = await view.find(core.SERVICE, "kube-dns", "kube-system")
+    return dns if dns and selector_of(dns) else None
+
+
 async def ready_endpoints(service: Object, view: View) -> list[Object]:
     own = {LABEL_SERVICE_NAME: name_of(service)}
     slices = await view.labeled(discovery.ENDPOINT_SLICE, namespace_of(service), own)

@@ -90,11 +90,7 @@ async def sockets_of(pod: Object, view: View) -> Sockets | None:
             return None
         return parse_sockets(output.decode(errors="replace"), name_of(pod))
 
-    try:
-        return await view.once(("sockets", uid_of(pod)), read)
-    except Unreadable as error:
-        view.note(str(error))
-        return None
+    return await view.once_or_note(("sockets", uid_of(pod)), read)
 
 
 async def find_other_ports(pod: Object, port: int, view: View) -> list[int]:

@@ -1,13 +1,12 @@
 """The variables of a container, with the objects that they come from."""
 
 import base64
-from contextlib import suppress
 from typing import NamedTuple
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, namespace_of
 from kajitori.why.facts.containers import Container
-from kajitori.why.view import Unreadable, View
+from kajitori.why.view import View
 
 
 class Variable(NamedTuple):
@@ -43,10 +42,9 @@ async def variables_of(container: Container, view: View, *, with_secrets: bool =
             found[each["name"]] = Variable(each["value"])
         for word, resource in kinds.items():
             if reference := each.get(f"{word}Ref") or (each.get("valueFrom") or {}).get(f"{word}KeyRef"):
-                with suppress(Unreadable):
-                    source = await view.get(resource, reference.get("name", ""), namespace_of(container.pod))
-                    for key, text in ((source or {}).get("data") or {}).items():
-                        if reference.get("key", key) == key:
-                            value = base64.b64decode(text).decode(errors="replace") if word == "secret" else text
-                            found[each.get("name") or each.get("prefix", "") + key] = Variable(value, source, key)
+                source = await view.find(resource, reference.get("name", ""), namespace_of(container.pod))
+                for key, text in ((source or {}).get("data") or {}).items():
+                    if reference.get("key", key) == key:
+                        value = base64.b64decode(text).decode(errors="replace") if word == "secret" else text
+                        found[each.get("name") or each.get("prefix", "") + key] = Variable(value, source, key)
     return found
