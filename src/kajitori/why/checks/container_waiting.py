@@ -7,14 +7,13 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, condition_is, controller_kind_of, status_of
 from kajitori.api.objects.pods import is_sidecar
 from kajitori.api.times import parse_timestamp
-from kajitori.api.values.durations import human_duration
 from kajitori.why.check import Finding, Findings, Rank, Text, check
 from kajitori.why.explanation import Evidence, State
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.sockets import sockets_of
-from kajitori.why.facts.status import GRACE_S, describe_event_age, event_age_s, quoted, state_since
+from kajitori.why.facts.status import GRACE_S, describe_age, event_age_s, quoted, state_since
 from kajitori.why.reader import last_seen
 from kajitori.why.view import View
 
@@ -72,7 +71,7 @@ async def find(pod: Object, view: View) -> Findings:
             command = Evidence("command", " ".join(each.words))
             about = {"container": each.name, "gist": f": {log.gist}" if log.gist else ""}
             started_s = parse_timestamp(each.started_at) if each.started_at else view.now_s
-            about["age"] = human_duration(max(view.now_s - started_s, 0))
+            about["age"] = describe_age(view.now_s - started_s)
             yield Finding(
                 "init",
                 about,
@@ -116,7 +115,7 @@ async def _explain_start(container: Container, view: View) -> Finding | None:
     if event is None:
         return None
     age_s = event_age_s(event, view.now_s)
-    about = {"container": container.name, "age": describe_event_age(event, view.now_s)}
+    about = {"container": container.name, "age": describe_age(age_s)}
     if event["reason"] == "Pulling":
         state: State = "progressing" if age_s < _USUAL_PULL_S else "unknown"
         return Finding("pull", about | {"image": container.spec.get("image", "")}, [quoted(event)], state=state)

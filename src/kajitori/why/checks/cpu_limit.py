@@ -28,34 +28,29 @@ _THROTTLED_SHARE = 0.9
     ),
 )
 async def find(pod: Object, view: View) -> Findings:
-    running = (each for each in containers(pod) if each.is_running)
-    limits = {e.name: cpu for e in running if (cpu := ((e.spec.get("resources") or {}).get("limits") or {}).get("cpu"))}
-    if not limits:
-        return
-    for each in (await _read_metrics(pod, view)).get("containers") or ():
-        used, limit = quantity.milli(each["usage"].get("cpu", 0)), limits.get(each["name"], 0)
-        if used >= _THROTTLED_SHARE * quantity.milli(limit) > 0:
-            about = {"container": each["name"], "used": quantity.from_milli(used), "limit": limit}
-            is_troubled = any(one.name == each["name"] and one.is_troubled(view.now_s) for one in containers(pod))
-            if is_troubled or not view.is_scan:
+    for each in (each for each in containers(pod) if each.is_running and each.limit("cpu")):
+        usages = {one["name"]: one["usage"] for one in (await _read_metrics(pod, view)).get("containers") or ()}
+        used = quantity.milli(usages.get(each.name, {}).get("cpu", 0))
+        if used >= _THROTTLED_SHARE * quantity.milli(each.limit("cpu")) > 0:
+            about = {"container": each.name, "used": quantity.from_milli(used), "limit": each.limit("cpu")}
+            if each.is_troubled(view.now_s) or not view.is_scan:
                 yield Finding("throttled", about, state="unknown")
             else:
                 workload = Ref.of((await view.owners(pod))[-1])
-                view.note(f"{workload}: container {each['name']} is throttled at its CPU limit of {limit}")
+                view.note(f"{workload}: container {each.name} is throttled at its CPU limit of {about['limit']}")
 
 
 async def _read_metrics(pod: Object, view: View) -> Object:
     """Empty if there are none. A scan makes one request for the namespace, and is complete without it."""
     resource = await view.kind("metrics.k8s.io", "PodMetrics")
-    namespace = namespace_of(pod)
     if resource is None:
         return {}
 
     async def read_all() -> dict[str, Object]:
         with suppress(StatusError, Disconnected):
-            return {name_of(each): each for each in await list_all(view.client, resource, namespace)}
+            return {name_of(each): each for each in await list_all(view.client, resource, namespace_of(pod))}
         return {}
 
     if view.is_scan:
-        return (await view.once(("pod metrics", namespace), read_all)).get(name_of(pod), {})
-    return await view.find(resource, name_of(pod), namespace) or {}
+        return (await view.once(("pod metrics", namespace_of(pod)), read_all)).get(name_of(pod), {})
+    return await view.find(resource, name_of(pod), namespace_of(pod)) or {}

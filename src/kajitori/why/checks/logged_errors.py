@@ -62,15 +62,14 @@ async def _judge_log(container: Container, log: Log, view: View) -> Finding | No
         return None
     if view.is_scan and NETWORK_ERROR.search(failure.line) and _has_connected(container, log, view.now_s):
         return None
+    line = (await mask_for(container.pod, view)).hide(failure.line)
     if failure.known in _OF_A_CALL and await _precedes_change(container, log, view):
-        line = (await mask_for(container.pod, view)).hide(failure.line)
         view.note(f"the errors of container {container.name} may have ended with a change to its servers: {line}")
         return None
     if is_connection and sum(each.count for each in log.groups if NETWORK_ERROR.search(each.line)) < REPEATED:
         addresses = await addresses_of(container.pod, view)
         if any(one.service and one.is_failing for one in addresses):
             # That Service is examined, and the error may be from before its repair.
-            line = (await mask_for(container.pod, view)).hide(failure.line)
             view.note(f"the log of container {container.name} ends with: {line}")
             return None
     context = await context_of(container, failure, view)

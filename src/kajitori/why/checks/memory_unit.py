@@ -26,7 +26,7 @@ _LEAST_BYTES = 64 << 10
 )
 async def find(pod: Object, view: View) -> Findings:
     for each in containers(pod) if node_name(pod) else ():
-        limit = ((each.spec.get("resources") or {}).get("limits") or {}).get("memory")
+        limit = each.limit("memory")
         runs = view.has_programs and each.status.get("ready") and not each.restarts
         if limit and 0 < quantity.value(limit) < _LEAST_BYTES and not runs:
             is_clear = re.fullmatch(r"\d{2,4}m?", str(limit))

@@ -38,7 +38,7 @@ async def find(pod: Object, view: View) -> Findings:
     for each in containers(pod):
         ended = each.failure(view.now_s) or {}
         if ended.get("reason") == "OOMKilled" or "OOM-killed" in (ended.get("message") or ""):
-            limit = ((each.spec.get("resources") or {}).get("limits") or {}).get("memory")
+            limit = each.limit("memory")
             texts = [*each.words, *(one.value for one in (await variables_of(each, view)).values())]
             heap, limit_bytes = _HEAP.search(" ".join(texts)), quantity.value(limit or 0)
             heap_bytes = int(heap[1]) << (30 if heap[2] in ("g", "G") else 20) if heap else 0

@@ -3,7 +3,6 @@
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, condition_is, condition_of, is_deleting, name_of, status_of
 from kajitori.api.times import parse_timestamp
-from kajitori.api.values.durations import human_duration
 from kajitori.api.well_known import FINALIZER_PV_PROTECTION, FINALIZER_PVC_PROTECTION
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Evidence, Ref, State
@@ -11,7 +10,7 @@ from kajitori.why.facts.claims import holders_of
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.operators import operators_of
-from kajitori.why.facts.status import GRACE_S, listed_conditions, state_since
+from kajitori.why.facts.status import GRACE_S, describe_age, listed_conditions, state_since
 from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a, is_custom
 from kajitori.why.view import View, read_each
@@ -95,7 +94,7 @@ def _find_stop_hooks(pod: Object, now_s: float) -> list[Finding]:
     left_s = parse_timestamp(time) - now_s
     if left_s < 0:  # the kubelet ends a hook with the grace period
         return []
-    age = human_duration(max(pod["metadata"].get("deletionGracePeriodSeconds", 0) - left_s, 0))
+    age = describe_age(pod["metadata"].get("deletionGracePeriodSeconds", 0) - left_s)
     return [
         Finding("hook", {"container": each.name, "age": age, "time": time}, state="progressing", is_symptom=True)
         for each in containers(pod)

@@ -8,15 +8,7 @@ from kajitori.api.objects.pods import is_terminal, phase
 from kajitori.why.check import Finding, Findings, Rank, Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import containers
-from kajitori.why.facts.status import (
-    describe_event_age,
-    event_age_s,
-    is_idle,
-    last_written,
-    quoted,
-    state_since,
-    summary_of,
-)
+from kajitori.why.facts.status import describe_age, event_age_s, is_idle, last_written, quoted, state_since, summary_of
 from kajitori.why.kinds import is_a, is_custom, workload_kind
 from kajitori.why.reader import last_seen
 from kajitori.why.view import View
@@ -59,7 +51,7 @@ async def find(obj: Object, view: View) -> Findings:
         yield Finding("unsettled", {"summary": summary}, [*messages, *map(quoted, recent[:1])], state="unknown")
     elif is_a(obj, core.POD) and phase(obj) == "Pending":
         for latest in (await view.events(obj))[:1]:
-            about = {"age": describe_event_age(latest, view.now_s), "event": quoted(latest).text}
+            about = {"age": describe_age(event_age_s(latest, view.now_s)), "event": quoted(latest).text}
             yield Finding("starting", about, state="progressing")
 
 

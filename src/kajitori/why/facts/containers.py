@@ -60,6 +60,9 @@ class Container:
         """Its command and its arguments."""
         return [*(self.spec.get("command") or ()), *(self.spec.get("args") or ())]
 
+    def limit(self, resource: str) -> Any:
+        return ((self.spec.get("resources") or {}).get("limits") or {}).get(resource)
+
     def security(self, field: str) -> Any:
         """A field of its securityContext, or else of the pod's."""
         return {**(self.pod["spec"].get("securityContext") or {}), **(self.spec.get("securityContext") or {})}.get(

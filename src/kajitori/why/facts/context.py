@@ -83,7 +83,7 @@ async def context_of(container: Container, failure: Failure, view: View) -> Cont
     inputs = await find_inputs(container, error, code, view) if is_open and error else []
     lines = [*map(str, (*settings, *inputs)), *await describe_volumes(container, failure.line, view)]
     lines += describe_identity(container) if failure.known in _OF_AN_IDENTITY else []
-    limit = ((container.spec.get("resources") or {}).get("limits") or {}).get("memory")
+    limit = container.limit("memory")
     lines += [f"memory limit: {limit}"] if limit and failure.known in ("heap", "child_killed") else []
     if failure.variable:
         lines.append(f"its variables: {listed(await variables_of(container, view, with_secrets=True))}")

@@ -113,10 +113,8 @@ async def _read(pod: Object, view: View) -> Object:
 async def _may_record(name: str, view: View) -> bool:
     """Whether the node is a real one of Kajitori, or unknown to this user."""
     with suppress(Unreadable):
-        node = await view.get(core.NODE, name)
-        return (
-            node is not None and SIMULATED not in labels_of(node) and "kajitori" in str(status_of(node).get("nodeInfo"))
-        )
+        node = await view.get(core.NODE, name) or {}
+        return "kajitori" in str(status_of(node).get("nodeInfo")) and SIMULATED not in labels_of(node)
     return True
 
 

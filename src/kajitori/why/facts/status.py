@@ -44,8 +44,9 @@ def event_age_s(event: Object, now_s: float) -> float:
     return now_s - parse_timestamp(f"{seen}Z") if seen else 0.0
 
 
-def describe_event_age(event: Object, now_s: float) -> str:
-    return human_duration(max(event_age_s(event, now_s), 0))
+def describe_age(seconds: float) -> str:
+    """A node's clock may be ahead of the user's."""
+    return human_duration(max(seconds, 0))
 
 
 def quoted(event: Object) -> Evidence:
