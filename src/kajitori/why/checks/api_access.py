@@ -53,10 +53,8 @@ async def find(pod: Object, view: View) -> Findings:
     for each in containers(pod):
         if not (failure := await failure_of(each, view)):
             continue
-        log, about = (
-            await log_of(each, view),
-            {"container": each.name, "account": pod["spec"].get("serviceAccountName")},
-        )
+        log = await log_of(each, view)
+        about = {"container": each.name, "account": pod["spec"].get("serviceAccountName")}
         if not mount_at(each, _DIRECTORY) and (match := log.search(_NO_TOKEN)):
             yield Finding("no_token", about, [log.evidence(match)])
         elif (

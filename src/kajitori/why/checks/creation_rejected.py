@@ -98,10 +98,8 @@ async def find(workload: Object, view: View) -> Findings:
 async def _missing(match: re.Match[str], workload: Object, about: Object, view: View) -> Finding:
     number, namespace = match.lastindex or 1, namespace_of(workload)
     resource = (core.SERVICE_ACCOUNT, scheduling.PRIORITY_CLASS, RUNTIME_CLASS)[number - 1]
-    key, root = (
-        ("serviceAccountName", "priorityClassName", "runtimeClassName")[number - 1],
-        Ref.to(resource, match[number], namespace),
-    )
+    key = ("serviceAccountName", "priorityClassName", "runtimeClassName")[number - 1]
+    root = Ref.to(resource, match[number], namespace)
     if similar := await similar_object(view, resource, root.name, namespace):
         commands = await edit_pods(view, workload, partial(put, path=key, value=name_of(similar)))
         risk = Risk.PERMISSIONS if resource is core.SERVICE_ACCOUNT else None

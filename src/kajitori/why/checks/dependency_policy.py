@@ -75,13 +75,11 @@ async def find(pod: Object, view: View) -> Findings:
             about = {"container": each.container.name, "host": each.host, "policies": others}
             yield Finding("other_plugin", about, each.evidence, state="unknown")
         return
-    policies = await view.all(networking.NETWORK_POLICY, namespace)
+    policies = [] if pod["spec"].get("hostNetwork") else await view.all(networking.NETWORK_POLICY, namespace)
     own = [e for e in policies if from_label_selector(e["spec"].get("podSelector") or {}).matches(labels_of(pod))]
     isolating = [each for each in own if "Egress" in each["spec"].get("policyTypes", ())]
     rules = [rule for each in isolating for rule in each["spec"].get("egress") or ()]
-    lacks_dns = (
-        isolating and not pod["spec"].get("hostNetwork") and not any(_may_allow_dns(e, namespace) for e in rules)
-    )
+    lacks_dns = isolating and not any(_may_allow_dns(each, namespace) for each in rules)
     if lacks_dns and addresses and await _needs_dns_rule(addresses, view):
         yield Finding("dns", {"policy": name_of(isolating[0])}, addresses[0].evidence, root=Ref.of(isolating[0]))
         return
@@ -89,7 +87,7 @@ async def find(pod: Object, view: View) -> Findings:
         rule.get("to") and not any("ipBlock" in e for e in rule["to"]) for rule in rules if not _is_for_dns(rule)
     )
     for each in addresses:
-        if is_confined and each.is_failing and not each.namespace and not pod["spec"].get("hostNetwork"):
+        if is_confined and each.is_failing and not each.namespace:
             about = {"container": each.container.name, "host": each.host, "policy": name_of(isolating[0])}
             yield Finding("outside", about, each.evidence, root=Ref.of(isolating[0]))
     for each in every:
@@ -99,9 +97,8 @@ async def find(pod: Object, view: View) -> Findings:
 
 def _is_in_question(address: Address, view: View) -> bool:
     """Whether a denial matters even if it looks intended."""
-    return (
-        address.is_failing or address.container.is_troubled(view.now_s) or bool(address.evidence and not view.is_scan)
-    )
+    is_asked_for = bool(address.evidence) and not view.is_scan
+    return is_asked_for or address.is_failing or address.container.is_troubled(view.now_s)
 
 
 async def _find_blocked(address: Address, view: View) -> Finding | None:

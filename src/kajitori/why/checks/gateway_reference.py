@@ -36,11 +36,9 @@ async def find(obj: Object, view: View) -> Findings:
             continue
         about = {"name": parent["name"], "namespace": parent.get("namespace") or namespace_of(obj)}
         if (found := await view.get(gateway.GATEWAY, about["name"], about["namespace"])) is None:
-            case, key, names = (
-                "no_gateway",
-                "namespace",
-                [namespace_of(e) for e in await elsewhere(view, gateway.GATEWAY, about["name"])],
-            )
+            case = "no_gateway"
+            key = "namespace"
+            names = [namespace_of(e) for e in await elsewhere(view, gateway.GATEWAY, about["name"])]
         else:
             case, key, names = "no_listener", "sectionName", [each["name"] for each in found["spec"]["listeners"]]
             if parent.get("sectionName") in (None, *names):

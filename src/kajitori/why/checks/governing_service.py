@@ -30,11 +30,9 @@ _NO_NAMES = "its pods have no DNS names, because "
     ),
 )
 async def find(workload: Object, view: View) -> Findings:
-    name, namespace, labels = (
-        workload["spec"].get("serviceName"),
-        namespace_of(workload),
-        labels_of(template_of(workload)),
-    )
+    name = workload["spec"].get("serviceName")
+    namespace = namespace_of(workload)
+    labels = labels_of(template_of(workload))
     service, has_peers = await view.get(core.SERVICE, name or "", namespace), workload["spec"].get("replicas", 1) > 1
     if service and service["spec"].get("clusterIP") == "None":
         return

@@ -128,10 +128,8 @@ async def find(pod: Object, view: View) -> Findings:
         if (reason := container.waiting.get("reason", "")) in _REASONS:
             events = await view.warnings(pod)
             # The status of a backoff only says that there is one; the event has the error.
-            pull, secrets = (
-                container.event(events, "Failed", "Failed to pull"),
-                container.event(events, "FailedToRetrieveImagePullSecret"),
-            )
+            pull = container.event(events, "Failed", "Failed to pull")
+            secrets = container.event(events, "FailedToRetrieveImagePullSecret")
             error = quoted(pull) if pull else Evidence("status", container.waiting.get("message") or "")
             case, details, commands = await _cause(container, reason, error.text, view)
             notices = (each for each in events if each.get("reason") == "NotSimulated")

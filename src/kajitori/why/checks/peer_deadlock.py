@@ -41,10 +41,8 @@ async def find(pod: Object, view: View) -> Findings:
         )
         if match is None or int(match[1]) >= owner["spec"].get("replicas", 1):
             continue
-        peer, name = (
-            await view.get(core.POD, match[0].partition(".")[0], namespace),
-            owner["spec"].get("serviceName", ""),
-        )
+        peer = await view.get(core.POD, match[0].partition(".")[0], namespace)
+        name = owner["spec"].get("serviceName", "")
         service, about = await view.get(core.SERVICE, name, namespace), {"container": each.name, "peer": match[0]}
         if peer is None and owner["spec"].get("podManagementPolicy") == "OrderedReady":
             yield Finding("ordered", about, [log.evidence(match)], state=state)

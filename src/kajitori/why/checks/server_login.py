@@ -106,10 +106,8 @@ def _compare_name(case: str, wanted: str, theirs: Mapping[str, Variable], names:
 async def _compare_passwords(
     client: Container, server: Container, theirs: Mapping[str, Variable], view: View
 ) -> Finding | None:
-    required, variables = (
-        await _find_required(server, theirs, view),
-        await variables_of(client, view, with_secrets=True),
-    )
+    required = await _find_required(server, theirs, view)
+    variables = await variables_of(client, view, with_secrets=True)
     own = {name: each.value for name, each in variables.items() if re.search(r"(?i)pass|pwd", name)}
     own = {name: value for name, value in own.items() if not name.upper().endswith(("FILE", "PATH"))}
     own |= {name: unquote(match[1]) for name, each in variables.items() if (match := _IN_URL.search(each.value))}

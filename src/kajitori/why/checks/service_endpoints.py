@@ -99,10 +99,8 @@ async def _check_databases(pods: list[Object], view: View) -> Finding | None:
 
 
 def _check_auxiliary_port(spec: Object, pod: Object) -> Finding | None:
-    ports, declared = (
-        spec.get("ports") or [],
-        [e for each in pod["spec"]["containers"] for e in each.get("ports") or ()],
-    )
+    ports = spec.get("ports") or []
+    declared = [e for each in pod["spec"]["containers"] for e in each.get("ports") or ()]
     others = [each["containerPort"] for each in declared if not AUXILIARY_PORT.search(each.get("name", ""))]
     for each in declared if len(ports) == 1 and others else ():
         is_target = ports[0].get("targetPort") in (each["containerPort"], each.get("name"))

@@ -48,10 +48,8 @@ async def find(pod: Object, view: View) -> Findings:
         for (kind, name), case in cases.items():
             resource = core.SECRET if kind == "Secret" else core.CONFIG_MAP
             with suppress(Unreadable):
-                source, ref = (
-                    await view.get(resource, name, namespace_of(pod)),
-                    Ref.to(resource, name, namespace_of(pod)),
-                )
+                source = await view.get(resource, name, namespace_of(pod))
+                ref = Ref.to(resource, name, namespace_of(pod))
                 about = {"container": each.name, "source": ref, "time": changed_at(source) if source else ""}
                 if source is None:
                     yield Finding("deleted", about, root=ref, state="unknown")

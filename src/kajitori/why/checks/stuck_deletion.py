@@ -112,10 +112,8 @@ async def _holds(obj: Object, view: View) -> Findings:
         yield Finding("volume_in_use", {"claim": f"{claim.get('namespace', '')}/{claim.get('name', '')}"})
     if foreign := [each for each in finalizers if each not in _OWN]:
         state = state_since(obj["metadata"]["deletionTimestamp"], view.now_s, GRACE_S / 2)
-        about, operators = (
-            {"object": ref, "finalizers": listed(foreign)},
-            await operators_of(obj, view) if is_custom(ref.group) else [],
-        )
+        about = {"object": ref, "finalizers": listed(foreign)}
+        operators = await operators_of(obj, view) if is_custom(ref.group) else []
         evidence = _reports_since_deletion(obj)
         if operators:  # its cleanup can still happen
             about["operator"] = listed(map(Ref.of, operators))

@@ -43,10 +43,8 @@ async def find(pod: Object, view: View) -> Findings:
         if found := await _find_later_container(each, view):
             yield Finding("later", {"container": each.name, "port": found[0], "other": found[1]}, found[2], state=state)
     for address in await _find_awaited(pod, view):
-        about, servers = (
-            {"container": address.container.name, "host": address.host},
-            await pods_of(address.service or {}, view),
-        )
+        about = {"container": address.container.name, "host": address.host}
+        servers = await pods_of(address.service or {}, view)
         if _leads_to(address, pod):
             yield Finding("own", about, address.evidence, state=state)
         elif servers and (back := [each for each in await _find_awaited(servers[0], view) if _leads_to(each, pod)]):
