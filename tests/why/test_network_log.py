@@ -170,8 +170,37 @@ async def test_a_connection_to_the_ip_of_a_pod_is_judged_too(scanned, allowed, p
     assert ("client -> web:8080: 41" in notes) != is_found
 
 
-async def test_an_intended_denial_is_a_note_also_for_a_named_pod(cluster, scanned):
-    await scanned("Denied", policy("friend", 8080))
+@pytest.mark.parametrize(
+    ("arguments", "host", "count", "is_found"),
+    [
+        ("--exporter jaeger", "jaeger", 41, False),
+        ("--exporter jaeger:14268", "jaeger", 41, True),
+        ("nc web-replica 80", "web-replica", 1, False),
+        ("curl https://web.cluster.example.com", "web.cluster.example.com", 41, False),
+        ("curl http://db.defualt", "db.defualt", 41, True),
+    ],
+)
+async def test_a_word_of_a_command_must_look_like_an_address_in_the_cluster(scanned, arguments, host, count, is_found):
+    client = server("client")
+    client["spec"]["containers"][0]["args"] = arguments.split()
+    await scanned("Unresolved", caller=client, host=host, port=0, protocol="DNS", count=count)
+    assert bool(scanned.findings) == is_found
+
+
+async def test_the_lookup_of_a_service_that_exists_by_now_confirms_nothing(scanned):
+    caller = configured("http://web:3000", "CORS_ORIGIN_URL")
+    findings, _ = await scanned("Unresolved", caller=caller, host="web", port=0, protocol="DNS")
+    assert findings == "[]"
+
+
+async def test_only_a_denial_casts_doubt_on_a_policy(scanned):
+    findings, _ = await scanned("Unserved", policy("backup", 8080), caller=configured("web:80"))
+    assert findings == "[]"
+
+
+@pytest.mark.parametrize("role", ["", "web"])
+async def test_an_intended_denial_is_a_note_also_for_a_named_pod(cluster, scanned, role):
+    await scanned("Denied", policy("friend", 8080), caller=configured(role, "ROLE"))
     pod = await cluster.client.get(core.POD, "client", "default")
     found = await Examination(View(cluster.client, cluster.clock)).explain(pod)
     assert not found.root_causes()

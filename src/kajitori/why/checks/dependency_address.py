@@ -6,14 +6,13 @@ fails, unless the address just misses the name or the port of a Service."""
 import re
 from dataclasses import replace
 
-from kajitori.api.kinds import core, discovery
-from kajitori.api.meta import Object, labels_of, name_of, namespace_of
+from kajitori.api.kinds import core
+from kajitori.api.meta import Object, key_of, labels_of, name_of, namespace_of
 from kajitori.api.objects.network_failures import FailureType
 from kajitori.api.times import parse_timestamp
-from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Evidence, Ref
-from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of
+from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of, with_failures
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.errors import NOT_STARTED, failure_of
 from kajitori.why.facts.log_text import REPEATED
@@ -28,6 +27,7 @@ from kajitori.why.facts.services import (
     ready_endpoints,
     selector_of,
     selects,
+    slices_of,
 )
 from kajitori.why.facts.settings import read_program
 from kajitori.why.facts.severity import is_error
@@ -98,11 +98,11 @@ _USES = "container {container} connects to {host}"
     ),
 )
 async def find(pod: Object, view: View) -> Findings:
-    for each in await addresses_of(pod, view):
+    for each in await with_failures(await addresses_of(pod, view), pod, view):
         found = await (_of_service(each, view) if each.service else _without_service(each, view))
         if found := found or await _find_closed_port(each, view):
             about = {"container": each.caller, "host": each.host, "name": each.name, "namespace": each.namespace}
-            has_failed = each.is_failing or each.failure
+            has_failed = each.is_failing or (each.failure and not found.is_latent)
             is_apparent = _is_stuck(each.container, view.now_s) or await _is_near_miss(each, found, view)
             yield replace(
                 found,
@@ -132,7 +132,9 @@ async def _without_service(address: Address, view: View) -> Finding | None:
         return await _outside(address, view)
     if address.failure and not address.is_logged:
         meant = await _find_meant(address, view)
-        return meant if meant.case not in _NO_CANDIDATE or _is_missed(address, address.failure, view.now_s) else None
+        if _is_missed(address, address.failure, view.now_s):
+            return replace(meant, is_latent=False)
+        return None if meant.case in _NO_CANDIDATE else meant
     # An address that is only configured may be unused, and a word without a port need not be one.
     is_address = address.port or any("HOST" in each.source.upper() for each in address.evidence)
     found = await _find_meant(address, view) if address.is_failing or is_address else None
@@ -188,8 +190,9 @@ async def _find_meant(address: Address, view: View) -> Finding:
     services = await view.some(core.SERVICE, address.namespace)
     by_port = [each for each in services if address.port in port_numbers(each) and address.port not in _COMMON_PORTS]
     by_port = [each for each in by_port if name_of(each) in name or name in name_of(each)]
-    if len(by_port) == 1:
-        return await _renamed("misspelled", address, address.host.replace(name, name_of(by_port[0]), 1), view)
+    if len(by_port) == 1:  # a weak likeness, which one failed lookup does not confirm
+        renamed = await _renamed("misspelled", address, address.host.replace(name, name_of(by_port[0]), 1), view)
+        return replace(renamed, is_latent=True)
     if address.host == name and (peer := await view.get(core.POD, name, own)) and peer["spec"].get("subdomain"):
         return await _renamed("pod", address, f"{name}.{peer['spec']['subdomain']}", view)
     root = Ref.to(core.SERVICE, name, address.namespace)
@@ -211,21 +214,19 @@ async def _outside(address: Address, view: View) -> Finding | None:
     """A name outside the cluster that begins with the name of a Service."""
     first, *rest = address.host.split(".")
     is_unresolved = any(UNRESOLVABLE.search(each.text) for each in address.evidence)
-    if address.has_failed_lookup and rest and not is_unresolved:  # `redis.io` fails whenever the node is offline
-        is_unresolved = await similar_object(view, core.NAMESPACE, rest[0]) is not None
     if not ({"svc", "cluster"} & set(rest) or (len(rest) == 1 and is_unresolved)):
         return None
     own = [e for e in await view.some(core.SERVICE, namespace_of(address.container.pod)) if name_of(e) == first]
     services = await elsewhere(view, core.SERVICE, first)
     meant = [each for each in services if namespace_of(each) in rest] or own or services
-    if len(meant) != 1 or not (address.is_failing or address.has_failed_lookup or "svc" not in rest[1:]):
+    if len(meant) != 1 or not (address.is_failing or "svc" not in rest[1:]):
         return None
     return await _renamed("malformed", address, f"{first}.{namespace_of(meant[0])}", view)
 
 
 async def _of_service(address: Address, view: View) -> Finding | None:
     service, domain = address.service or {}, address.host.partition(".svc.")[2]
-    is_unresolved = address.has_failed_lookup or any(UNRESOLVABLE.search(each.text) for each in address.evidence)
+    is_unresolved = (address.failure and not address.protocol) or UNRESOLVABLE.search(str(address.evidence))
     if domain and domain != await view.cluster_domain() and is_unresolved:
         return await _renamed("malformed", address, address.host.removesuffix(f".{domain}"), view)
     is_headless = service["spec"].get("clusterIP") == "None"
@@ -254,24 +255,16 @@ async def _of_service(address: Address, view: View) -> Finding | None:
 
 async def _of_endpoints(address: Address, service: Object, view: View) -> Finding | None:
     first, name, errors = address.host.partition(".")[0], name_of(service), str(address.evidence)
-    if (
-        not selector_of(service)
-        and _UNREACHABLE.search(errors)
-        and (name, address.namespace) != ("kubernetes", "default")
-    ):
-        slices = await view.labeled(discovery.ENDPOINT_SLICE, address.namespace, {LABEL_SERVICE_NAME: name})
+    if not selector_of(service) and _UNREACHABLE.search(errors) and key_of(service) != ("default", "kubernetes"):
+        slices = await slices_of(service, view)
         ends = [
             (one["addresses"][0], each.get("ports") or ()) for each in slices for one in each.get("endpoints") or ()
         ]
         endpoints = listed(f"{ip}:{port.get('port')}" for ip, ports in ends for port in ports)
         return Finding("manual", {"endpoints": endpoints}, root=Ref.of(service), is_symptom=True)
     if first != name and UNRESOLVABLE.search(errors):
-        specs = (each["spec"] for each in await pods_of(service, view))
-        names = [
-            f"{each['hostname']}.{each['subdomain']}"
-            for each in specs
-            if each.get("hostname") and each.get("subdomain")
-        ]
+        parts = ((each["spec"].get("hostname"), each["spec"].get("subdomain")) for each in await pods_of(service, view))
+        names = [".".join(each) for each in parts if all(each)]
         if f"{first}.{name}" not in names:
             return Finding("member", {"names": listed(names)})
     return None
@@ -282,12 +275,12 @@ async def _find_closed_port(address: Address, view: View) -> Finding | None:
     kind = address.failure.type if address.failure else None
     if kind not in (FailureType.REFUSED, FailureType.DENIED) or not (found := await address.find_server(view)):
         return None
-    server, (_, port) = found
-    if not (ports := await find_other_ports(server, port, view)):
+    server, (protocol, port) = found
+    if not (ports := await find_other_ports(server, (protocol, port), view)):
         return None
-    about = {"port": port, "server": name_of(server), "ports": listed(ports)}
+    about = {"port": f"{port}/{protocol}".removesuffix("/TCP"), "server": name_of(server), "ports": listed(ports)}
     root = Ref.of(address.service) if address.service else None
-    if sockets := await sockets_of(server, view):  # service-port then finds the same, and can propose the right port
+    if protocol == "TCP" and (sockets := await sockets_of(server, view)):  # service-port can propose the right port
         return Finding("closed", about, [sockets.evidence], root=root, is_symptom=root is not None)
     return Finding("closed", about, root=root, state="broken" if kind is FailureType.REFUSED else "unknown")
 

@@ -7,10 +7,11 @@ import re
 
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of, status_of
+from kajitori.api.objects.network_failures import FailureType
 from kajitori.api.selectors import from_label_selector
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Evidence, Ref
-from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of, with_relayed_addresses
+from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of, with_failures, with_relayed_addresses
 from kajitori.why.facts.controllers import find_other_policies
 from kajitori.why.facts.denials import find_denial
 from kajitori.why.facts.names import name_workload, pairs
@@ -65,7 +66,7 @@ _DROPPED = re.compile(r"(?i)timed? ?out|EAI_AGAIN|temporary failure")
     ),
 )
 async def find(pod: Object, view: View) -> Findings:
-    every = await with_relayed_addresses(pod, view)
+    every = await with_failures(await with_relayed_addresses(pod, view), pod, view)
     namespace = namespace_of(pod)
     if not every or not status_of(pod).get("podIP"):
         return
@@ -97,21 +98,25 @@ async def find(pod: Object, view: View) -> Findings:
 
 def _is_in_question(address: Address, view: View) -> bool:
     """Whether a denial matters even if it looks intended."""
-    is_asked_for = bool(address.evidence) and not view.is_scan
-    return is_asked_for or address.is_failing or address.container.is_troubled(view.now_s)
+    return _is_expected_to_work(address, view) or address.container.is_troubled(view.now_s)
+
+
+def _is_expected_to_work(address: Address, view: View) -> bool:
+    return address.is_failing or not (view.is_scan or address.is_only_recorded)
 
 
 async def _find_blocked(address: Address, view: View) -> Finding | None:
     client = address.container.pod
-    if not (found := await address.find_server(view)):
+    is_denied = address.failure and address.failure.type is FailureType.DENIED
+    if (address.is_only_recorded and not is_denied) or not (found := await address.find_server(view)):
         return None
     server, port = found
     denial = await find_denial(client, server, port, view)
     # A policy is right to deny a port that the server does not have.
-    if denial is None or await find_other_ports(server, port[1], view):
+    if denial is None or await find_other_ports(server, port, view):
         return None
     is_mistyped = denial.flaw in ("port", "label")
-    if not (is_mistyped or _is_in_question(address, view) or (denial.flaw and address.failure and address.evidence)):
+    if not (is_mistyped or _is_in_question(address, view) or (denial.flaw and is_denied and address.evidence)):
         return None
     labels = {key: value for key, value in labels_of(denial.meant).items() if not key.endswith("-hash")}
     about = {"container": address.caller, "host": address.host, "port": port[1], "labels": pairs(labels) or "no label"}
@@ -121,7 +126,7 @@ async def _find_blocked(address: Address, view: View) -> Finding | None:
     # A policy that merely selects no pod may be for another workload, which is scaled to zero.
     own_labels = (denial.policy["spec"].get("podSelector") or {}).get("matchLabels") or {}
     is_guess = denial.flaw == "unused" and denial.value == pairs(own_labels)
-    is_shown = address.is_failing or (address.failure and is_mistyped) or (address.evidence and not view.is_scan)
+    is_shown = _is_expected_to_work(address, view) or (is_denied and is_mistyped)
     return Finding(
         _CASES[denial.flaw],
         about | {"policy": name_of(denial.policy), "verdict": denial.value},

@@ -41,5 +41,5 @@ def _needs_no_dns(address: Address, now_s: float) -> bool:
     """Whether its errors arise after the name is resolved. An API server finds the IPs of Services by itself."""
     quoted = "\n".join(each.text for each in address.evidence)
     if not address.is_failing or _UNRESOLVED.search(quoted):
-        return bool(address.protocol)  # the node has recorded a connection to the Service's IP
+        return False
     return address.host not in quoted or "refused" in quoted or not address.container.is_troubled(now_s)

@@ -2,17 +2,16 @@
 
 import re
 
-from kajitori.api.kinds import core, discovery
-from kajitori.api.meta import Object, controller_kind_of, controller_uid_of, name_of, namespace_of
+from kajitori.api.kinds import core
+from kajitori.api.meta import Object, controller_kind_of, controller_uid_of, name_of
 from kajitori.api.objects.pods import node_name
 from kajitori.api.values.images import parse_image
-from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.why.check import Finding, Findings, Rank, Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.servers import product_of
-from kajitori.why.facts.services import AUXILIARY_PORT, may_be_unused, pods_of, selector_of
+from kajitori.why.facts.services import AUXILIARY_PORT, may_be_unused, pods_of, selector_of, slices_of
 from kajitori.why.facts.settings import find_settings
 from kajitori.why.facts.status import is_healthy
 from kajitori.why.view import View
@@ -58,10 +57,9 @@ _REPLICATION = r"replicaof|slaveof|cluster-enabled|primary_conninfo|REPLICATION_
     ),
 )
 async def find(service: Object, view: View) -> Findings:
-    spec, namespace = service["spec"], namespace_of(service)
+    spec = service["spec"]
     if not selector_of(service):
-        slices = await view.labeled(discovery.ENDPOINT_SLICE, namespace, {LABEL_SERVICE_NAME: name_of(service)})
-        names = {port.get("name") or "" for each in slices for port in each.get("ports") or ()}
+        names = {port.get("name") or "" for each in await slices_of(service, view) for port in each.get("ports") or ()}
         for port in (each for each in spec.get("ports") or () if names and each.get("name", "") not in names):
             about = {
                 "port": port["port"],

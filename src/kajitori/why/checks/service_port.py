@@ -8,7 +8,6 @@ from functools import partial
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, controller_uid_of, status_of
-from kajitori.api.objects.pods import containers_of
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import containers, declared_ports, target_port
@@ -151,13 +150,7 @@ def _has_tcp_port(ports: Iterable[Object], target: int | str) -> bool:
 
 
 def _served_by_another(pod: Object, pods: Iterable[Object], target: int | str, protocol: str) -> bool:
-    ports = (
-        port
-        for other in pods
-        if other is not pod
-        for each in containers_of(other["spec"])
-        for port in each.get("ports") or ()
-    )
+    ports = (port for other in pods if other is not pod for port in declared_ports(other))
     return any(
         target in (each["containerPort"], each.get("name")) and each.get("protocol", "TCP") == protocol
         for each in ports

@@ -78,7 +78,7 @@ async def find(service: Object, view: View) -> Findings:
                 for_anyone, Direction.INGRESS, End(pods[0], status_of(pods[0])["podIP"]), None, (protocol, number)
             )
             # A policy is right to deny a port that the pods do not have.
-            if hop.state == "broken" and not await find_other_ports(pods[0], number, view):
+            if hop.state == "broken" and not await find_other_ports(pods[0], (protocol, number), view):
                 closed.append((hop.name, number))
     if closed and len(closed) == len(ports) and not await find_other_policies(view, namespace_of(service)):
         root = Ref.to(networking.NETWORK_POLICY, closed[0][0], namespace_of(service))

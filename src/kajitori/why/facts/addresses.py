@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from itertools import islice
 
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, labels_of, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, key_of, labels_of, name_of, namespace_of, uid_of
 from kajitori.api.objects.network_failures import FailureType
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.containers import Container, containers, target_port
@@ -15,6 +15,7 @@ from kajitori.why.facts.controllers import is_platform
 from kajitori.why.facts.log_text import REPEATED, Log
 from kajitori.why.facts.logs import NETWORK_ERROR, log_of
 from kajitori.why.facts.mounts import mounts_of
+from kajitori.why.facts.names import similar_object
 from kajitori.why.facts.network_log import Failure, with_replicas
 from kajitori.why.facts.services import intended_port, pods_of, port_of, selects
 from kajitori.why.facts.status import is_healthy
@@ -77,7 +78,8 @@ class Address:
     is_logged: bool = False
     """An error in the log names this address, so `is_failing` is more than a suspicion."""
     failure: Failure | None = None
-    """The network log shows that the address is in use. Without other `evidence`, it is configured nowhere."""
+    is_only_recorded: bool = False
+    """Only the network log shows that this is an address. Without `evidence`, it is configured nowhere."""
 
     @property
     def protocol(self) -> str:
@@ -85,14 +87,10 @@ class Address:
         return self.failure.protocol if self.failure and self.failure.port else ""
 
     @property
-    def has_failed_lookup(self) -> bool:
-        return self.failure is not None and self.failure.type is FailureType.UNRESOLVED
-
-    @property
     def caller(self) -> str:
         """The name of the container. The network log does not tell those of a pod apart."""
         possible = (each for each in containers(self.container.pod) if each.is_init == self.container.is_init)
-        return self.container.name if self.evidence else "/".join(each.name for each in possible)
+        return self.container.name if self.evidence else " or ".join(each.name for each in possible)
 
     @property
     def quotations(self) -> list[Evidence]:
@@ -145,10 +143,7 @@ async def with_relayed_addresses(pod: Object, view: View) -> list[Address]:
 
     async def read() -> list[Address]:
         started = (each for each in containers(pod) if each.is_running or each.failure(view.now_s))
-        found = [await _attribute(address, view) for each in started for address in await _of_container(each, view)]
-        for failure in await with_replicas(pod, view):
-            await _add_failure(found, failure, pod, view)
-        return found
+        return [await _attribute(address, view) for each in started for address in await _of_container(each, view)]
 
     return await view.once(("addresses", uid_of(pod)), read)
 
@@ -182,32 +177,57 @@ async def _attribute(address: Address, view: View) -> Address:
     return address
 
 
-async def _add_failure(found: list[Address], failure: Failure, pod: Object, view: View) -> None:
-    """Attach a recorded failure to its address among those that were `found`, or append that address."""
-    target = failure.target
-    for at, each in enumerate(found):
-        is_same = each.service and uid_of(each.service) == uid_of(target) if target else each.host == failure.host
-        has_port = not failure.port or each.port in (0, failure.port)
-        if is_same and has_port and not each.failure and uid_of(each.container.pod) == uid_of(pod):
-            found[at] = replace(each, port=failure.port or each.port, failure=failure)
-            return
-    place: tuple[str, str, Object | None] = ("", "", None)
-    if failure.type is FailureType.UNRESOLVED and failure.host != "localhost":
-        place = await _resolve(failure.host, pod, view)
-    elif target and target["kind"] == "Service":
-        place = (namespace_of(target), name_of(target), target)
-    likeliest = max(containers(pod), key=lambda each: (each.is_troubled(view.now_s), not each.is_init))
-    address = Address(likeliest, failure.host, failure.port, (), False, *place, None, failure=failure)
-    other_port = rf"(?![\w.]*:(?!{failure.port}\b)\d)" if failure.port else ""
-    for container in containers(pod):
+async def with_failures(addresses: list[Address], pod: Object, view: View) -> list[Address]:
+    """Attach the failures in the pod's network log to their addresses, and append the others. Raises Unreadable."""
+    found = list(addresses)
+    for failure in await with_replicas(pod, view):
+        if (place := await _locate(failure, view)) is None:
+            continue
+        namespace, name, service = place
+        for at, each in enumerate(found):
+            is_same = (each.namespace, each.name) == (namespace, name) if failure.port else each.host == failure.host
+            is_own = uid_of(each.container.pod) == uid_of(pod) and not each.failure
+            if name and is_same and is_own and (not failure.port or each.port in (0, failure.port)):
+                found[at] = replace(
+                    each, port=failure.port or each.port, namespace=namespace, name=name, failure=failure
+                )
+                break
+        else:
+            likeliest = max(containers(pod), key=lambda one: (one.is_troubled(view.now_s), not one.is_init))
+            new = Address(likeliest, failure.host, failure.port, (), False, namespace, name, service, None)
+            # A single attempt at an address that is configured nowhere is probably somebody's `kubectl exec`.
+            if used := await _find_setting(new, view) or (failure.count >= REPEATED and failure.is_current and new):
+                found.append(replace(used, failure=failure, is_only_recorded=True))
+    return found
+
+
+async def _locate(failure: Failure, view: View) -> tuple[str, str, Object | None] | None:
+    """As `_resolve`. None if the destination is outside the cluster, or if a name has been created since."""
+    if target := failure.target:
+        return (*key_of(target), target) if target["kind"] == "Service" else ("", "", None)
+    if failure.type is not FailureType.UNRESOLVED:
+        return None
+    name, *rest = failure.host.split(".")
+    place = await _resolve(failure.host, failure.pod, view)
+    if len(rest) == 1 and not place[0] and await similar_object(view, core.NAMESPACE, rest[0]):
+        return rest[0], name, None
+    has_domain = failure.host.partition(".svc.")[2] in ("", await view.cluster_domain())
+    return None if not place[0] or name == "localhost" or (place[2] and has_domain) else place
+
+
+async def _find_setting(address: Address, view: View) -> Address | None:
+    """Return the address with the container whose settings have its host, if there is one."""
+    host = re.escape(address.host)
+    other_port = rf"(?![\w.]*:(?!{address.port}\b)\d)" if address.port else ""
+    found = None
+    for container in containers(address.container.pod):
         for where, text, source in await _read_settings(container, view):
-            if re.search(rf"(?i)(?<![\w.-]){re.escape(failure.host)}(?![\w-]){other_port}", text):
-                setting = Evidence(f"name in {where}", failure.host)
-                found.append(replace(address, container=container, evidence=(setting,), config_map=source))
-                return
-    # A single attempt at an address that is configured nowhere is probably somebody's `kubectl exec`.
-    if failure.count >= REPEATED and failure.is_current:
-        found.append(address)
+            if re.search(rf"(?i)(?<![\w.-]){host}(?![\w-]){other_port}", text):
+                found = replace(address, container=container)
+                # In a file or a command, only a scheme or a port shows that a word is an address.
+                if where.startswith("the variable") or re.search(rf"://{host}\b|\b{host}:\d", text):
+                    return replace(found, evidence=(Evidence(f"host in {where}", address.host),), config_map=source)
+    return found
 
 
 async def _of_container(container: Container, view: View) -> list[Address]:

@@ -105,9 +105,8 @@ def _of_selector(policy: Object, selector: Object, pod: Object) -> Denial:
 async def _list_ports(pod: Object, view: View) -> set[tuple[str, int | str]]:
     """Return those on which it listens, and those that it declares, also by name."""
     sockets = await sockets_of(pod, view)
-    declared = {
-        (e.get("protocol", "TCP"), e.get(key, "")) for e in declared_ports(pod) for key in ("containerPort", "name")
-    }
+    keys = ("containerPort", "name")
+    declared = {(each.get("protocol", "TCP"), each.get(key, "")) for each in declared_ports(pod) for key in keys}
     return declared | {("TCP", each) for each in (sockets.reachable if sockets else ())}
 
 

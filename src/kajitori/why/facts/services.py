@@ -117,10 +117,12 @@ async def find_dns_service(view: View) -> Object | None:
     return dns if dns and selector_of(dns) else None
 
 
+async def slices_of(service: Object, view: View) -> list[Object]:
+    return await view.labeled(discovery.ENDPOINT_SLICE, namespace_of(service), {LABEL_SERVICE_NAME: name_of(service)})
+
+
 async def ready_endpoints(service: Object, view: View) -> list[Object]:
-    own = {LABEL_SERVICE_NAME: name_of(service)}
-    slices = await view.labeled(discovery.ENDPOINT_SLICE, namespace_of(service), own)
-    endpoints = (endpoint for each in slices for endpoint in each.get("endpoints") or ())
+    endpoints = (endpoint for each in await slices_of(service, view) for endpoint in each.get("endpoints") or ())
     return [each for each in endpoints if (each.get("conditions") or {}).get("ready") is not False]
 
 

@@ -93,10 +93,11 @@ async def sockets_of(pod: Object, view: View) -> Sockets | None:
     return await view.once_or_note(("sockets", uid_of(pod)), read)
 
 
-async def find_other_ports(pod: Object, port: int, view: View) -> list[int]:
+async def find_other_ports(pod: Object, port: tuple[str, int], view: View) -> list[int]:
     """Return the ports of a pod that does not serve this one, by its sockets or else by those that it declares."""
-    if sockets := await sockets_of(pod, view):
-        served = sockets.reachable | sockets.udp
-        return [] if port in served | sockets.local else sorted(served)
+    protocol, number = port
+    if protocol != "SCTP" and (sockets := await sockets_of(pod, view)):
+        served = sockets.reachable | sockets.local if protocol == "TCP" else sockets.udp
+        return [] if number in served else sorted(sockets.reachable if protocol == "TCP" else served)
     declared = {each["containerPort"]: each.get("name", "") for each in declared_ports(pod)}
-    return [] if port in declared else [each for each in declared if not AUXILIARY_PORT.search(declared[each])]
+    return [] if number in declared else [each for each in declared if not AUXILIARY_PORT.search(declared[each])]
