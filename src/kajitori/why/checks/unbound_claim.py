@@ -4,6 +4,7 @@ from dataclasses import replace
 
 from kajitori.api.kinds import core, storage
 from kajitori.api.meta import Object, annotations_of, controller_of, is_deleting, labels_of, name_of, status_of
+from kajitori.api.objects.default_classes import OF_STORAGE, default_class
 from kajitori.api.objects.local_path import PROVISIONER
 from kajitori.api.objects.pods import node_name
 from kajitori.api.selectors import from_label_selector
@@ -11,7 +12,7 @@ from kajitori.api.values import quantity
 from kajitori.api.well_known import ANNOTATION_SELECTED_NODE, NO_PROVISIONER
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Evidence, Ref
-from kajitori.why.facts.claims import KINDS, claims_of, default_class, pending_claims, users_of, volumes_for
+from kajitori.why.facts.claims import KINDS, claims_of, pending_claims, users_of, volumes_for
 from kajitori.why.facts.names import closest, listed
 from kajitori.why.facts.status import quoted, state_since
 from kajitori.why.gate.risks import Risk
@@ -110,8 +111,8 @@ async def _cause(claim: Object, view: View) -> Finding | None:
             )
     if not name or found:
         return Finding("no_volume")
-    classes = [name_of(each) for each in await view.some(storage.STORAGE_CLASS)]
-    meant = closest(name, classes) or await default_class(view)
+    classes = {name_of(each): each for each in await view.some(storage.STORAGE_CLASS)}
+    meant = closest(name, classes) or default_class(classes.values(), OF_STORAGE)
     commands = (
         recreate(claim, lambda each: put(each, "spec.storageClassName", meant))
         if meant and not controller_of(claim) and not others

@@ -2,11 +2,10 @@
 
 from collections.abc import Hashable, Iterable
 
-from kajitori.api.kinds import core, storage
-from kajitori.api.meta import Object, annotations_of, is_deleting, name_of, namespace_of, status_of
-from kajitori.api.objects.pod_references import targets_of_pod
+from kajitori.api.kinds import core
+from kajitori.api.meta import Object, is_deleting, name_of, namespace_of, status_of
+from kajitori.api.objects import pod_claims
 from kajitori.api.objects.pods import is_terminal, node_name, phase
-from kajitori.api.well_known import ANNOTATION_DEFAULT_STORAGE_CLASS
 from kajitori.why.kinds import is_a
 from kajitori.why.view import View
 
@@ -14,10 +13,7 @@ KINDS = (core.POD, core.PERSISTENT_VOLUME_CLAIM)
 
 
 def claim_names(pod: Object) -> list[str]:
-    volumes = pod["spec"].get("volumes") or ()
-    if not any("persistentVolumeClaim" in each or "ephemeral" in each for each in volumes):
-        return []
-    return list(dict.fromkeys(name for kind, _, name in targets_of_pod(pod) if kind == "persistentvolumeclaims"))
+    return list(dict.fromkeys(name for _, name in pod_claims.claims_of(pod)))
 
 
 async def find_volume(claim_name: str, pod: Object, view: View) -> Object | None:
@@ -54,12 +50,6 @@ async def _pods_naming(claim: Object, view: View) -> list[Object]:
 
 def _by_claim(pod: Object) -> Iterable[Hashable]:
     return claim_names(pod)
-
-
-async def default_class(view: View) -> str:
-    classes = await view.some(storage.STORAGE_CLASS)
-    marked = (e for e in classes if annotations_of(e).get(ANNOTATION_DEFAULT_STORAGE_CLASS) == "true")
-    return next(map(name_of, marked), "")
 
 
 async def volumes_for(claim: Object, view: View) -> list[Object]:
