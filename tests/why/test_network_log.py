@@ -1,5 +1,6 @@
 """What a scan concludes from a pod's network log. tests/e2e/test_network_log.py has real records."""
 
+import copy
 import json
 
 import pytest
@@ -12,10 +13,20 @@ from tests.support.cluster.own_namespace import obj
 from tests.support.why import grant
 from tests.why.test_urls import server, service
 
+CRASHING = {
+    "ready": False,
+    "restartCount": 7,
+    "state": {"waiting": {"reason": "CrashLoopBackOff"}},
+    "lastState": {"terminated": {"exitCode": 1}},
+}
+LOOKUP = {"port": 0, "protocol": "DNS"}
+
 
 @pytest.fixture
 def scanned(cluster, monkeypatch):
-    """Scans while the pod `client` has one failure at the Service `web`, and returns the findings and notes as text."""
+    """Scans while the pod `client` has one failure at the Service `web`, and returns the findings and notes as text.
+
+    Before a scan, `log` may be set to that pod's log, and `crashing` to the name of one of its containers."""
 
     async def is_real(*_):
         return True
@@ -34,17 +45,29 @@ def scanned(cluster, monkeypatch):
             "items": [item | {"ageSeconds": 2} | fields],
         }
         raw = client.raw
+        plain_list = client.list
 
         async def respond(method, path, *rest, **named):
             if path == f"{core.POD.path('default', 'client', 'log')}/network":
                 return 200, {}, json.dumps(record).encode()
+            if run.log and path.startswith(core.POD.path("default", "client", "log")):
+                return 200, {}, f"{run.log}\n".encode() * 3
             return await raw(method, path, *rest, **named)
 
+        async def list_with_crash(resource, *rest, **named):
+            listed = copy.deepcopy(await plain_list(resource, *rest, **named))
+            for pod in listed.items if resource.qualified_name == "pods" else ():
+                for each in pod["status"]["containerStatuses"] if pod["metadata"]["name"] == "client" else ():
+                    each.update(CRASHING if each["name"] == run.crashing else {})
+            return listed
+
+        monkeypatch.setattr(client, "list", list_with_crash)
         monkeypatch.setattr(client, "raw", respond)
         found = (await scan(View(client, cluster.clock), "default")).document()
         run.findings = found["findings"]
         return str(found["findings"]), str(found["notes"])
 
+    run.log = run.crashing = ""
     monkeypatch.setattr("kajitori.why.facts.network_log._may_record", is_real)
     return run
 
@@ -205,3 +228,79 @@ async def test_an_intended_denial_is_a_note_also_for_a_named_pod(cluster, scanne
     found = await Examination(View(cluster.client, cluster.clock)).explain(pod)
     assert not found.root_causes()
     assert "client -> web:80: 41" in str(found.notes)
+
+
+def cases(findings):
+    return [(each["check"], each["reason"], each["state"]) for each in findings]
+
+
+async def test_a_call_to_an_unconfigured_port_does_not_hide_a_crash(scanned):
+    scanned.crashing = "app"
+    scanned.log = "panic: index out of range"
+    await scanned("Unserved", caller=configured("9090", "PORT"), port=9090)
+    assert "index out of range" in scanned.findings[0]["message"]
+
+
+@pytest.mark.parametrize("age_s", [2, 200])
+async def test_a_shared_address_is_that_of_the_container_that_fails(scanned, age_s):
+    client = configured("mysql", "DB_HOST")
+    client["spec"]["containers"].append(client["spec"]["containers"][0] | {"name": "worker", "ports": []})
+    scanned.crashing = "worker"
+    await scanned("Unresolved", caller=client, host="mysql", ageSeconds=age_s, **LOOKUP)
+    assert [each["message"] for each in scanned.findings] == [
+        "container worker connects to mysql, but the namespace default has no Service mysql"
+    ]
+
+
+async def test_the_denial_of_a_proxy_may_explain_the_failure_of_another_container(scanned):
+    client = configured("web:80")
+    client["spec"]["containers"].append({"name": "worker", "image": "app:1"})
+    scanned.crashing = "worker"
+    await scanned("Denied", policy("friend", 8080), caller=client)
+    assert quoting(scanned.findings) == [("Isolated", "unknown")]
+
+
+async def test_an_old_lookup_confirms_an_error_that_names_no_host(scanned):
+    scanned.log = "ERROR could not connect to the database: connection failed"
+    await scanned("Unresolved", caller=configured("mysql", "DB_HOST"), host="mysql", ageSeconds=200, **LOOKUP)
+    assert quoting(scanned.findings) == [("NoService", "broken")]
+
+
+async def test_an_unreadable_namespace_does_not_hide_the_next_address(cluster, scanned):
+    client = configured("http://db.data,http://web")
+    objects = [obj("Namespace", "data"), service("db", 8080, namespace="data"), policy("cleint", 8080)]
+    objects += [*grant("ann", ["get", "list"], "*", "default"), *grant("ann", ["get", "list"], "services")]
+    objects += grant("ann", ["get"], "namespaces")
+    await scanned("Denied", *objects, caller=client, client=cluster.client_of("ann"))
+    assert quoting(scanned.findings) == [("Isolated", "broken")]
+
+
+async def test_a_name_in_another_namespace_is_corrected_without_access_to_namespaces(cluster, scanned):
+    objects = [obj("Namespace", "data"), service("billing", 8080, namespace="data")]
+    objects += [*grant("ann", ["get", "list"], "*", "default"), *grant("ann", ["get", "list"], "services")]
+    await scanned("Unresolved", *objects, client=cluster.client_of("ann"), host="biling.data", **LOOKUP)
+    assert scanned.findings[0]["fix"] == "use the name billing.data"
+
+
+async def test_a_udp_record_names_its_protocol_and_leaves_the_tcp_address_alone(scanned):
+    scanned.log = "ERROR dial tcp web:80: i/o timeout"
+    findings, _ = await scanned("Unserved", policy("friend", 8080), caller=configured("http://web"), protocol="UDP")
+    assert "connects to web:80/UDP, but" in findings
+    assert ("dependency-policy", "Isolated", "broken") in cases(scanned.findings)
+
+
+async def test_a_record_does_not_change_the_verdict_on_a_logged_name(scanned):
+    scanned.log = "ERROR lookup db.dtaa: no such host"
+    objects = [obj("Namespace", "data"), service("db", 8080, namespace="data")]
+    await scanned("Unresolved", *objects, caller=configured("http://db.dtaa"), host="db.dtaa", **LOOKUP)
+    assert "NAME.NAMESPACE.svc" in scanned.findings[0]["message"]
+
+
+async def test_a_recorded_connection_shows_that_dns_is_allowed(scanned):
+    rule = {"to": [{"podSelector": {"matchLabels": {"app": "web"}}}], "ports": [{"port": 808}]}
+    spec = {"podSelector": {"matchLabels": {"app": "client"}}, "policyTypes": ["Egress"], "egress": [rule]}
+    scanned.log = "ERROR lookup telemetry.example.com: no such host"
+    egress = obj("NetworkPolicy", "client", "networking.k8s.io/v1", spec=spec)
+    findings, _ = await scanned("Denied", egress, caller=configured("http://web"))
+    assert "allows only port 808" in scanned.findings[0]["message"]
+    assert "no rule allows DNS" not in findings

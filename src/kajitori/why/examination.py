@@ -73,10 +73,8 @@ class Examination:
         if is_a(obj, core.POD) and is_component_pod(obj):  # the other checks are about containers
             checks = [each for each in checks if each.rank is Rank.OVERRIDING]
         found.causes = await self._apply([each for each in checks if each.rank < Rank.FALLBACK], obj, with_latent)
-        try:
-            found.children = await self._children(obj, is_settled=is_settled, has_causes=bool(found.causes))
-        except Unreadable as error:
-            view.note_gap(error)
+        children = self._children(obj, is_settled=is_settled, has_causes=bool(found.causes))
+        found.children = await view.or_gap(children) or []
         if any(each.state == "broken" and not each.is_symptom for each in found.root_causes()):
             found.children = [each for each in found.children if each.state != "unknown"]  # doubts would distract
         if not found.root_causes():

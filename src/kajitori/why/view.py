@@ -70,6 +70,14 @@ class View:
         self.note(str(error))
         self.has_gaps = True
 
+    async def or_gap(self, read: Awaitable[T]) -> T | None:
+        """None, and a gap, if it is Unreadable."""
+        try:
+            return await read
+        except Unreadable as error:
+            self.note_gap(error)
+            return None
+
     def record_failure(self, message: str) -> Unreadable:
         """The result of the run is then not clean, even if a check can do without this read."""
         if (message := hide_credentials(message)) not in self.failures:
@@ -220,11 +228,7 @@ class View:
 
     async def warnings(self, obj: Object) -> list[Object]:
         """The object's Warning events, the latest first; none, and a gap, without the permission."""
-        try:
-            by_uid = await self._warnings(namespace_of(obj))
-        except Unreadable as error:
-            self.note_gap(error)
-            return []
+        by_uid = await self.or_gap(self._warnings(namespace_of(obj))) or {}
         # A kubelet gives the name of its node as the uid.
         return by_uid.get(uid_of(obj)) or (by_uid.get(name_of(obj), []) if obj["kind"] == "Node" else [])
 

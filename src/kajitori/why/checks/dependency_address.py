@@ -5,6 +5,7 @@ fails, unless the address just misses the name or the port of a Service."""
 
 import re
 from dataclasses import replace
+from itertools import product
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, key_of, labels_of, name_of, namespace_of
@@ -99,8 +100,8 @@ _USES = "container {container} connects to {host}"
 )
 async def find(pod: Object, view: View) -> Findings:
     for each in await with_failures(await addresses_of(pod, view), pod, view):
-        found = await (_of_service(each, view) if each.service else _without_service(each, view))
-        if found := found or await _find_closed_port(each, view):
+        found = await view.or_gap(_of_service(each, view) if each.service else _without_service(each, view))
+        if found := found or await view.or_gap(_find_closed_port(each, view)):
             about = {"container": each.caller, "host": each.host, "name": each.name, "namespace": each.namespace}
             has_failed = each.is_failing or (each.failure and not found.is_latent)
             is_apparent = _is_stuck(each.container, view.now_s) or await _is_near_miss(each, found, view)
@@ -134,7 +135,8 @@ async def _without_service(address: Address, view: View) -> Finding | None:
         meant = await _find_meant(address, view)
         if _is_missed(address, address.failure, view.now_s):
             return replace(meant, is_latent=False)
-        return None if meant.case in _NO_CANDIDATE else meant
+        if not address.is_failing:
+            return None if meant.case in _NO_CANDIDATE else meant
     # An address that is only configured may be unused, and a word without a port need not be one.
     is_address = address.port or any("HOST" in each.source.upper() for each in address.evidence)
     found = await _find_meant(address, view) if address.is_failing or is_address else None
@@ -146,9 +148,7 @@ async def _without_service(address: Address, view: View) -> Finding | None:
     if found and not view.is_scan and found.case not in _NO_CANDIDATE:
         return found
     workload = Ref.of((await view.owners(address.container.pod))[-1])
-    view.note(
-        f"{workload}: container {address.container.name} has the address {address.host}, but there is no such Service"
-    )
+    view.note(f"{workload}: container {address.caller} has the address {address.host}, but there is no such Service")
     return None
 
 
@@ -157,13 +157,14 @@ def _is_missed(address: Address, failure: Failure, now_s: float) -> bool:
     a tracing agent, and a program that tries once at its start, and then runs, does without that server."""
     starts = [parse_timestamp(each.started_at) for each in containers(failure.pod) if each.started_at]
     is_probe = failure.count < REPEATED and now_s - failure.age_s < max(starts, default=0) + _START_S
-    return bool(address.evidence) and ((failure.is_current and not is_probe) or address.container.is_troubled(now_s))
+    return bool(address.evidence) and ((failure.is_current and not is_probe) or address.is_troubled(now_s))
 
 
 async def _may_be_needed(address: Address, found: Finding, view: View) -> bool:
     if address.is_logged:
         return True
-    if not address.container.is_init and await failures_of(address.container.pod, view) is not None:
+    is_recorded = await failures_of(address.container.pod, view) is not None
+    if is_recorded and not address.failure and not address.container.is_init:
         return False  # the node would have seen the lookup fail
     failure = await failure_of(address.container, view)
     has_other_reason = failure and is_error(failure.line) and not NETWORK_ERROR.search(failure.line)
@@ -198,9 +199,8 @@ async def _find_meant(address: Address, view: View) -> Finding:
     root = Ref.to(core.SERVICE, name, address.namespace)
     if others:
         return Finding("ambiguous", {"others": listed(map(namespace_of, others))})
-    return Finding(
-        "absent", evidence=[Evidence(f"Services in {address.namespace}", listed(map(name_of, services)))], root=root
-    )
+    existing = Evidence(f"Services in {address.namespace}", listed(map(name_of, services)))
+    return Finding("absent", evidence=[existing], root=root)
 
 
 def _without_headless_service(address: Address) -> Finding:
@@ -213,7 +213,7 @@ def _without_headless_service(address: Address) -> Finding:
 async def _outside(address: Address, view: View) -> Finding | None:
     """A name outside the cluster that begins with the name of a Service."""
     first, *rest = address.host.split(".")
-    is_unresolved = any(UNRESOLVABLE.search(each.text) for each in address.evidence)
+    is_unresolved = address.failure or any(UNRESOLVABLE.search(each.text) for each in address.evidence)
     if not ({"svc", "cluster"} & set(rest) or (len(rest) == 1 and is_unresolved)):
         return None
     own = [e for e in await view.some(core.SERVICE, namespace_of(address.container.pod)) if name_of(e) == first]
@@ -241,9 +241,9 @@ async def _of_service(address: Address, view: View) -> Finding | None:
         commands = await address.rewrite(view, address.host, port) if port else []
         # If its settings have the right port, the question is why the program does not use them.
         is_symptom = not commands and f"{address.host}:{port}" in await read_program(address.container, view)
-        ports = (f"{each['port']}/{each.get('protocol', 'TCP')}" for each in service["spec"].get("ports") or ())
-        about = {"port": address.port, "ports": listed(each.removesuffix("/TCP") for each in ports)}
-        return Finding("port", about, commands=commands, is_symptom=is_symptom)
+        ports = (_describe_port(each["port"], each.get("protocol")) for each in service["spec"].get("ports") or ())
+        about = {"port": _describe_port(address.port, address.protocol), "ports": listed(ports)}
+        return Finding("port", about, commands=commands, is_symptom=is_symptom or not address.evidence)
     # While a Service has pods that are not ready, those have their own findings.
     if address.failure and address.failure.is_current and selector_of(service) and not await pods_of(service, view):
         selector = Evidence(f"selector of {name_of(service)}, which no pod has", pairs(selector_of(service)))
@@ -257,10 +257,8 @@ async def _of_endpoints(address: Address, service: Object, view: View) -> Findin
     first, name, errors = address.host.partition(".")[0], name_of(service), str(address.evidence)
     if not selector_of(service) and _UNREACHABLE.search(errors) and key_of(service) != ("default", "kubernetes"):
         slices = await slices_of(service, view)
-        ends = [
-            (one["addresses"][0], each.get("ports") or ()) for each in slices for one in each.get("endpoints") or ()
-        ]
-        endpoints = listed(f"{ip}:{port.get('port')}" for ip, ports in ends for port in ports)
+        ends = (end for each in slices for end in product(each.get("endpoints") or (), each.get("ports") or ()))
+        endpoints = listed(f"{endpoint['addresses'][0]}:{port.get('port')}" for endpoint, port in ends)
         return Finding("manual", {"endpoints": endpoints}, root=Ref.of(service), is_symptom=True)
     if first != name and UNRESOLVABLE.search(errors):
         parts = ((each["spec"].get("hostname"), each["spec"].get("subdomain")) for each in await pods_of(service, view))
@@ -278,11 +276,15 @@ async def _find_closed_port(address: Address, view: View) -> Finding | None:
     server, (protocol, port) = found
     if not (ports := await find_other_ports(server, (protocol, port), view)):
         return None
-    about = {"port": f"{port}/{protocol}".removesuffix("/TCP"), "server": name_of(server), "ports": listed(ports)}
+    about = {"port": _describe_port(port, protocol), "server": name_of(server), "ports": listed(ports)}
     root = Ref.of(address.service) if address.service else None
     if protocol == "TCP" and (sockets := await sockets_of(server, view)):  # service-port can propose the right port
         return Finding("closed", about, [sockets.evidence], root=root, is_symptom=root is not None)
     return Finding("closed", about, root=root, state="broken" if kind is FailureType.REFUSED else "unknown")
+
+
+def _describe_port(number: int, protocol: str | None) -> str:
+    return f"{number}/{protocol or 'TCP'}".removesuffix("/TCP")
 
 
 async def _renamed(case: str, address: Address, meant: str, view: View, namespace: str = "") -> Finding:

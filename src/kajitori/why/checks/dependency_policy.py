@@ -81,24 +81,25 @@ async def find(pod: Object, view: View) -> Findings:
     isolating = [each for each in own if "Egress" in each["spec"].get("policyTypes", ())]
     rules = [rule for each in isolating for rule in each["spec"].get("egress") or ()]
     lacks_dns = isolating and not any(_may_allow_dns(each, namespace) for each in rules)
-    if lacks_dns and addresses and await _needs_dns_rule(addresses, view):
+    # A recorded connection to a configured name shows that DNS works, whatever the log says of another name.
+    doubted = [] if any(each.protocol and each.evidence for each in every) else addresses
+    if lacks_dns and addresses and await _needs_dns_rule(doubted, view):
         yield Finding("dns", {"policy": name_of(isolating[0])}, addresses[0].evidence, root=Ref.of(isolating[0]))
         return
-    is_confined = isolating and all(
-        rule.get("to") and not any("ipBlock" in e for e in rule["to"]) for rule in rules if not _is_for_dns(rule)
-    )
+    for each in every:
+        if found := await view.or_gap(_find_blocked(each, view)):
+            yield found
+    peers = (rule.get("to") for rule in rules if not _is_for_dns(rule))
+    is_confined = isolating and all(each and not any("ipBlock" in one for one in each) for each in peers)
     for each in addresses:
         if is_confined and each.is_failing and not each.namespace:
             about = {"container": each.container.name, "host": each.host, "policy": name_of(isolating[0])}
             yield Finding("outside", about, each.evidence, root=Ref.of(isolating[0]))
-    for each in every:
-        if found := await _find_blocked(each, view):
-            yield found
 
 
 def _is_in_question(address: Address, view: View) -> bool:
     """Whether a denial matters even if it looks intended."""
-    return _is_expected_to_work(address, view) or address.container.is_troubled(view.now_s)
+    return _is_expected_to_work(address, view) or address.is_troubled(view.now_s)
 
 
 def _is_expected_to_work(address: Address, view: View) -> bool:

@@ -96,6 +96,11 @@ class Address:
     def quotations(self) -> list[Evidence]:
         return [self.failure.evidence, *self.evidence] if self.failure else list(self.evidence)
 
+    def is_troubled(self, now_s: float) -> bool:
+        """Whether the caller is. For a recorded failure, that may be any container of the pod."""
+        possible = containers(self.container.pod) if self.failure else [self.container]
+        return any(each.is_troubled(now_s) for each in possible)
+
     async def find_server(self, view: View) -> tuple[Object, tuple[str, int]] | None:
         """Return a pod to which the address leads, with the protocol and the port there."""
         if self.service is None:
@@ -112,7 +117,7 @@ class Address:
         new = rf"{host}\g<1>{port}" if port else host
 
         def changed(name: str, text: str) -> str:
-            if port and name.upper().endswith("PORT") and text == str(self.port):
+            if port and self.evidence and name.upper().endswith("PORT") and text == str(self.port):
                 return str(port)
             if port and self.port in _DEFAULT_PORTS.values():  # a URL may leave it out
                 text = re.sub(rf"(?<=://){re.escape(self.host)}(?![\w.:@-])", f"{self.host}:{self.port}", text)
@@ -142,10 +147,16 @@ async def with_relayed_addresses(pod: Object, view: View) -> list[Address]:
     """Also those in errors that the pod has only received, each with the container that has made the call."""
 
     async def read() -> list[Address]:
-        started = (each for each in containers(pod) if each.is_running or each.failure(view.now_s))
+        started = _list_callers(pod, view.now_s)
         return [await _attribute(address, view) for each in started for address in await _of_container(each, view)]
 
     return await view.once(("addresses", uid_of(pod)), read)
+
+
+def _list_callers(pod: Object, now_s: float) -> list[Container]:
+    """The containers that run or have failed, the troubled ones first."""
+    started = (each for each in containers(pod) if each.is_running or each.failure(now_s))
+    return sorted(started, key=lambda each: not each.is_troubled(now_s))
 
 
 async def follow_calls(container: Container, view: View) -> list[Address]:
@@ -184,13 +195,14 @@ async def with_failures(addresses: list[Address], pod: Object, view: View) -> li
         if (place := await _locate(failure, view)) is None:
             continue
         namespace, name, service = place
-        for at, each in enumerate(found):
+        # A written address has no protocol. It means TCP if the Service has that port.
+        is_stray = failure.protocol != "TCP" and service and port_of(service, failure.port, "TCP")
+        for at, each in enumerate(() if is_stray else found):
             is_same = (each.namespace, each.name) == (namespace, name) if failure.port else each.host == failure.host
             is_own = uid_of(each.container.pod) == uid_of(pod) and not each.failure
             if name and is_same and is_own and (not failure.port or each.port in (0, failure.port)):
-                found[at] = replace(
-                    each, port=failure.port or each.port, namespace=namespace, name=name, failure=failure
-                )
+                located = each if each.is_logged else replace(each, namespace=namespace, name=name)
+                found[at] = replace(located, port=failure.port or each.port, failure=failure)
                 break
         else:
             likeliest = max(containers(pod), key=lambda one: (one.is_troubled(view.now_s), not one.is_init))
@@ -220,7 +232,7 @@ async def _find_setting(address: Address, view: View) -> Address | None:
     host = re.escape(address.host)
     other_port = rf"(?![\w.]*:(?!{address.port}\b)\d)" if address.port else ""
     found = None
-    for container in containers(address.container.pod):
+    for container in _list_callers(address.container.pod, view.now_s):
         for where, text, source in await _read_settings(container, view):
             if re.search(rf"(?i)(?<![\w.-]){host}(?![\w-]){other_port}", text):
                 found = replace(address, container=container)
@@ -264,10 +276,9 @@ async def _of_container(container: Container, view: View) -> list[Address]:
         if host != "localhost":
             port, evidence, config_map = written[host]
             evidence += [Evidence(log.source, each) for each in (named[host] or (errors if is_suspect else []))[-1:]]
-            is_failing = bool(named[host]) or is_suspect
-            found.append(
-                Address(container, host, port, tuple(evidence), is_failing, *place, config_map, bool(named[host]))
-            )
+            is_logged = bool(named[host])
+            is_failing = is_logged or is_suspect
+            found.append(Address(container, host, port, tuple(evidence), is_failing, *place, config_map, is_logged))
     return found
 
 
@@ -372,11 +383,11 @@ async def _resolve(host: str, pod: Object, view: View) -> tuple[str, str, Object
         name, namespace = labels[labels.index("svc", 2) - 2 :][:2]
     elif len(labels) == 1:
         name, namespace = host, own
-    elif len(labels) == 2 and (
-        labels[1] == pod["spec"].get("subdomain") or await view.get(core.SERVICE, labels[1], own)
-    ):
+    elif len(labels) > 2:
+        return "", "", None
+    elif labels[1] == pod["spec"].get("subdomain") or await view.get(core.SERVICE, labels[1], own):
         name, namespace = labels[1], own  # a pod of a headless Service
-    elif len(labels) == 2 and (labels[1] == own or await view.find(core.NAMESPACE, labels[1])):
+    elif labels[1] == own or await view.find(core.NAMESPACE, labels[1]) or await view.some(core.SERVICE, labels[1]):
         name, namespace = labels
     else:
         return "", "", None
