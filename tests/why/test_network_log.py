@@ -282,9 +282,10 @@ async def test_a_name_in_another_namespace_is_corrected_without_access_to_namesp
     assert scanned.findings[0]["fix"] == "use the name billing.data"
 
 
-async def test_a_udp_record_names_its_protocol_and_leaves_the_tcp_address_alone(scanned):
-    scanned.log = "ERROR dial tcp web:80: i/o timeout"
-    findings, _ = await scanned("Unserved", policy("friend", 8080), caller=configured("http://web"), protocol="UDP")
+@pytest.mark.parametrize(("address", "logged"), [("http://web", "web:80"), ("web", "web")])
+async def test_a_udp_record_names_its_protocol_and_leaves_the_tcp_address_alone(scanned, address, logged):
+    scanned.log = f"ERROR dial tcp {logged}: i/o timeout"
+    findings, _ = await scanned("Unserved", policy("friend", 8080), caller=configured(address), protocol="UDP")
     assert "connects to web:80/UDP, but" in findings
     assert ("dependency-policy", "Isolated", "broken") in cases(scanned.findings)
 
@@ -296,11 +297,46 @@ async def test_a_record_does_not_change_the_verdict_on_a_logged_name(scanned):
     assert "NAME.NAMESPACE.svc" in scanned.findings[0]["message"]
 
 
-async def test_a_recorded_connection_shows_that_dns_is_allowed(scanned):
+@pytest.mark.parametrize(
+    ("age_s", "error", "expected"),
+    [
+        (2, "telemetry.example.com: no such host", "allows only port 808"),
+        (500, "web on 10.0.0.53:53: i/o timeout", "no rule allows DNS"),
+    ],
+)
+async def test_only_a_current_connection_shows_that_dns_is_allowed(scanned, age_s, error, expected):
     rule = {"to": [{"podSelector": {"matchLabels": {"app": "web"}}}], "ports": [{"port": 808}]}
     spec = {"podSelector": {"matchLabels": {"app": "client"}}, "policyTypes": ["Egress"], "egress": [rule]}
-    scanned.log = "ERROR lookup telemetry.example.com: no such host"
+    scanned.log = f"ERROR lookup {error}"
     egress = obj("NetworkPolicy", "client", "networking.k8s.io/v1", spec=spec)
-    findings, _ = await scanned("Denied", egress, caller=configured("http://web"))
-    assert "allows only port 808" in scanned.findings[0]["message"]
-    assert "no rule allows DNS" not in findings
+    await scanned("Denied", egress, caller=configured("http://web"), ageSeconds=age_s)
+    assert expected in scanned.findings[0]["message"]
+
+
+async def test_a_refused_connection_does_not_show_that_a_name_is_wrong(cluster, scanned):
+    database = server("db", namespace="data")
+    await cluster.apply([obj("Namespace", "data")])
+    await cluster.advance(2)
+    await cluster.apply([database, service("db", 8080, app="db", namespace="data")])
+    await cluster.advance(2)
+    ip = (await cluster.client.get(core.POD, "db", "data"))["status"]["podIP"]
+    findings, notes = await scanned("Refused", caller=configured("db.data"), host=ip, port=8080)
+    assert findings == "[]"
+    assert "client -> db.data:8080" in notes
+
+
+@pytest.mark.parametrize(("crashing", "expected"), [("app", [("NoService", "unknown")]), ("worker", [])])
+async def test_the_lookup_of_an_optional_server_does_not_explain_a_panic(scanned, crashing, expected):
+    client = configured("otel:4317")
+    client["spec"]["containers"].append({"name": "worker", "image": "app:1"})
+    scanned.crashing = crashing
+    scanned.log = "panic: index out of range"
+    await scanned("Unresolved", caller=client, host="otel", count=1, ageSeconds=200, **LOOKUP)
+    assert "index out of range" in scanned.findings[0]["message"]
+    assert quoting(scanned.findings) == expected
+
+
+@pytest.mark.parametrize("fields", [{"count": 1}, {"ageSeconds": 500}])
+async def test_a_single_or_old_udp_packet_is_no_finding(scanned, fields):
+    findings, _ = await scanned("Unserved", caller=configured("http://web"), protocol="UDP", **fields)
+    assert findings == "[]"

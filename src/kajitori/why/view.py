@@ -169,10 +169,9 @@ class View:
 
     async def some(self, resource: Resource, namespace: str = "", *, fields: str = "") -> list[Object]:
         """Like `all`, for suggestions: none without the permission."""
-        try:
+        with suppress(Unreadable):
             return await self.all(resource, namespace, fields=fields)
-        except Unreadable:
-            return []
+        return []
 
     def has_listed(self, resource: Resource, namespace: str) -> bool:
         return (resource.qualified_name, namespace) in self._lists or (resource.qualified_name, "") in self._lists
@@ -234,10 +233,9 @@ class View:
 
     async def warned(self, namespace: str) -> Mapping[str, list[Object]]:
         """The same for all objects of at least this namespace, by uid. A missing permission is no gap."""
-        try:
+        with suppress(Unreadable):
             return await self._warnings(namespace)
-        except Unreadable:
-            return {}
+        return {}
 
     async def _warnings(self, namespace: str) -> Mapping[str, list[Object]]:
         scope = "" if self.has_listed(core.POD, "") else namespace or "default"

@@ -111,8 +111,7 @@ async def _explain_start(container: Container, view: View) -> Finding | None:
     events = await view.events(container.pod)
     # Of the events of one second, that of the later step counts.
     steps = filter(None, (container.event(events, reason) for reason in reversed(_STEPS)))
-    event = max(steps, key=last_seen, default=None)
-    if event is None:
+    if (event := max(steps, key=last_seen, default=None)) is None:
         return None
     age_s = event_age_s(event, view.now_s)
     about = {"container": container.name, "age": describe_age(age_s)}

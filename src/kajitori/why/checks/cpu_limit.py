@@ -42,8 +42,7 @@ async def find(pod: Object, view: View) -> Findings:
 
 async def _read_metrics(pod: Object, view: View) -> Object:
     """Empty if there are none. A scan makes one request for the namespace, and is complete without it."""
-    resource = await view.kind("metrics.k8s.io", "PodMetrics")
-    if resource is None:
+    if (resource := await view.kind("metrics.k8s.io", "PodMetrics")) is None:
         return {}
 
     async def read_all() -> dict[str, Object]:

@@ -134,7 +134,8 @@ async def _without_service(address: Address, view: View) -> Finding | None:
     if address.failure and not address.is_logged:
         meant = await _find_meant(address, view)
         if _is_missed(address, address.failure, view.now_s):
-            return replace(meant, is_latent=False)
+            is_open = address.container.failure(view.now_s) and await _has_other_reason(address, meant, view)
+            return replace(meant, is_latent=False, state="unknown" if is_open else "broken")
         if not address.is_failing:
             return None if meant.case in _NO_CANDIDATE else meant
     # An address that is only configured may be unused, and a word without a port need not be one.
@@ -157,7 +158,7 @@ def _is_missed(address: Address, failure: Failure, now_s: float) -> bool:
     a tracing agent, and a program that tries once at its start, and then runs, does without that server."""
     starts = [parse_timestamp(each.started_at) for each in containers(failure.pod) if each.started_at]
     is_probe = failure.count < REPEATED and now_s - failure.age_s < max(starts, default=0) + _START_S
-    return bool(address.evidence) and ((failure.is_current and not is_probe) or address.is_troubled(now_s))
+    return bool(address.evidence) and ((failure.is_current and not is_probe) or address.container.is_troubled(now_s))
 
 
 async def _may_be_needed(address: Address, found: Finding, view: View) -> bool:
@@ -166,11 +167,13 @@ async def _may_be_needed(address: Address, found: Finding, view: View) -> bool:
     is_recorded = await failures_of(address.container.pod, view) is not None
     if is_recorded and not address.failure and not address.container.is_init:
         return False  # the node would have seen the lookup fail
-    failure = await failure_of(address.container, view)
-    has_other_reason = failure and is_error(failure.line) and not NETWORK_ERROR.search(failure.line)
-    if has_other_reason and found.case in _NO_CANDIDATE:
-        return address.is_failing
-    return address.is_failing or _is_stuck(address.container, view.now_s)
+    is_stuck = _is_stuck(address.container, view.now_s) and not await _has_other_reason(address, found, view)
+    return address.is_failing or is_stuck
+
+
+async def _has_other_reason(address: Address, found: Finding, view: View) -> bool:
+    failure = await failure_of(address.container, view) if found.case in _NO_CANDIDATE else None
+    return bool(failure and is_error(failure.line) and not NETWORK_ERROR.search(failure.line))
 
 
 async def _find_meant(address: Address, view: View) -> Finding:
@@ -213,8 +216,7 @@ def _without_headless_service(address: Address) -> Finding:
 async def _outside(address: Address, view: View) -> Finding | None:
     """A name outside the cluster that begins with the name of a Service."""
     first, *rest = address.host.split(".")
-    is_unresolved = address.failure or any(UNRESOLVABLE.search(each.text) for each in address.evidence)
-    if not ({"svc", "cluster"} & set(rest) or (len(rest) == 1 and is_unresolved)):
+    if not ({"svc", "cluster"} & set(rest) or (len(rest) == 1 and address.is_unresolved)):
         return None
     own = [e for e in await view.some(core.SERVICE, namespace_of(address.container.pod)) if name_of(e) == first]
     services = await elsewhere(view, core.SERVICE, first)
@@ -226,8 +228,7 @@ async def _outside(address: Address, view: View) -> Finding | None:
 
 async def _of_service(address: Address, view: View) -> Finding | None:
     service, domain = address.service or {}, address.host.partition(".svc.")[2]
-    is_unresolved = (address.failure and not address.protocol) or UNRESOLVABLE.search(str(address.evidence))
-    if domain and domain != await view.cluster_domain() and is_unresolved:
+    if domain and domain != await view.cluster_domain() and address.is_unresolved:
         return await _renamed("malformed", address, address.host.removesuffix(f".{domain}"), view)
     is_headless = service["spec"].get("clusterIP") == "None"
     entry = port_of(service, address.port, address.protocol) or {}

@@ -12,6 +12,7 @@ from kajitori.api.selectors import from_label_selector
 from kajitori.why.check import Finding, Findings, Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of, with_failures, with_relayed_addresses
+from kajitori.why.facts.containers import containers
 from kajitori.why.facts.controllers import find_other_policies
 from kajitori.why.facts.denials import find_denial
 from kajitori.why.facts.names import name_workload, pairs
@@ -81,9 +82,9 @@ async def find(pod: Object, view: View) -> Findings:
     isolating = [each for each in own if "Egress" in each["spec"].get("policyTypes", ())]
     rules = [rule for each in isolating for rule in each["spec"].get("egress") or ()]
     lacks_dns = isolating and not any(_may_allow_dns(each, namespace) for each in rules)
-    # A recorded connection to a configured name shows that DNS works, whatever the log says of another name.
-    doubted = [] if any(each.protocol and each.evidence for each in every) else addresses
-    if lacks_dns and addresses and await _needs_dns_rule(doubted, view):
+    # Connections to a configured name show that DNS works, whatever the log says of another name.
+    has_dns = any(e.evidence and e.failure and e.failure.is_current and e.failure.port not in (0, 53) for e in every)
+    if lacks_dns and addresses and await _needs_dns_rule([] if has_dns else addresses, view):
         yield Finding("dns", {"policy": name_of(isolating[0])}, addresses[0].evidence, root=Ref.of(isolating[0]))
         return
     for each in every:
@@ -99,7 +100,8 @@ async def find(pod: Object, view: View) -> Findings:
 
 def _is_in_question(address: Address, view: View) -> bool:
     """Whether a denial matters even if it looks intended."""
-    return _is_expected_to_work(address, view) or address.is_troubled(view.now_s)
+    callers = containers(address.container.pod) if address.failure else [address.container]
+    return _is_expected_to_work(address, view) or any(each.is_troubled(view.now_s) for each in callers)
 
 
 def _is_expected_to_work(address: Address, view: View) -> bool:

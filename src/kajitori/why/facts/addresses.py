@@ -96,10 +96,9 @@ class Address:
     def quotations(self) -> list[Evidence]:
         return [self.failure.evidence, *self.evidence] if self.failure else list(self.evidence)
 
-    def is_troubled(self, now_s: float) -> bool:
-        """Whether the caller is. For a recorded failure, that may be any container of the pod."""
-        possible = containers(self.container.pod) if self.failure else [self.container]
-        return any(each.is_troubled(now_s) for each in possible)
+    @property
+    def is_unresolved(self) -> bool:
+        return bool(self.failure and not self.protocol) or any(UNRESOLVABLE.search(e.text) for e in self.evidence)
 
     async def find_server(self, view: View) -> tuple[Object, tuple[str, int]] | None:
         """Return a pod to which the address leads, with the protocol and the port there."""
@@ -192,12 +191,14 @@ async def with_failures(addresses: list[Address], pod: Object, view: View) -> li
     """Attach the failures in the pod's network log to their addresses, and append the others. Raises Unreadable."""
     found = list(addresses)
     for failure in await with_replicas(pod, view):
-        if (place := await _locate(failure, view)) is None:
+        is_ongoing = failure.count >= REPEATED and failure.is_current
+        is_udp = failure.protocol == "UDP"
+        if (place := await _locate(failure, view)) is None or (is_udp and not is_ongoing):  # such as a try of HTTP/3
             continue
         namespace, name, service = place
-        # A written address has no protocol. It means TCP if the Service has that port.
-        is_stray = failure.protocol != "TCP" and service and port_of(service, failure.port, "TCP")
-        for at, each in enumerate(() if is_stray else found):
+        for at, each in enumerate(found):
+            if is_udp and service and port_of(service, each.port or intended_port(service, 0) or 0, "TCP"):
+                continue  # a written address has no protocol, and means TCP if it can
             is_same = (each.namespace, each.name) == (namespace, name) if failure.port else each.host == failure.host
             is_own = uid_of(each.container.pod) == uid_of(pod) and not each.failure
             if name and is_same and is_own and (not failure.port or each.port in (0, failure.port)):
@@ -208,7 +209,7 @@ async def with_failures(addresses: list[Address], pod: Object, view: View) -> li
             likeliest = max(containers(pod), key=lambda one: (one.is_troubled(view.now_s), not one.is_init))
             new = Address(likeliest, failure.host, failure.port, (), False, namespace, name, service, None)
             # A single attempt at an address that is configured nowhere is probably somebody's `kubectl exec`.
-            if used := await _find_setting(new, view) or (failure.count >= REPEATED and failure.is_current and new):
+            if used := await _find_setting(new, view) or (is_ongoing and new):
                 found.append(replace(used, failure=failure, is_only_recorded=True))
     return found
 
