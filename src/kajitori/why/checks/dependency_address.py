@@ -131,16 +131,15 @@ async def _is_near_miss(address: Address, found: Finding, view: View) -> bool:
 async def _without_service(address: Address, view: View) -> Finding | None:
     if not address.namespace:
         return await _outside(address, view)
-    if address.failure and not address.is_logged:
-        meant = await _find_meant(address, view)
-        if _is_missed(address, address.failure, view.now_s):
-            is_open = address.container.failure(view.now_s) and await _has_other_reason(address, meant, view)
-            return replace(meant, is_latent=False, state="unknown" if is_open else "broken")
-        if not address.is_failing:
-            return None if meant.case in _NO_CANDIDATE else meant
     # An address that is only configured may be unused, and a word without a port need not be one.
     is_address = address.port or any("HOST" in each.source.upper() for each in address.evidence)
-    found = await _find_meant(address, view) if address.is_failing or is_address else None
+    found = await _find_meant(address, view) if address.failure or address.is_failing or is_address else None
+    if found and address.failure and not address.is_logged:
+        if _is_missed(address, address.failure, view.now_s):
+            is_open = address.container.failure(view.now_s) and await _has_other_reason(address, found, view)
+            return replace(found, is_latent=False, state="unknown" if is_open else "broken")
+        if not address.is_failing:
+            return None if found.case in _NO_CANDIDATE else found
     if found and (found.case == "misspelled" or await _may_be_needed(address, found, view)):
         # An error without a host may be about any address. An init container has only those that it needs.
         is_open = found.case in _NO_CANDIDATE and not address.is_logged and not address.container.is_init
@@ -164,11 +163,11 @@ def _is_missed(address: Address, failure: Failure, now_s: float) -> bool:
 async def _may_be_needed(address: Address, found: Finding, view: View) -> bool:
     if address.is_logged:
         return True
-    is_recorded = await failures_of(address.container.pod, view) is not None
-    if is_recorded and not address.failure and not address.container.is_init:
+    container = address.container
+    if not address.failure and not container.is_init and await failures_of(container.pod, view) is not None:
         return False  # the node would have seen the lookup fail
-    is_stuck = _is_stuck(address.container, view.now_s) and not await _has_other_reason(address, found, view)
-    return address.is_failing or is_stuck
+    is_stuck = _is_stuck(container, view.now_s)
+    return address.is_failing or (is_stuck and not await _has_other_reason(address, found, view))
 
 
 async def _has_other_reason(address: Address, found: Finding, view: View) -> bool:

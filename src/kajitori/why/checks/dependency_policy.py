@@ -82,9 +82,7 @@ async def find(pod: Object, view: View) -> Findings:
     isolating = [each for each in own if "Egress" in each["spec"].get("policyTypes", ())]
     rules = [rule for each in isolating for rule in each["spec"].get("egress") or ()]
     lacks_dns = isolating and not any(_may_allow_dns(each, namespace) for each in rules)
-    # Connections to a configured name show that DNS works, whatever the log says of another name.
-    has_dns = any(e.evidence and e.failure and e.failure.is_current and e.failure.port not in (0, 53) for e in every)
-    if lacks_dns and addresses and await _needs_dns_rule([] if has_dns else addresses, view):
+    if lacks_dns and addresses and await _needs_dns_rule(addresses, every, view):
         yield Finding("dns", {"policy": name_of(isolating[0])}, addresses[0].evidence, root=Ref.of(isolating[0]))
         return
     for each in every:
@@ -143,10 +141,13 @@ def _is_for_dns(rule: Object) -> bool:
     return {each.get("port") for each in rule.get("ports") or ()} == {53}
 
 
-async def _needs_dns_rule(addresses: list[Address], view: View) -> bool:
+async def _needs_dns_rule(addresses: list[Address], every: list[Address], view: View) -> bool:
     """Kajitori's DNS server is on the pod's node, which no policy blocks."""
     lines = (one.text for each in addresses if each.service or not each.namespace for one in each.evidence)
-    return bool(await find_dns_service(view)) or any(UNRESOLVABLE.search(each) or ":53:" in each for each in lines)
+    is_logged = any(UNRESOLVABLE.search(each) or ":53:" in each for each in lines)
+    # Connections to a configured name show that DNS works, whatever the log says of another name.
+    has_dns = any(e.evidence and e.failure and e.failure.is_current and e.failure.port not in (0, 53) for e in every)
+    return bool(await find_dns_service(view)) or (is_logged and not has_dns)
 
 
 def _may_allow_dns(rule: Object, namespace: str) -> bool:
