@@ -1,5 +1,6 @@
 """What a scan concludes from a pod's network log. tests/e2e/test_network_log.py has real records."""
 
+import asyncio
 import copy
 import json
 
@@ -22,11 +23,19 @@ CRASHING = {
 LOOKUP = {"port": 0, "protocol": "DNS"}
 
 
+def crash(status, container):
+    next(each for each in status["containerStatuses"] if each["name"] == container).update(CRASHING)
+    for each in status["conditions"]:
+        if each["type"] in ("Ready", "ContainersReady"):
+            each["status"] = "False"
+
+
 @pytest.fixture
 def scanned(cluster, monkeypatch):
     """Scans while the pod `client` has one failure at the Service `web`, and returns the findings and notes as text.
 
-    Before a scan, `log` may be set to that pod's log, and `crashing` to the name of one of its containers."""
+    Before a scan, `log` may be set to that pod's log, `crashing` to the name of one of its containers, and `node` to
+    a function that gives the response instead of the record."""
 
     async def is_real(*_):
         return True
@@ -49,7 +58,7 @@ def scanned(cluster, monkeypatch):
 
         async def respond(method, path, *rest, **named):
             if path == f"{core.POD.path('default', 'client', 'log')}/network":
-                return 200, {}, json.dumps(record).encode()
+                return await run.node() if run.node else (200, {}, json.dumps(record).encode())
             if run.log and path.startswith(core.POD.path("default", "client", "log")):
                 return 200, {}, f"{run.log}\n".encode() * 3
             return await raw(method, path, *rest, **named)
@@ -57,8 +66,8 @@ def scanned(cluster, monkeypatch):
         async def list_with_crash(resource, *rest, **named):
             listed = copy.deepcopy(await plain_list(resource, *rest, **named))
             for pod in listed.items if resource.qualified_name == "pods" else ():
-                for each in pod["status"]["containerStatuses"] if pod["metadata"]["name"] == "client" else ():
-                    each.update(CRASHING if each["name"] == run.crashing else {})
+                if run.crashing and pod["metadata"]["name"] == "client":
+                    crash(pod["status"], run.crashing)
             return listed
 
         monkeypatch.setattr(client, "list", list_with_crash)
@@ -68,6 +77,7 @@ def scanned(cluster, monkeypatch):
         return str(found["findings"]), str(found["notes"])
 
     run.log = run.crashing = ""
+    run.node = None
     monkeypatch.setattr("kajitori.why.facts.network_log._may_record", is_real)
     return run
 
@@ -340,3 +350,20 @@ async def test_the_lookup_of_an_optional_server_does_not_explain_a_panic(scanned
 async def test_a_single_or_old_udp_packet_is_no_finding(scanned, fields):
     findings, _ = await scanned("Unserved", caller=configured("http://web"), protocol="UDP", **fields)
     assert findings == "[]"
+
+
+@pytest.mark.parametrize("response", [None, (503, {}, b""), (302, {"location": "/"}, b""), (200, {}, b'{"recor')])
+async def test_a_node_that_hangs_or_fails_gives_a_note_and_leaves_the_other_findings(cluster, scanned, response):
+    is_asked = asyncio.Event()
+
+    async def node():
+        is_asked.set()
+        return response or await asyncio.Event().wait()
+
+    scanned.node = node
+    scanning = asyncio.ensure_future(scanned("Denied", caller=configured("wbe:80")))
+    await is_asked.wait()
+    await cluster.advance(20)
+    _, notes = await scanning
+    assert "the network logs on" in notes and "could not be read" in notes
+    assert [each["fix"] for each in scanned.findings] == ["use the name web"]
