@@ -37,7 +37,7 @@ async def test_a_user_learns_only_about_what_they_may_read(cluster):
 
     found = await explain(dev, "pod", "pending", "default")
     assert "2 Insufficient cpu" in found.causes[0].message
-    assert 'cannot list resource "nodes"' in found.notes[0]
+    assert 'cannot list resource "nodes"' in str(found.notes)
     assert b"simulated" not in orjson.dumps(found.document())
     with pytest.raises(Forbidden, match='cannot list resource "nodes"'):
         await explain_manifests(dev, [urgent], "default")

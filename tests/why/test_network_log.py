@@ -126,11 +126,11 @@ async def test_a_service_that_the_user_may_not_list_is_not_named(cluster, scanne
 
 @pytest.mark.parametrize(("count", "later_s", "is_found"), [(1, 0, False), (3, 0, True), (1, 60, True)])
 async def test_a_single_lookup_at_the_start_of_a_healthy_pod_is_no_finding(cluster, scanned, count, later_s, is_found):
-    client = configured("jaeger:4317")
+    client = configured("friend:4000")  # a pod without a Service
     await cluster.apply([client])
     await cluster.advance(later_s)
-    findings, _ = await scanned("Unresolved", host="jaeger", port=0, protocol="DNS", count=count, caller=client)
-    assert ("client -> jaeger: " in findings) == is_found
+    findings, _ = await scanned("Unresolved", host="friend", port=0, protocol="DNS", count=count, caller=client)
+    assert ("client -> friend: " in findings) == is_found
 
 
 def quoting(findings):
@@ -161,23 +161,58 @@ async def test_a_name_that_misses_a_service_is_corrected(scanned, host, meant, i
     assert quoting(scanned.findings) == ([("NoService", "broken")] if meant else [])
 
 
-@pytest.mark.parametrize(
-    ("address", "age_s", "is_found"),
-    [("tracer", 2, True), ("tracer:14268", 2, True), ("tracer:14268", 300, False), ("", 2, False)],
-)
-async def test_an_absent_service_must_be_configured_and_still_be_looked_up(scanned, address, age_s, is_found):
-    lookup = {"host": "tracer", "port": 0, "protocol": "DNS", "ageSeconds": age_s}
-    findings, _ = await scanned("Unresolved", caller=configured(address, "TRACING"), **lookup)
-    assert quoting(scanned.findings) == ([("NoService", "broken")] if is_found else [])
-    assert (findings != "[]") == is_found
+@pytest.mark.parametrize("address", ["", "tracer", "tracer:14268"])
+async def test_an_absent_server_of_a_healthy_container_is_a_note(scanned, address):
+    findings, notes = await scanned("Unresolved", caller=configured(address, "TRACING"), host="tracer", **LOOKUP)
+    assert findings == "[]"
+    assert "has no Service tracer" in notes and "client -> tracer: 41 lookups failed" in notes
+
+
+async def test_an_absent_server_of_a_crashing_container_needs_no_setting_and_no_log(scanned):
+    scanned.crashing, scanned.log = "app", "panic: no reachable servers"
+    await scanned("Unresolved", host="mongodb", **LOOKUP)
+    (found,) = scanned.findings
+    assert (found["root"]["name"], found["case"], found["state"]) == ("mongodb", "absent", "broken")
+    assert "no reachable servers" in str(found["evidence"])
+
+
+async def test_a_client_that_crashes_without_its_server_is_only_affected(scanned):
+    scanned.crashing, scanned.log = "app", "panic: no reachable servers"
+    database = server("db")
+    database["spec"]["containers"][0]["envFrom"] = [{"secretRef": {"name": "absent"}}]
+    await scanned("Unserved", database, web=service("web", 8080, app="db"))
+    (found,) = scanned.findings
+    assert found["check"] == "missing-reference" and "Pod default/client" in found["affected"]
 
 
 @pytest.mark.parametrize("address", ["", "web:81", "http://web"])
-@pytest.mark.parametrize("fields", [{"port": 81}, {"protocol": "UDP"}])
-async def test_a_port_that_the_service_lacks_is_named(scanned, address, fields):
-    findings, _ = await scanned("Unserved", caller=configured(address), **fields)
+async def test_a_port_that_the_service_lacks_is_named(scanned, address):
+    findings, _ = await scanned("Unserved", caller=configured(address), port=81)
     assert quoting(scanned.findings) == [("NoPort", "broken")]
     assert "has the ports 80" in findings
+
+
+@pytest.mark.parametrize("address", ["", "http://web"])
+async def test_a_try_of_udp_beside_tcp_is_a_note(scanned, address):
+    findings, notes = await scanned("Unserved", caller=configured(address), protocol="UDP")
+    assert findings == "[]" and "connects to web:80/UDP, but" in notes
+
+
+@pytest.mark.parametrize(
+    ("declared", "case", "root"), [(9090, "closed", "Service"), (8080, "disagrees", "Pod")], ids=["Service", "program"]
+)
+async def test_the_node_reports_the_sockets_of_a_pod(scanned, declared, case, root):
+    listening = [{"protocol": "TCP", "host": "::", "port": 7302}]
+    record = {"recorded": True, "sinceSeconds": 9, "incomplete": [], "items": [], "listening": listening}
+
+    async def node():
+        return 200, {}, json.dumps(record).encode()
+
+    scanned.node = node
+    await scanned("Refused", web=service("web", declared, app="client"))
+    (found,) = scanned.findings
+    assert (found["case"], found["root"]["kind"], found["command"]) == (case, root, "")
+    assert found["message"].endswith("listens on: 7302")
 
 
 @pytest.mark.parametrize(("kind", "state"), [("Refused", "broken"), ("Denied", "unknown")])
@@ -207,10 +242,10 @@ async def test_a_connection_to_the_ip_of_a_pod_is_judged_too(scanned, allowed, p
     ("arguments", "host", "count", "is_found"),
     [
         ("--exporter jaeger", "jaeger", 41, False),
-        ("--exporter jaeger:14268", "jaeger", 41, True),
+        ("--server wbe:80", "wbe", 41, True),
         ("nc web-replica 80", "web-replica", 1, False),
         ("curl https://web.cluster.example.com", "web.cluster.example.com", 41, False),
-        ("curl http://db.defualt", "db.defualt", 41, True),
+        ("curl http://web.defualt", "web.defualt", 41, True),
     ],
 )
 async def test_a_word_of_a_command_must_look_like_an_address_in_the_cluster(scanned, arguments, host, count, is_found):
@@ -295,8 +330,8 @@ async def test_a_name_in_another_namespace_is_corrected_without_access_to_namesp
 @pytest.mark.parametrize(("address", "logged"), [("http://web", "web:80"), ("web", "web")])
 async def test_a_udp_record_names_its_protocol_and_leaves_the_tcp_address_alone(scanned, address, logged):
     scanned.log = f"ERROR dial tcp {logged}: i/o timeout"
-    findings, _ = await scanned("Unserved", policy("friend", 8080), caller=configured(address), protocol="UDP")
-    assert "connects to web:80/UDP, but" in findings
+    findings, notes = await scanned("Unserved", policy("friend", 8080), caller=configured(address), protocol="UDP")
+    assert "connects to web:80/UDP, but" in findings + notes
     assert ("dependency-policy", "Isolated", "broken") in cases(scanned.findings)
 
 

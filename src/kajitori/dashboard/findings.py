@@ -30,7 +30,8 @@ async def broken(cluster: Cluster, params: Params) -> list[str]:
         objects = await view.all(await resource_named(view, params.text("kind")), params.segment("namespace"))
     except Unreadable:
         return []  # the table shows the same error
-    return [uid_of(each) for each in objects if (await examination.explain(each)).state == "broken"]
+    explanations = await examination.explain_all(objects)
+    return [uid_of(obj) for obj, found in zip(objects, explanations, strict=True) if found.state == "broken"]
 
 
 def _view(cluster: Cluster, params: Params) -> View:

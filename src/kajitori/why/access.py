@@ -5,6 +5,7 @@ from dataclasses import replace
 from kajitori.api.kinds import authentication
 from kajitori.why.checks.denied_request import denial
 from kajitori.why.checks.denied_request import find as denied_request
+from kajitori.why.decision import Scope, Subject, decide
 from kajitori.why.explanation import Explanation, Ref
 from kajitori.why.facts.rbac import Request, review
 from kajitori.why.objects import resource_named
@@ -35,7 +36,9 @@ async def explain_request(view: View, request: Request) -> Explanation:
     if verdict.get("reason"):
         view.note(verdict["reason"])
     if not found.ok:
-        finding = await denial(request, view)
-        finding = replace(finding, root=finding.root or Ref("", "User", "", request.user))
-        found.causes.append(await denied_request.report(finding, None, view))
+        user = Ref("", "User", "", request.user)
+        seen = await denial(request, view)
+        subject = Subject(user, [replace(seen, root=seen.root or user)])
+        (decided,) = decide([subject], Scope.OBJECT, view.now_s)[subject]
+        found.causes.append(await denied_request.report(decided, None, view))
     return found

@@ -27,6 +27,7 @@ State = Literal["healthy", "progressing", "unknown", "broken"]
 """`progressing` may end by itself; `unknown` means that the evidence does not suffice."""
 STATES: tuple[State, ...] = ("healthy", "progressing", "unknown", "broken")
 """From the best to the worst."""
+_NAMED_MAX = 20
 
 
 class WhyError(Exception):
@@ -72,6 +73,19 @@ class Change:
     undo: str = ""
 
 
+class Origin(NamedTuple):
+    """How a cause relates to others. `decision` merges and orders the findings of a scan by it."""
+
+    distance: int = 0
+    """From the mistake: 0 for a setting, 1 for a reported failure, and 2 for a symptom."""
+    is_of_client: bool = False
+    """It was seen in a failing call."""
+    signature: str = ""
+    """What the same failure in other workloads has in common with this one."""
+    reaches: frozenset[Ref] = frozenset()
+    """The Services and workloads whose errors a symptom may only pass on."""
+
+
 @dataclass(frozen=True, slots=True)
 class Cause:
     """`reason` is the machine-readable reason of the status, condition or event that shows the cause.
@@ -101,6 +115,7 @@ class Cause:
     """The failure is certain, but not its cause."""
     location: str = ""
     """The file and line of a manifest."""
+    origin: Origin = field(default=Origin(), repr=False, compare=False)
 
     def as_symptom(self) -> "Cause":
         """Without its fix, which would not help."""
@@ -117,6 +132,19 @@ class Cause:
             "symptom": self.is_symptom,
             "change": asdict(self.change) | {"object": self.change.object._asdict()} if self.change else None,
         }
+
+
+@dataclass(slots=True)
+class Group:
+    """One finding of a scan. `affected` are the topmost objects that suffer from it; `pods` counts the pods."""
+
+    cause: Cause
+    affected: dict[str, None] = field(default_factory=dict)
+    pods: dict[tuple[str, str], int] = field(default_factory=dict)
+
+    def document(self) -> Object:
+        about = {"affected": list(self.affected)[:_NAMED_MAX], "affectedCount": len(self.affected)}
+        return self.cause.document() | about | {"pods": sum(self.pods.values())}
 
 
 @dataclass(slots=True)

@@ -35,17 +35,23 @@ class Exposure(NamedTuple):
 
     def on_host(self, request: HttpRequest, hosts: HostAddresses) -> HttpRequest | None:
         """Return the request as the host must send it to arrive here."""
-        found = next(filter(None, map(hosts.find_on_host, self.places)), None)
-        if found is None:
+        forwarded = next(filter(None, map(hosts.find_on_host, self.places)), None)
+        if forwarded is None:
             return None
-        shared = Place(LOOPBACK, found.port)
-        is_shared = hosts.ingress.get(shared) == self.scheme and not (self.owner and is_internal(self.owner))
-        if is_shared and request.is_local and not request.is_ip:
-            found = shared  # a Gateway shares the Ingress's ports by name
-        # Routes select by name, but a name below `localhost` leads nowhere else than to the loopback.
-        keeps_name = self.scheme and not request.is_ip and (found.address == LOOPBACK or not request.is_local)
-        host = request.host if keeps_name else found.address
-        return replace(request, scheme=self.scheme or request.scheme, host=host, port=found.port)
+        if not self.scheme:  # a Service or a pod, which takes any name
+            return replace(request, host=forwarded.address, port=forwarded.port)
+        host = request.host if self._is_reached_by_name(request, forwarded, hosts) else forwarded.address
+        return replace(request, scheme=self.scheme, host=host, port=forwarded.port)
+
+    def _is_reached_by_name(self, request: HttpRequest, forwarded: Place, hosts: HostAddresses) -> bool:
+        """Whether the request's name can lead to these routes, which select by it."""
+        if request.is_ip:
+            return False
+        if not request.is_local or forwarded.address == LOOPBACK:
+            return True
+        # A name below `localhost` leads only to the loopback. There, a public Gateway shares the Ingress's ports.
+        is_public = not (self.owner and is_internal(self.owner))
+        return is_public and hosts.ingress.get(Place(LOOPBACK, forwarded.port)) == self.scheme
 
 
 async def find_exposures(view: View, hosts: HostAddresses) -> AsyncIterator[Exposure]:

@@ -22,6 +22,7 @@ from kajitori.api.selectors import from_label_selector
 from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.addresses import Address, addresses_of
+from kajitori.why.facts.calls import all_addresses, call_of
 from kajitori.why.facts.claims import users_of
 from kajitori.why.facts.containers import RECENT_S
 from kajitori.why.facts.context import SERVER_ERRORS
@@ -30,9 +31,10 @@ from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.names import closest
 from kajitori.why.facts.operators import operators_of
 from kajitori.why.facts.rbac import ACCOUNT_PREFIX, Request, is_bound, role_of, visible_bindings
+from kajitori.why.facts.recovery import mark_restarts
 from kajitori.why.facts.servers import find_servers
 from kajitori.why.facts.services import FRONTS, ROUTES, backends_of, find_dns_service, likeness, pods_of, selects
-from kajitori.why.facts.status import is_healthy, last_written, state_since
+from kajitori.why.facts.status import has_lasted, is_healthy, last_written
 from kajitori.why.kinds import WORKLOADS, is_a, is_custom, workload_kind
 from kajitori.why.repairs import template_of
 from kajitori.why.view import Unreadable, View, owner_uids, selected
@@ -50,7 +52,7 @@ _METRICS_GROUPS = {
 """The API group from which an autoscaler reads each type of metric."""
 
 
-async def dependencies(obj: Object, view: View, *, is_settled: bool, is_part: bool) -> list[Object]:
+async def dependencies(obj: Object, view: View, *, is_settled: bool, is_part: bool, has_symptoms: bool) -> list[Object]:
     """A scan follows fewer, because it examines them anyway. With `is_part`, the object was reached from its owner,
     which already leads to the operator. Raises Unreadable."""
     if is_a(obj, core.POD):
@@ -64,7 +66,7 @@ async def dependencies(obj: Object, view: View, *, is_settled: bool, is_part: bo
                 e for kind in (apps.DEPLOYMENT, apps.STATEFUL_SET) for e in await view.some(kind, namespace_of(obj))
             ]
             return [each for each in every if selects(obj, namespace_of(each), labels_of(template_of(each)))]
-        return [] if view.is_scan and any(map(is_healthy, pods)) else pods
+        return [] if view.is_scan and not has_symptoms and any(map(is_healthy, pods)) else pods
     if is_a(obj, *FRONTS):
         return [*await _services(obj, view), *await _gateways(obj, view)]
     if is_custom(Ref.of(obj).group):
@@ -99,11 +101,13 @@ async def can_do_without(obj: Object, view: View) -> bool:
 
 
 async def _of_pod(pod: Object, view: View) -> list[Object]:
-    addresses = [each for each in await addresses_of(pod, view) if each.is_failing or not view.is_scan]
-    services = [each.service for each in addresses if each.service]
-    if any(each.is_failing for each in addresses) and (dns := await find_dns_service(view)):
-        services.append(dns)
-    return [each for each in services if not selects(each, namespace_of(pod), labels_of(pod))]
+    """Its servers: in a scan, those that it fails to reach."""
+    failing = [each for each in await all_addresses(pod, view) if call_of(each, view.now_s)]
+    configured = [] if view.is_scan else await addresses_of(pod, view)
+    servers = [each.server for each in (*configured, *failing) if each.server]
+    if any(each.is_failing for each in failing) and (dns := await find_dns_service(view)):
+        servers.append(dns)
+    return [each for each in servers if not selects(each, namespace_of(pod), labels_of(pod))]
 
 
 async def _of_workload(workload: Object, view: View, *, is_settled: bool) -> list[Object]:
@@ -127,7 +131,7 @@ async def _of_workload(workload: Object, view: View, *, is_settled: bool) -> lis
 
 
 def _was_just_evicted(pod: Object, now_s: float) -> bool:
-    return status_of(pod).get("reason") == "Evicted" and state_since(last_written(pod), now_s, RECENT_S) != "broken"
+    return status_of(pod).get("reason") == "Evicted" and not has_lasted(last_written(pod), now_s, RECENT_S)
 
 
 async def _services(front: Object, view: View) -> list[Object]:
@@ -201,7 +205,8 @@ async def failing_clients(namespace: str, services: Collection[str], view: View)
     found = []
     for pod in sorted(pods.values(), key=is_healthy)[:_CLIENTS_MAX] if services else ():
         with suppress(Unreadable):
-            own = (e for e in await addresses_of(pod, view) if e.namespace == namespace and e.name in services)
+            addresses = await addresses_of(await mark_restarts(pod, view), view)
+            own = (each for each in addresses if each.namespace == namespace and each.name in services)
             found += [pod] if any([await _fails_on(each, view) for each in own]) else []
     return found
 

@@ -2,18 +2,20 @@
 
 from collections.abc import Hashable
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 from kajitori.api.kinds import core, discovery, networking
 from kajitori.api.meta import Object, controller_of, controller_uid_of, name_of, uid_of
 from kajitori.api.objects.pods import is_ready, is_terminal
 from kajitori.why.changes import add_changes
+from kajitori.why.decision import key_of_finding, merge
 from kajitori.why.examination import Examination
-from kajitori.why.explanation import STATES, Cause, Explanation, Ref, State, WhyError
-from kajitori.why.facts.containers import containers, mark_node_restarts
+from kajitori.why.explanation import STATES, Explanation, Group, Ref, State, WhyError
+from kajitori.why.facts.containers import containers
 from kajitori.why.facts.controllers import is_platform
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.names import listed
+from kajitori.why.facts.recovery import mark_restarts
 from kajitori.why.facts.rollouts import is_overdue
 from kajitori.why.filters import Criteria, Matcher
 from kajitori.why.kinds import WORKLOADS, is_a, workload_kind
@@ -26,24 +28,6 @@ _SKIPPED = frozenset(
 """Kinds that are derived from others, or that are read only when something refers to them."""
 _ESSENTIAL = (core.POD, *WORKLOADS, core.SERVICE, core.PERSISTENT_VOLUME_CLAIM, networking.INGRESS)
 """A scan that may not list one of these is incomplete. Other kinds get a note."""
-_NAMED_MAX = 20
-_UNSPECIFIC = ("logged-errors", "unexplained", "service-traffic")
-"""These checks say less about a fault than another one may."""
-_SLOW = (("probe-failure", "timeout"), ("probe-failure", "grpc"))
-"""These cases also occur in a correct workload on a busy node."""
-
-
-@dataclass(slots=True)
-class Group:
-    """One root cause. `affected` are the topmost objects that suffer from it; `pods` counts the pods."""
-
-    cause: Cause
-    affected: dict[str, None] = field(default_factory=dict)
-    pods: dict[tuple[str, str], int] = field(default_factory=dict)
-
-    def document(self) -> Object:
-        about = {"affected": list(self.affected)[:_NAMED_MAX], "affectedCount": len(self.affected)}
-        return self.cause.document() | about | {"pods": sum(self.pods.values())}
 
 
 @dataclass(slots=True)
@@ -105,52 +89,24 @@ def group_findings(found: list[Explanation], view: View, namespace: str, selecti
     groups: dict[Hashable, Group] = {}
     left_out: dict[Hashable, Group] = {}
     is_complete = not view.has_gaps and not view.failures
-    # That a Service is down says nothing new while its pods are starting, or have their own findings.
-    down = {Ref.to(core.SERVICE, e.name, e.namespace) for e in found if e.kind == "Service" and e.children}
     for top in found:
-        causes = [e for e in top.root_causes() if not (e.is_symptom and e.reason == "NoEndpoints" and e.root in down)]
-        is_complete &= top.state != "unknown" or any(each.state == "unknown" for each in top.root_causes())
+        causes = top.root_causes()
+        is_complete &= top.state != "unknown" or any(each.state == "unknown" for each in causes)
         for each in top.walk():
             for note in each.notes:
                 view.note(note)
             for cause in (cause for cause in each.causes if cause in causes and (cause.fix or not cause.is_symptom)):
                 objects = [*top.objects, *each.objects]
                 is_kept = all(selecting.match(cause, objects)) and not any(ignoring.match(cause, objects))
-                key = (cause.check, cause.case, cause.root, cause.fix, cause.state, cause.location)
-                group = (groups if is_kept else left_out).setdefault(key, Group(cause))
+                group = (groups if is_kept else left_out).setdefault(key_of_finding(cause), Group(cause))
                 group.affected[str(Ref("", top.kind, top.namespace, top.name))] = None
                 group.pods |= {(each.namespace, each.name): each.similar + 1} if each.kind == "Pod" else {}
-    ordered = _merge_repeated(sorted(groups.values(), key=_rank))
+    ordered = merge(groups.values())
     findings = [each for each in ordered if each.cause.state != "progressing"]
     progressing = [each for each in ordered if each.cause.state == "progressing"]
     ignored = [each for key, each in left_out.items() if key not in groups and each.cause.state != "progressing"]
     notes = [each for each in view.notes if each not in view.failures]
     return Scan(namespace, findings, progressing, notes, is_complete, ignored, view.failures)
-
-
-def _rank(group: Group) -> tuple[bool, bool, int, str]:
-    """Certain findings come first, then causes before what may follow from one, and then the widest effect."""
-    cause = group.cause
-    may_follow = cause.is_symptom or cause.check in _UNSPECIFIC or (cause.check, cause.case) in _SLOW
-    return cause.state != "broken", may_follow, -len(group.affected), str(cause.root)
-
-
-def _merge_repeated(ranked: list[Group]) -> list[Group]:
-    """Both a Service and its clients show a fault of that Service or its policy. The first finding stands for all."""
-    first: dict[Ref, Group] = {}
-    kept = []
-    for group in ranked:
-        cause = group.cause
-        is_shared = cause.root and cause.root.kind in ("Service", "NetworkPolicy")
-        main = first.setdefault(cause.root, group) if cause.root and is_shared else group
-        # Two findings from the same side are two faults. Only that of a client has a host.
-        is_same_side = ("host" in main.cause.parameters) == ("host" in cause.parameters)
-        if main is group or (is_same_side and not cause.is_symptom and cause.fix != main.cause.fix):
-            kept.append(group)
-        else:
-            main.affected |= group.affected
-            main.cause = replace(main.cause, evidence=list(dict.fromkeys([*main.cause.evidence, *cause.evidence])))
-    return kept
 
 
 async def examine_all(view: View, namespace: str) -> list[Explanation]:
@@ -160,8 +116,7 @@ async def examine_all(view: View, namespace: str) -> list[Explanation]:
     await _read_logs(view, namespace)
     workloads = {uid_of(each) for each in objects if workload_kind(each)}
     tops = (e for e in objects if controller_uid_of(e) not in workloads or is_overdue(e, view.now_s))
-    examination = Examination(view)
-    return [await examination.explain(each) for each in tops if uid_of(each) and not _is_record(each)]
+    return await Examination(view).explain_all([each for each in tops if uid_of(each) and not _is_record(each)])
 
 
 async def _list_objects(view: View, namespace: str) -> list[Object]:
@@ -193,7 +148,7 @@ async def _read_logs(view: View, namespace: str) -> None:
     """Those of the first ready pod of each owner, which the checks would read one after the other."""
     ready = sorted(filter(is_ready, await view.some(core.POD, namespace)), key=name_of, reverse=True)
     first = {controller_uid_of(each) or uid_of(each): each for each in ready}
-    pods = [await mark_node_restarts(each, view) for each in first.values()]
+    pods = [await mark_restarts(each, view) for each in first.values()]
     await read_each((each for pod in pods for each in containers(pod)), lambda each: log_of(each, view))
 
 

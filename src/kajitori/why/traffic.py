@@ -9,6 +9,7 @@ from kajitori.network.envoy.resources.clusters import Backend
 from kajitori.why.chain import DOUBTFUL, Chain, Hop, State
 from kajitori.why.changes import add_changes
 from kajitori.why.connections import explain_connection
+from kajitori.why.decision import Scope
 from kajitori.why.examination import Examination
 from kajitori.why.explanation import Cause, WhyError
 from kajitori.why.facts.access_log import find_responses
@@ -70,7 +71,7 @@ async def follow_connection(
 
 async def _with_causes(chain: Chain, view: View) -> Chain:
     """A listening port, a certificate or a log can confirm or overrule a hop."""
-    examination = Examination(view)
+    examination = Examination(view, Scope.ALL_SETTINGS)
     for hop in list(chain.hops):
         resource = {"Service": core.SERVICE, "Ingress": networking.INGRESS}.get(hop.kind)
         if not resource or not (obj := await view.find(resource, hop.name, hop.namespace)):

@@ -74,15 +74,27 @@ async def _follow_from_host(view: View, request: HttpRequest, hosts: HostAddress
     async for each in find_exposures(view, hosts):
         exposures.append(each)
         if target and each.serves(target, request.scheme):
-            # A name may lead to any of the Gateways with this port, so its routes decide.
-            matched = each if target.address or not each.scheme else None
-            return await _follow_exposure(view, replace(request, port=target.port), matched, namespace)
-    of_gateways = {each.places[0].address for each in exposures if each.scheme and each.owner and each.places}
-    # A Gateway's address is one more of the machine, so its other ports are those of the first node.
-    if target and target.address in of_gateways and ":" not in target.address:
-        for each in (one for one in exposures if one.serves(target._replace(address=LOOPBACK), request.scheme)):
-            return await _follow_exposure(view, replace(request, port=target.port), each, namespace)
+            return await _follow_served(view, replace(request, port=target.port), target, each, namespace)
+    if target and (of_first_node := _find_behind_gateway_address(target, request.scheme, exposures)):
+        return await _follow_exposure(view, replace(request, port=target.port), of_first_node, namespace)
     return await _explain_closed(view, request, exposures, hosts, namespace)
+
+
+async def _follow_served(view: View, request: HttpRequest, target: Place, exposure: Exposure, namespace: str) -> Chain:
+    """Follow a request whose port an exposure serves."""
+    is_name_for_routes = exposure.scheme and not target.address
+    if is_name_for_routes:  # it may lead to any of the Gateways with this port, so their routes decide
+        return await _follow_routes(view, request, namespace)
+    return await _follow_exposure(view, request, exposure, namespace)
+
+
+def _find_behind_gateway_address(target: Place, scheme: str, exposures: Sequence[Exposure]) -> Exposure | None:
+    """A Gateway's IPv4 address is one more of the machine, so its other ports are those of the first node."""
+    of_gateways = {each.places[0].address for each in exposures if each.scheme and each.owner and each.places}
+    if target.address not in of_gateways or ":" in target.address:
+        return None
+    on_loopback = target._replace(address=LOOPBACK)
+    return next((each for each in exposures if each.serves(on_loopback, scheme)), None)
 
 
 async def _explain_closed(
@@ -107,15 +119,21 @@ async def _explain_closed(
 
 async def _find_inside(view: View, request: HttpRequest, own: str) -> Exposure | None:
     """Return the way to a Service by its short name or cluster IP, or to a pod by its IP."""
-    name, _, namespace = request.host.partition(".")
-    found = None
-    if request.is_ip and not request.is_local:
-        found = await find_by_ip(request.host, own, view)
-    elif "." not in namespace and not _paths(request, await view.some(networking.INGRESS)):
-        found = await view.find(core.SERVICE, name, namespace or own)
-    if found is None or found["kind"] == "Pod":
-        return Exposure([], found, pod_port=request.port) if found else None
+    is_by_ip = request.is_ip and not request.is_local
+    found = await (find_by_ip(request.host, own, view) if is_by_ip else _find_by_short_name(view, request, own))
+    if found is None:
+        return None
+    if found["kind"] == "Pod":
+        return Exposure([], found, pod_port=request.port)
     return Exposure([], backend=Backend(*key_of(found), str(request.port)))
+
+
+async def _find_by_short_name(view: View, request: HttpRequest, own: str) -> Object | None:
+    """Return the Service `NAME` or `NAME.NAMESPACE`, unless an Ingress has rules for that host."""
+    name, _, namespace = request.host.partition(".")
+    if "." in namespace or _paths(request, await view.some(networking.INGRESS)):
+        return None
+    return await view.find(core.SERVICE, name, namespace or own)
 
 
 async def _is_for_other_controller(view: View, request: HttpRequest, places: Sequence[Place] = ()) -> bool:
@@ -157,9 +175,9 @@ async def _find_alternative(
     return ""
 
 
-async def _follow_exposure(view: View, request: HttpRequest, exposure: Exposure | None, namespace: str) -> Chain:
+async def _follow_exposure(view: View, request: HttpRequest, exposure: Exposure, namespace: str) -> Chain:
     """`request` has the port in the cluster."""
-    if exposure is None or exposure.scheme:
+    if exposure.scheme:
         return await _follow_routes(view, request, namespace, exposure)
     if await _is_for_other_controller(view, request, exposure.places):
         return await _follow_routes(view, request, namespace)

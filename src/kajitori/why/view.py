@@ -107,7 +107,8 @@ class View:
         """Counts a costly read. Raises Unreadable beyond its allowance."""
         self._spent[what] += 1
         if self._spent[what] > most or self.clock.monotonic() - self._began_s > _SLOW_READS_S:
-            raise Unreadable(f"not all {what} were read (at most {most}, within a minute): name an object or use -n")
+            advice = "name an object" if not self.has_listed(core.POD, "") else "name an object or use -n"
+            raise Unreadable(f"not all {what} were read (at most {most}, within a minute): {advice}")
 
     async def kinds(self) -> Sequence[Resource]:
         async def read() -> Sequence[Resource]:

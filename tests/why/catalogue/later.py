@@ -74,7 +74,7 @@ CASES = [
             [doc("PriorityClass", "high", "value: 9"), app(requests("cpu: 3"))],
             app(requests("cpu: 3"), "priorityClassName: high", "replicas: 2", "batch"),
         ],
-        "unschedulable/outranked",
+        "unschedulable/preempted",
         "batch|[Pp]reempt(ed|or)",
         ["delete deployment batch"],
     ),

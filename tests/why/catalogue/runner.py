@@ -76,8 +76,8 @@ async def _find_proposal(cause, found, view):
     """The changes that the check has proposed to the gate for a certain cause."""
     (check,) = (each for each in all_checks() if each.id == cause.check)
     obj = next(each.objects[0] for each in found.walk() if cause in each.causes)
-    findings = [each async for each in check.rule(obj, view) if (each.case, each.state) == (cause.case, "broken")]
-    return findings[0].commands if findings else []
+    observations = [each async for each in check.rule(obj, view) if each.case == cause.case]
+    return observations[0].commands if observations and cause.state == "broken" else []
 
 
 async def _apply_by_hand(proposed, world):

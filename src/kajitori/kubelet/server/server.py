@@ -32,6 +32,7 @@ from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState, 
 from kajitori.kubelet.server.access import Access, server_context
 from kajitori.kubelet.server.checkpoints import Checkpoints
 from kajitori.kubelet.server.configz import configuration
+from kajitori.kubelet.server.listening import read_listeners
 from kajitori.kubelet.server.loaded_images import PATH as LOADED_IMAGES
 from kajitori.kubelet.server.loaded_images import LoadedImages
 from kajitori.kubelet.server.log_runs import log_record
@@ -268,10 +269,13 @@ class NodeServer:
             raise Failure(HTTPStatus.NOT_FOUND, "404 page not found")
         if not rest:
             return await self._network_log.denied_to(request.query.get("client") or [])
-        pod = (await self._lookup.worker(*rest)).state.pod
-        config = self._node.config
+        state = (await self._lookup.worker(*rest)).state
+        pod, config = state.pod, self._node.config
         dns, _ = pod_dns(pod, read_host_dns(config.resolv_conf), config.cluster_dns, config.cluster_domain)
-        return await self._network_log.of_pod(pod, dns.searches)
+        record = await self._network_log.of_pod(pod, dns.searches)
+        if not record["recorded"] or state.sandbox is None:
+            return record
+        return record | {"listening": await asyncio.to_thread(read_listeners, config, pod, state.sandbox.id)}
 
     async def _system_log(self, request: Request, writer: asyncio.StreamWriter) -> None:
         if request.method != "GET":

@@ -2,7 +2,7 @@
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object
-from kajitori.why.check import Finding, Findings, Rank, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import containers, target_port
 from kajitori.why.facts.logs import log_of
@@ -10,6 +10,7 @@ from kajitori.why.facts.services import may_be_unused, pods_of
 from kajitori.why.facts.sockets import find_announcements, sockets_of
 from kajitori.why.facts.status import is_healthy
 from kajitori.why.gate.risks import Risk
+from kajitori.why.observations import Observations, Suspect
 from kajitori.why.view import View
 
 _LEADS = "port {port} leads to port {target}, but the log of {workload} says that it listens "
@@ -18,7 +19,6 @@ _LEADS = "port {port} leads to port {target}, but the log of {workload} says tha
 @check(
     "network",
     core.SERVICE,
-    rank=Rank.GENERAL,
     other=Text(
         "NotListening",
         _LEADS + "on {actual}",
@@ -27,7 +27,7 @@ _LEADS = "port {port} leads to port {target}, but the log of {workload} says tha
     ),
     loopback=Text("NotListening", _LEADS + "only on loopback", "make the application listen on 0.0.0.0"),
 )
-async def find(service: Object, view: View) -> Findings:
+async def find(service: Object, view: View) -> Observations:
     if view.is_scan and may_be_unused(service):
         return
     ports, pod = service["spec"].get("ports") or [], next(filter(is_healthy, await pods_of(service, view)), None)
@@ -39,9 +39,9 @@ async def find(service: Object, view: View) -> Findings:
     workload = Ref.of((await view.owners(pod))[-1])
     own, about = [e for e in matches if int(e["port"]) == target], {"port": ports[0]["port"], "target": target}
     if own and all(each["host"] == "127.0.0.1" for each in own):
-        yield Finding(
-            "loopback", about | {"workload": workload}, [log.evidence(own[0])], root=workload, state="unknown"
+        yield Suspect(
+            "loopback", about | {"workload": workload}, [log.evidence(own[0])], root=workload, stands_out=True
         )
     elif target and not own and len(actual := {int(each["port"]) for each in matches}) == 1:
         about |= {"workload": workload, "actual": min(actual)}
-        yield Finding("other", about, [log.evidence(matches[0])], state="unknown")
+        yield Suspect("other", about, [log.evidence(matches[0])], stands_out=True)

@@ -6,7 +6,7 @@ from contextlib import suppress
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, namespace_of
 from kajitori.api.objects.pods import is_active
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.errors import failure_of
@@ -14,6 +14,7 @@ from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.mounts import mount_at
 from kajitori.why.facts.rbac import DENIAL
 from kajitori.why.gate.risks import Risk
+from kajitori.why.observations import Fault, Observations
 from kajitori.why.repairs import create_service_account, restart
 from kajitori.why.view import Unreadable, View
 
@@ -42,12 +43,12 @@ _API_SERVER = re.compile(r"kubernetes\.default|KUBERNETES_SERVICE_HOST|//kuberne
         "bind a role to that account; `kajitori why can-i` shows what a request lacks",
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     account, namespace = pod["spec"].get("serviceAccountName", "default"), namespace_of(pod)
     with suppress(Unreadable):
         if account != "default" and is_active(pod) and not await view.get(core.SERVICE_ACCOUNT, account, namespace):
             commands = create_service_account(account, namespace) + await restart(view, pod)
-            yield Finding(
+            yield Fault(
                 "no_account", {"account": account}, (), commands, Ref.to(core.SERVICE_ACCOUNT, account, namespace)
             )
     for each in containers(pod):
@@ -56,10 +57,10 @@ async def find(pod: Object, view: View) -> Findings:
         log = await log_of(each, view)
         about = {"container": each.name, "account": pod["spec"].get("serviceAccountName")}
         if not mount_at(each, _DIRECTORY) and (match := log.search(_NO_TOKEN)):
-            yield Finding("no_token", about, [log.evidence(match)])
+            yield Fault("no_token", about, [log.evidence(match)])
         elif (
             "403" in failure.line
             and _API_SERVER.search(" ".join([*each.words, failure.line]))
             and not log.search(DENIAL)
         ):
-            yield Finding("forbidden", about, [failure.evidence])
+            yield Fault("forbidden", about, [failure.evidence])

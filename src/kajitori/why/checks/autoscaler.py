@@ -4,11 +4,12 @@ from functools import partial
 
 from kajitori.api.kinds import apps, autoscaling
 from kajitori.api.meta import Object, condition_of, name_of, namespace_of
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.names import closest, listed
-from kajitori.why.facts.status import GRACE_S, state_since
+from kajitori.why.facts.status import GRACE_S
 from kajitori.why.kinds import WORKLOADS
+from kajitori.why.observations import Fault, Flaw, Observations, Suspect, Symptom, since
 from kajitori.why.repairs import edit_pods, patch, put, template_of
 from kajitori.why.view import View
 
@@ -47,7 +48,7 @@ from kajitori.why.view import View
         "raise maxReplicas, or the pods' requests",
     ),
 )
-async def find(scaler: Object, view: View) -> Findings:
+async def find(scaler: Object, view: View) -> Observations:
     spec, namespace = scaler["spec"], namespace_of(scaler)
     wanted = spec["scaleTargetRef"]
     resource = await view.kind(wanted.get("apiVersion", "").rpartition("/")[0], wanted["kind"])
@@ -57,15 +58,15 @@ async def find(scaler: Object, view: View) -> Findings:
         meant = workloads.get(wanted["name"]) or workloads.get(closest(wanted["name"], workloads))
         right = {"apiVersion": "apps/v1", "kind": meant["kind"], "name": name_of(meant)} if meant else wanted
         about = {"kind": wanted["kind"], "name": wanted["name"], "version": wanted.get("apiVersion", "v1")}
-        yield Finding("no_target", about, commands=patch(scaler, lambda each: put(each, "spec.scaleTargetRef", right)))
+        yield Fault("no_target", about, commands=patch(scaler, lambda each: put(each, "spec.scaleTargetRef", right)))
         return
     if resource in WORKLOADS and "replicas" not in target["spec"]:
-        yield Finding("not_scalable", {"kind": resource.kind})
+        yield Fault("not_scalable", {"kind": resource.kind})
         return
     for other in await view.some(autoscaling.HORIZONTAL_POD_AUTOSCALER, namespace):
         theirs = other["spec"]["scaleTargetRef"]
         if name_of(other) != name_of(scaler) and (theirs["kind"], theirs["name"]) == (wanted["kind"], wanted["name"]):
-            yield Finding("ambiguous", {"other": name_of(other)}, root=Ref.of(target))
+            yield Fault("ambiguous", {"other": name_of(other)}, root=Ref.of(target))
             return
     metrics = (each.get("resource") or {} for each in spec.get("metrics") or ())
     pod = template_of(target)["spec"]
@@ -77,7 +78,7 @@ async def find(scaler: Object, view: View) -> Findings:
         if active.get("status") != "True" and (lacking := _without(name, pod)):
             commands = await edit_pods(view, target, partial(_request, name))
             about = {"resource": name, "containers": listed(each["name"] for each in lacking)}
-            yield Finding(
+            yield Fault(
                 "no_request",
                 about,
                 [Evidence("condition ScalingActive", active.get("message", ""))],
@@ -86,16 +87,15 @@ async def find(scaler: Object, view: View) -> Findings:
             )
             return
     if active.get("status") == "False":
-        state = state_since(active.get("lastTransitionTime"), view.now_s, 2 * GRACE_S)
+        period = since(active.get("lastTransitionTime"), 2 * GRACE_S)
         reason = active.get("reason", "")
         case = "no_adapter" if reason.endswith(("PodsMetric", "ObjectMetric", "ExternalMetric")) else "no_metrics"
-        yield Finding(case, {"error": active.get("message", "")}, reason=reason, state=state, is_symptom=True)
+        yield Symptom(case, {"error": active.get("message", "")}, reason=reason, period=period)
     elif limited.get("status") == "True" and limited.get("reason") == "TooManyReplicas":
-        yield Finding(
-            "limited", {"most": spec["maxReplicas"]}, is_latent=spec.get("minReplicas", 1) == spec["maxReplicas"]
-        )
-    elif spec.get("minReplicas", 1) == spec["maxReplicas"] and not view.is_scan:
-        yield Finding("fixed", {"most": spec["maxReplicas"]}, state="unknown")
+        is_fixed = spec.get("minReplicas", 1) == spec["maxReplicas"]
+        yield (Flaw if is_fixed else Fault)("limited", {"most": spec["maxReplicas"]})
+    elif spec.get("minReplicas", 1) == spec["maxReplicas"]:
+        yield Suspect("fixed", {"most": spec["maxReplicas"]})
 
 
 def _without(resource: str, spec: Object) -> list[Object]:

@@ -6,7 +6,7 @@ from kajitori.api.gateway import kinds as gateway
 from kajitori.api.gateway.grants import ReferenceGrants
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, key_of, name_of, namespace_of
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.names import elsewhere, listed, similar_object
 from kajitori.why.facts.services import (
@@ -21,6 +21,7 @@ from kajitori.why.facts.services import (
 )
 from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a
+from kajitori.why.observations import Fault, Observations
 from kajitori.why.repairs import patch
 from kajitori.why.view import View
 
@@ -44,7 +45,7 @@ _ABSENT = "its backend, Service {name}, does not exist in the namespace {namespa
         risk=Risk.NAMESPACE,
     ),
 )
-async def find(obj: Object, view: View) -> Findings:
+async def find(obj: Object, view: View) -> Observations:
     if view.is_scan and may_be_unreachable(obj):
         return
     for each in {one[:3]: one for one in backends_of(obj)}.values():
@@ -53,14 +54,14 @@ async def find(obj: Object, view: View) -> Findings:
             root = Ref.to(core.SERVICE, each.name, each.namespace)
             if similar := await similar_object(view, core.SERVICE, each.name, each.namespace):
                 commands = patch(obj, partial(_change, each, {"name": name_of(similar)}))
-                yield Finding("misspelled", about | {"similar": name_of(similar)}, commands=commands, root=root)
+                yield Fault("misspelled", about | {"similar": name_of(similar)}, commands=commands, root=root)
             else:
                 others = listed(map(namespace_of, await elsewhere(view, core.SERVICE, each.name)))
-                yield Finding("absent", about | {"others": others}, root=root)
+                yield Fault("absent", about | {"others": others}, root=root)
         elif service["spec"].get("type") != "ExternalName" and port_of(service, each.port) is None:
             number = intended_port(service, each.port)
             fields = {"port": {"number": number} if is_a(obj, networking.INGRESS) else number}
-            yield Finding(
+            yield Fault(
                 "port",
                 about | {"ports": listed(port_numbers(service))},
                 commands=patch(obj, partial(_change, each, fields)) if number else [],
@@ -68,7 +69,7 @@ async def find(obj: Object, view: View) -> Findings:
         elif is_a(obj, *ROUTES) and each.namespace != namespace_of(obj):
             grants = ReferenceGrants(await view.all(gateway.REFERENCE_GRANT, each.namespace))
             if not grants.allow(obj["kind"], namespace_of(obj), "Service", key_of(service)):
-                yield Finding("grant", about)
+                yield Fault("grant", about)
 
 
 def _change(wrong: Backend, fields: Object, obj: Object) -> None:

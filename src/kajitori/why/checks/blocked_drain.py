@@ -14,11 +14,12 @@ from kajitori.api.meta import (
 )
 from kajitori.api.objects.pods import is_active
 from kajitori.api.selectors import from_label_selector
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.names import listed
 from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a
+from kajitori.why.observations import Fault, Observation, Observations, Suspect, Symptom
 from kajitori.why.view import View, selected
 
 _ALLOWS = "PodDisruptionBudget {budget} allows no eviction of {pods}"
@@ -58,13 +59,13 @@ _ALLOWS = "PodDisruptionBudget {budget} allows no eviction of {pods}"
         risk=Risk.DATA,
     ),
 )
-async def find(obj: Object, view: View) -> Findings:
+async def find(obj: Object, view: View) -> Observations:
     if not is_a(obj, core.NODE):
         if view.is_scan:  # a strict budget harms nobody until a drain
             return
         pods = selected(await view.all(core.POD, namespace_of(obj)), from_label_selector(obj["spec"].get("selector")))
         if not pods:
-            yield Finding("no_pods")
+            yield Fault("no_pods")
         elif not status_of(obj).get("disruptionsAllowed"):
             yield _blocking(obj, pods)
         return
@@ -80,21 +81,21 @@ async def find(obj: Object, view: View) -> Findings:
         every = await view.all(policy.POD_DISRUPTION_BUDGET, namespace_of(pod))
         budgets = [each for each in every if from_label_selector(each["spec"].get("selector")).matches(labels_of(pod))]
         if len(budgets) > 1:
-            yield Finding("overlap", {"pods": key_of(pod), "budget": listed(map(name_of, budgets))})
+            yield Fault("overlap", {"pods": key_of(pod), "budget": listed(map(name_of, budgets))})
         elif budgets and not status_of(budgets[0]).get("disruptionsAllowed"):
             blocked.setdefault(uid_of(budgets[0]), (budgets[0], []))[1].append(pod)
     for budget, held in blocked.values():
         yield _blocking(budget, held)
     if not view.is_scan and (bare := [key_of(pod) for pod in pods if not controller_of(pod)]):
-        yield Finding("unmanaged", {"pods": listed(bare)})
+        yield Fault("unmanaged", {"pods": listed(bare)})
     with_data = [key_of(pod) for pod in pods if any("emptyDir" in each for each in pod["spec"].get("volumes") or ())]
-    if with_data and not view.is_scan:
-        yield Finding("local_data", {"pods": listed(with_data)}, state="unknown")
+    if with_data:
+        yield Suspect("local_data", {"pods": listed(with_data)})
 
 
-def _blocking(budget: Object, pods: list[Object]) -> Finding:
+def _blocking(budget: Object, pods: list[Object]) -> Observation:
     healthy, expected = (status_of(budget).get(name, 0) for name in ("currentHealthy", "expectedPods"))
     about = {"budget": key_of(budget), "pods": listed(map(name_of, pods)), "healthy": healthy, "expected": expected}
     if healthy < expected:
-        return Finding("unhealthy", about, root=Ref.of(budget), is_symptom=True)
-    return Finding("strict", about, root=Ref.of(budget))
+        return Symptom("unhealthy", about, root=Ref.of(budget))
+    return Fault("strict", about, root=Ref.of(budget))

@@ -6,10 +6,11 @@ from functools import partial
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.errors import failure_of
+from kajitori.why.observations import Fault, Observations
 from kajitori.why.view import View
 
 _SHELL = re.compile(r"(\S*/)?(ba|a|da|z)?sh")
@@ -40,7 +41,7 @@ _OPERATORS = ("&&", "||", "|", ">", ">>", "2>&1")
         "split it into two items, or join them with =",
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     for each in containers(pod):
         if not each.failure(view.now_s) or not (words := each.words) or not (failure := await failure_of(each, view)):
             continue
@@ -48,7 +49,7 @@ async def find(pod: Object, view: View) -> Findings:
         if case:
             evidence = [Evidence("command and args", shlex.join(words)), failure.evidence]
             commands = await each.edit(view, partial(_set, meant)) if meant and each.spec.get("command") else []
-            yield Finding(case, {"container": each.name, "word": word}, evidence, commands)
+            yield Fault(case, {"container": each.name, "word": word}, evidence, commands)
 
 
 def _mistake(words: list[str], error: str, *, has_command: bool) -> tuple[str, str, list[str]]:

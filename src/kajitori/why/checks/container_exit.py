@@ -1,4 +1,6 @@
-"""A container has exited within the last ten minutes. The check quotes its log, and recognizes common errors in it."""
+"""A container has exited within the last ten minutes. The check quotes its log, and recognizes common errors in it.
+
+An exit from which the container has recovered is only a note."""
 
 import re
 
@@ -6,27 +8,36 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of, status_of
 from kajitori.api.objects.pods import node_name, phase
 from kajitori.api.times import parse_timestamp
-from kajitori.why.check import Finding, Findings, Rank, Text, check
-from kajitori.why.facts.containers import Container, containers, has_ended_with_node, is_lost, run_time_s
+from kajitori.why.check import Text, check
+from kajitori.why.facts.containers import (
+    NOT_STARTED,
+    RECOVERED_FROM,
+    Container,
+    containers,
+    has_ended_with_node,
+    is_lost,
+)
 from kajitori.why.facts.context import context_of
-from kajitori.why.facts.errors import KNOWN_ERRORS, Failure, failure_of, has_followed_fix
+from kajitori.why.facts.errors import KNOWN_ERRORS, OF_A_CALL, LoggedError, failure_of, has_followed_fix
+from kajitori.why.facts.log_text import without_numbers
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.settings import read_program
 from kajitori.why.facts.setup import setup_failures
-from kajitori.why.facts.status import GRACE_S
+from kajitori.why.observations import ONGOING, UNDER_WAY, Failure, Observation, Observations, Period, Symptom, recast
 from kajitori.why.view import View
 
 _EXITED = "container {container} (restarts: {restarts}) exited with code {code}"
 _LOG = "read its log: `kubectl logs -n {namespace} {pod} -c {container}{previous}`"
 _NODE = "if nobody restarted the node or the cluster, check the logs of node {node} and of its container runtime"
 _CODES = {0: "finished", 126: "not_run", 127: "not_run", 132: "instruction", 137: "killed", 139: "segfault"}
+_BUG = re.compile(r"runtime error: |NullPointerException|\b(Type|Key|Index|Attribute|Name|ZeroDivision)Error\b")
+"""The errors with which a language's runtime reports a mistake in the program."""
 _KNOWN = {name: Text("", f"{_EXITED}, because {each.cause}{{gist}}", each.fix) for name, each in KNOWN_ERRORS.items()}
 
 
 @check(
     "crash",
     core.POD,
-    rank=Rank.GENERAL,
     cases=_KNOWN,
     finished=Text(
         "",
@@ -52,6 +63,7 @@ _KNOWN = {name: Text("", f"{_EXITED}, because {each.cause}{{gist}}", each.fix) f
     logged=Text("", _EXITED + "{gist}", "correct what the log reports; " + _LOG),
     setting=Text("", _EXITED + "{gist}", "check the settings that the error refers to: {settings}"),
     silent=Text("", _EXITED, _LOG),
+    recovered=Text("", _EXITED + " ({reason}) at {time}, and has run since"),
     lost=Text(
         "ContainerLost",
         "container {container} (restarts: {restarts}) ended without an exit code of its own, "
@@ -63,47 +75,62 @@ _KNOWN = {name: Text("", f"{_EXITED}, because {each.cause}{{gist}}", each.fix) f
         "NodeRestarted", "container {container} (restarts: {restarts}) was restarted with its node", _NODE, "node"
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     if await setup_failures(pod, view):
         return  # the containers were stopped with their node, and pod-setup reports why they do not start again
     for each in containers(pod):
+        if past := each.status.get(RECOVERED_FROM):
+            about = {"container": each.name, "restarts": each.restarts, "code": past.get("exitCode")}
+            about |= {"reason": past.get("reason") or "Error", "time": past["finishedAt"]}
+            yield Failure("recovered", about, period=Period(until_s=parse_timestamp(past["finishedAt"])))
         ended = each.unexpected_end(view.now_s)
-        if not ended or ended.get("reason") in ("StartError", "ContainerCannotRun") or status_of(pod).get("reason"):
+        if not ended or ended.get("reason") in NOT_STARTED or status_of(pod).get("reason"):
             continue
         if is_lost(ended):
-            yield Finding(
+            yield Failure(
                 "node_restart" if has_ended_with_node(ended) else "lost",
                 {"container": each.name, "restarts": each.restarts, "node": node_name(pod)},
                 [each.exit_evidence(ended)],
-                state="broken" if phase(pod) == "Failed" else "progressing",
+                period=ONGOING if phase(pod) == "Failed" else UNDER_WAY,
             )
-            continue
-        log, failure, code = await log_of(each, view), await failure_of(each, view), ended.get("exitCode") or 0
-        assert failure is not None
-        if "exec format error" in log.gist or each.event(await view.warnings(pod), "FailedPostStartHook"):
-            continue  # container-start reports these
-        case = _case(each, code, failure)
-        case = "logged" if case == "finished" and log.has_error else case
-        context = await context_of(each, failure._replace(known=case) if case == "not_run" else failure, view)
-        case = "setting" if case == "logged" and context.names else case
-        about = {"container": each.name, "restarts": each.restarts, "code": code, "variable": failure.variable}
-        about |= {"settings": context.names} if case == "setting" else {}
-        about |= {"gist": f": {failure.line}" if failure.line else "", "namespace": namespace_of(pod)}
-        about |= {"pod": name_of(pod), "previous": "" if "terminated" in each.state else " --previous"}
-        if case == "finished" and (daemon := await _find_daemon(each, view)):
-            case, about = "daemon", about | daemon
-        reason = "CrashLoopBackOff" if each.waiting else ended.get("reason") or "Error"
-        yield Finding(
-            case,
-            about,
-            [each.exit_evidence(ended), log.evidence(), *context.evidence],
-            reason="" if case == "not_run" else reason,
-            state="progressing" if _has_recovered(each, ended, view.now_s) else "broken",
-            is_symptom=case in ("connection", "hangup", "server_error"),
-        )
+        elif seen := await _describe_exit(each, ended, view):
+            yield seen
 
 
-def _case(container: Container, code: int, failure: Failure) -> str:
+async def _describe_exit(container: Container, ended: Object, view: View) -> Observation | None:
+    pod, code = container.pod, ended.get("exitCode") or 0
+    log, failure = await log_of(container, view), await failure_of(container, view)
+    assert failure is not None
+    if "exec format error" in log.gist or container.event(await view.warnings(pod), "FailedPostStartHook"):
+        return None  # container-start reports these
+    case = _case(container, code, failure)
+    if case not in KNOWN_ERRORS and await container.killing_probe(view):
+        return None  # the kubelet has ended it, which probe-failure reports
+    case = "logged" if case == "finished" and log.has_error else case
+    context = await context_of(container, failure._replace(known=case) if case == "not_run" else failure, view)
+    case = "setting" if case == "logged" and context.names else case
+    about = {"container": container.name, "restarts": container.restarts, "code": code, "variable": failure.variable}
+    about |= {"settings": context.names} if case == "setting" else {}
+    about |= {"gist": f": {failure.line}" if failure.line else "", "namespace": namespace_of(pod)}
+    about |= {"pod": name_of(pod), "previous": "" if "terminated" in container.state else " --previous"}
+    if case == "finished" and (daemon := await _find_daemon(container, view)):
+        case, about = "daemon", about | daemon
+    reason = "CrashLoopBackOff" if container.waiting else ended.get("reason") or "Error"
+    # A single exit is no loop, as long as the container is ready again.
+    is_single = container.restarts == 1 and container.status.get("ready")
+    seen = Failure(
+        case,
+        about,
+        [container.exit_evidence(ended), log.evidence(), *context.evidence],
+        reason="" if case == "not_run" else reason,
+        period=UNDER_WAY if is_single else ONGOING,
+        signature=f"{container.spec.get('image')} {code} {without_numbers(failure.line)}" if log.has_error else "",
+        has_reason=case not in ("logged", "setting", "silent", "finished") or bool(_BUG.search(failure.line)),
+    )
+    return recast(seen, Symptom) if case in OF_A_CALL else seen
+
+
+def _case(container: Container, code: int, failure: LoggedError) -> str:
     # The loader exits with 127 for any reason, and .NET and Node.js with 139 if they abort as process 1.
     explains_code = failure.known in ("cpu", "runtime", "heap", "interpreter") or failure.line.startswith(
         "Unhandled exception"
@@ -125,11 +152,3 @@ async def _find_daemon(container: Container, view: View) -> dict[str, str]:
     if re.search(r"daemonize\s+yes", settings):
         return {"program": "Redis", "option": "--daemonize no"}
     return {}
-
-
-def _has_recovered(container: Container, ended: Object, now_s: float) -> bool:
-    """After a single exit, or when it has run far longer than the last time."""
-    if not container.status.get("ready"):
-        return False
-    ran_s, up_s = run_time_s(ended), now_s - parse_timestamp(container.started_at) if container.started_at else 0
-    return container.restarts == 1 or (ran_s is not None and up_s > max(2 * GRACE_S, 10 * ran_s))

@@ -6,14 +6,14 @@ import re
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object
 from kajitori.api.objects.pods import node_name
-from kajitori.why.check import Finding, Findings, Rank, Text, check, unrecognized
+from kajitori.why.check import Text, check, unrecognized
 from kajitori.why.explanation import Evidence
-from kajitori.why.facts.containers import Container, containers
-from kajitori.why.facts.errors import NOT_STARTED
+from kajitori.why.facts.containers import NOT_STARTED, Container, containers
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.mounts import mount_at, paths_in
 from kajitori.why.facts.status import quoted
 from kajitori.why.facts.variables import variables_of
+from kajitori.why.observations import Failure, Observations
 from kajitori.why.repairs import put
 from kajitori.why.view import View
 
@@ -39,7 +39,6 @@ _OF_THE_RUNTIME = {
 @check(
     "config",
     core.POD,
-    rank=Rank.GENERAL,
     root=Text(
         "",
         _CANNOT + "has runAsNonRoot, but its image's user is root or not numeric",
@@ -108,31 +107,31 @@ _OF_THE_RUNTIME = {
         "see what it names, and the logs of the kubelet and the runtime on node {node}",
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     for each in containers(pod):
         about, ended = {"container": each.name, "node": node_name(pod)}, each.failure(view.now_s) or {}
         reason, message = each.waiting.get("reason", ""), each.waiting.get("message") or ""
         if "breaks non-root policy" in message:
-            yield Finding("user_zero", about, [Evidence("status", message)], reason=reason)
+            yield Failure("user_zero", about, [Evidence("status", message)], reason=reason)
         elif "runAsNonRoot" in message:
             commands = await each.edit(view, lambda spec: put(spec, "securityContext.runAsUser", 65532))
-            yield Finding("root", about, [Evidence("status", message)], commands, reason=reason)
+            yield Failure("root", about, [Evidence("status", message)], commands, reason=reason)
         elif ended and (hook := each.event(await view.warnings(pod), "FailedPostStartHook")):
-            yield Finding("hook", about, [quoted(hook)])
+            yield Failure("hook", about, [quoted(hook)])
         elif ended and (match := (log := await log_of(each, view)).search(_FORMAT)):
-            yield Finding("architecture", about, [log.evidence(match)])
+            yield Failure("architecture", about, [log.evidence(match)])
         elif ended.get("reason") in NOT_STARTED:
             error, command = ended.get("message") or "", each.spec.get("command") or [""]
             case = _classify_error(error)
             if case == "command" and len(command) == 1 and " " in command[0].strip() and not each.spec.get("args"):
                 commands = await each.edit(view, lambda spec: spec.update(command=["sh", "-c", *spec["command"]]))
-                yield Finding("one_word", about, [each.exit_evidence(ended)], commands)
+                yield Failure("one_word", about, [each.exit_evidence(ended)], commands)
             elif nested := _find_missing_mount_point(each, error):
-                yield Finding("mount_point", about | nested, [each.exit_evidence(ended)])
+                yield Failure("mount_point", about | nested, [each.exit_evidence(ended)])
             elif "$PATH" in error and (path := (await variables_of(each, view)).get("PATH")):
-                yield Finding("path", about | {"path": path.value}, [each.exit_evidence(ended)])
+                yield Failure("path", about | {"path": path.value}, [each.exit_evidence(ended)])
             else:
-                yield Finding(
+                yield Failure(
                     case,
                     about | {"code": ended.get("exitCode"), "error": error},
                     [each.exit_evidence(ended)],
@@ -140,7 +139,7 @@ async def find(pod: Object, view: View) -> Findings:
                 )
         elif reason in _OTHERS:
             about |= {"error": message or reason, "code": ended.get("exitCode", "none")}
-            yield Finding(_classify_error(message), about, reason=reason)
+            yield Failure(_classify_error(message), about, reason=reason)
 
 
 def _find_missing_mount_point(container: Container, error: str) -> dict[str, str]:

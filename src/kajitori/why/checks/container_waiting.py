@@ -7,24 +7,24 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, condition_is, controller_kind_of, status_of
 from kajitori.api.objects.pods import is_sidecar
 from kajitori.api.times import parse_timestamp
-from kajitori.why.check import Finding, Findings, Rank, Text, check
-from kajitori.why.explanation import Evidence, State
+from kajitori.why.check import Text, check
+from kajitori.why.explanation import Evidence
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.sockets import sockets_of
-from kajitori.why.facts.status import GRACE_S, describe_age, event_age_s, quoted, state_since
+from kajitori.why.facts.status import describe_age, event_age_s, has_lasted, quoted
+from kajitori.why.observations import Failure, Fault, Observation, Observations, Period, Suspect, Symptom, since
 from kajitori.why.reader import last_seen
 from kajitori.why.view import View
 
-_USUAL_PULL_S = 120
+_USUAL_PULL_S, _USUAL_HOOK_S = 120, 31
 _STEPS = ("Pulling", "Pulled", "Created", "Started")
 
 
 @check(
     "workload",
     core.POD,
-    rank=Rank.GENERAL,
     init=Text(
         "Initializing",
         "init container {container} has not finished after {age}{gist}",
@@ -58,7 +58,7 @@ _STEPS = ("Pulling", "Pulled", "Created", "Started")
         "probe",
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     every = list(containers(pod))
     finished = [
         e
@@ -72,39 +72,31 @@ async def find(pod: Object, view: View) -> Findings:
             about = {"container": each.name, "gist": f": {log.gist}" if log.gist else ""}
             started_s = parse_timestamp(each.started_at) if each.started_at else view.now_s
             about["age"] = describe_age(view.now_s - started_s)
-            yield Finding(
-                "init",
-                about,
-                [command, log.evidence()],
-                state=state_since(each.started_at, view.now_s),
-                is_symptom=True,
-            )
+            yield Symptom("init", about, [command, log.evidence()], period=since(each.started_at))
         elif finished and not is_sidecar(each.spec) and controller_kind_of(pod) == "Job":
-            state = state_since(finished[0].state["terminated"].get("finishedAt"), view.now_s)
-            yield Finding("sidecar", {"container": each.name, "finished": finished[0].name}, state=state)
+            period = since(finished[0].state["terminated"].get("finishedAt"))
+            yield Fault("sidecar", {"container": each.name, "finished": finished[0].name}, period=period)
         elif len(every) == 1 and (ports := await _find_served_ports(each, view)):
             evidence = [Evidence("command", " ".join(each.words))]
-            yield Finding("server", {"container": each.name, "ports": listed(ports)}, evidence, state="unknown")
+            yield Suspect("server", {"container": each.name, "ports": listed(ports)}, evidence)
     for each in every:
         if found := await _explain_start(each, view):
             yield found
     for gate in pod["spec"].get("readinessGates") or ():
         if condition_is(pod, "ContainersReady") and not condition_is(pod, gate["conditionType"]):
-            yield Finding(
-                "gate", {"gate": gate["conditionType"]}, state=state_since(status_of(pod).get("startTime"), view.now_s)
-            )
+            yield Failure("gate", {"gate": gate["conditionType"]}, period=since(status_of(pod).get("startTime")))
 
 
 async def _find_served_ports(container: Container, view: View) -> list[int]:
     """Those of a Job's container that has run for a while. A scan leaves it out, because it may only serve metrics."""
     is_of_job = controller_kind_of(container.pod) == "Job"
-    if view.is_scan or not is_of_job or state_since(container.started_at, view.now_s) != "broken":
+    if view.is_scan or not is_of_job or not has_lasted(container.started_at, view.now_s):
         return []
     sockets = await sockets_of(container.pod, view)
     return sorted(sockets.reachable) if sockets else []
 
 
-async def _explain_start(container: Container, view: View) -> Finding | None:
+async def _explain_start(container: Container, view: View) -> Observation | None:
     """The status is the same during all steps of a start, so only the latest event shows the current one."""
     if container.waiting.get("reason") not in ("ContainerCreating", "PodInitializing"):
         return None
@@ -116,10 +108,11 @@ async def _explain_start(container: Container, view: View) -> Finding | None:
     age_s = event_age_s(event, view.now_s)
     about = {"container": container.name, "age": describe_age(age_s)}
     if event["reason"] == "Pulling":
-        state: State = "progressing" if age_s < _USUAL_PULL_S else "unknown"
-        return Finding("pull", about | {"image": container.spec.get("image", "")}, [quoted(event)], state=state)
+        about["image"] = container.spec.get("image", "")
+        period = Period(view.now_s - age_s, usual_s=_USUAL_PULL_S)
+        return Suspect("pull", about, [quoted(event)], period=period, stands_out=True)
     hook = (container.spec.get("lifecycle") or {}).get("postStart")
     if event["reason"] == "Started" and hook:
-        state = "progressing" if age_s <= GRACE_S / 2 else "unknown"
-        return Finding("hook", about, [Evidence("postStart", json.dumps(hook))], state=state)
+        period = Period(view.now_s - age_s, usual_s=_USUAL_HOOK_S)
+        return Suspect("hook", about, [Evidence("postStart", json.dumps(hook))], period=period, stands_out=True)
     return None

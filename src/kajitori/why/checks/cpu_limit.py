@@ -10,9 +10,10 @@ from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.values import quantity
 from kajitori.client.interface import Disconnected
 from kajitori.client.paging import list_all
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import containers
+from kajitori.why.observations import Observations, Suspect
 from kajitori.why.view import View
 
 _THROTTLED_SHARE = 0.9
@@ -27,14 +28,14 @@ _THROTTLED_SHARE = 0.9
         "raise or remove its CPU limit, unless it may be slow",
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     for each in (each for each in containers(pod) if each.is_running and each.limit("cpu")):
         usages = {one["name"]: one["usage"] for one in (await _read_metrics(pod, view)).get("containers") or ()}
         used = quantity.milli(usages.get(each.name, {}).get("cpu", 0))
         if used >= _THROTTLED_SHARE * quantity.milli(each.limit("cpu")) > 0:
             about = {"container": each.name, "used": quantity.from_milli(used), "limit": each.limit("cpu")}
             if each.is_troubled(view.now_s) or not view.is_scan:
-                yield Finding("throttled", about, state="unknown")
+                yield Suspect("throttled", about, stands_out=True)
             else:
                 workload = Ref.of((await view.owners(pod))[-1])
                 view.note(f"{workload}: container {each.name} is throttled at its CPU limit of {about['limit']}")

@@ -8,13 +8,14 @@ from kajitori.api.kinds.node import RUNTIME_CLASS
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of
 from kajitori.api.objects.pods import containers_of
 from kajitori.why.admission import rejection_cause
-from kajitori.why.check import Finding, Findings, Text, check, unrecognized
+from kajitori.why.check import Text, check, unrecognized
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.creation import creation_error, failing_webhook, find_kept_revision
 from kajitori.why.facts.names import listed, similar_object
 from kajitori.why.facts.services import backends_of, selects
 from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import WORKLOADS
+from kajitori.why.observations import Fault, Observation, Observations, Symptom
 from kajitori.why.repairs import create_service_account, edit_pods, put, template_of
 from kajitori.why.view import View
 
@@ -22,6 +23,8 @@ _MISSING = re.compile(
     r'serviceaccount "([^"]+)" not found|no PriorityClass with name (\S+)|RuntimeClass "([^"]+)" not found'
 )
 _QUOTA = re.compile(r"exceeded quota: ([^,]+),")
+_DEMANDING_QUOTA = re.compile(r"failed quota: ([^:]+):")
+_POD_NAME = re.compile(r'pods? "[^"]*"')
 _REJECTION = re.compile("(?i)forbidden|invalid|denied|webhook|quota")
 _RESTRICTED = ("allowPrivilegeEscalation", "unrestricted capabilities", "runAsNonRoot", "seccompProfile")
 
@@ -34,7 +37,7 @@ _RESTRICTED = ("allowPrivilegeEscalation", "unrestricted capabilities", "runAsNo
     quota=Text(
         "FailedCreate",
         "{error}",
-        "lower the requests or replicas, delete other pods, or raise the quota {quota}",
+        "lower the requests, delete other pods, or raise the quota {quota}",
         "quota",
         risk=Risk.PROTECTION,
     ),
@@ -70,7 +73,7 @@ _RESTRICTED = ("allowPrivilegeEscalation", "unrestricted capabilities", "runAsNo
     other=Text("FailedCreate", "{error}", "{advice}"),
     unknown=unrecognized("{error}", "see what it names, and the log of the API server", reason="FailedCreate"),
 )
-async def find(workload: Object, view: View) -> Findings:
+async def find(workload: Object, view: View) -> Observations:
     if (evidence := await creation_error(workload, view)) is None:
         return
     error, namespace = evidence.text, namespace_of(workload)
@@ -81,21 +84,29 @@ async def find(workload: Object, view: View) -> Findings:
         root = Ref.to(core.RESOURCE_QUOTA, exceeded[1], namespace)
         old = await find_kept_revision(workload, view)
         case = "surge" if old and _list_resources(old) == _list_resources(workload) else "quota"
-        yield Finding(case, about | {"quota": exceeded[1]}, root=root)
+        yield Fault(case, about | {"quota": exceeded[1]}, root=root)
     elif configuration := await failing_webhook(error, view):
         case, root = await _webhook_case(configuration, error, workload, view), Ref.of(configuration)
-        yield Finding(case, about | {"configuration": str(root)}, root=root, is_symptom=case == "webhook")
+        # The reason why a webhook does not respond is with its server.
+        yield (Symptom if case == "webhook" else Fault)(case, about | {"configuration": str(root)}, root=root)
     elif 'violates PodSecurity "restricted' in error:
         violations = re.sub(r"\([^)]*\)", "", error.partition('": ')[2].rpartition('": ')[2]).split(",")
         is_simple = all(each.strip().startswith(_RESTRICTED) for each in violations)
-        yield Finding("security", about, commands=await edit_pods(view, workload, _restrict) if is_simple else [])
+        commands = await edit_pods(view, workload, _restrict) if is_simple else []
+        yield Fault("security", about, commands=commands, signature=re.sub(r"\([^)]*\)", "", _POD_NAME.sub("", error)))
     elif "must be less than or equal to" in error and (ranges := await view.some(core.LIMIT_RANGE, namespace)):
-        yield Finding("default_limit", about | {"ranges": listed(map(name_of, ranges))})
+        yield Fault("default_limit", about | {"ranges": listed(map(name_of, ranges))})
     else:
-        yield Finding("other" if _REJECTION.search(error) else "unknown", about)
+        quota = _DEMANDING_QUOTA.search(error)
+        yield Fault(
+            "other" if _REJECTION.search(error) else "unknown",
+            about,
+            root=Ref.to(core.RESOURCE_QUOTA, quota[1], namespace) if quota else None,
+            signature=_POD_NAME.sub("", error),
+        )
 
 
-async def _missing(match: re.Match[str], workload: Object, about: Object, view: View) -> Finding:
+async def _missing(match: re.Match[str], workload: Object, about: Object, view: View) -> Observation:
     number, namespace = match.lastindex or 1, namespace_of(workload)
     resource = (core.SERVICE_ACCOUNT, scheduling.PRIORITY_CLASS, RUNTIME_CLASS)[number - 1]
     key = ("serviceAccountName", "priorityClassName", "runtimeClassName")[number - 1]
@@ -104,10 +115,10 @@ async def _missing(match: re.Match[str], workload: Object, about: Object, view: 
         commands = await edit_pods(view, workload, partial(put, path=key, value=name_of(similar)))
         risk = Risk.PERMISSIONS if resource is core.SERVICE_ACCOUNT else None
         about |= {"field": key, "similar": name_of(similar)}
-        return Finding("misspelled", about, commands=commands, root=root, risk=risk)
+        return Fault("misspelled", about, commands=commands, root=root, risk=risk)
     if resource is core.SERVICE_ACCOUNT:
-        return Finding("account", about, commands=create_service_account(root.name, namespace), root=root)
-    return Finding("other", about, root=root)
+        return Fault("account", about, commands=create_service_account(root.name, namespace), root=root)
+    return Fault("other", about, root=root)
 
 
 async def _webhook_case(configuration: Object, error: str, workload: Object, view: View) -> str:

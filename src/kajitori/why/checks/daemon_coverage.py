@@ -4,9 +4,10 @@ from kajitori.api.kinds import apps, core
 from kajitori.api.meta import Object, name_of, status_of
 from kajitori.api.objects.node_fit import matches_affinity, taints_of, untolerated
 from kajitori.api.well_known import LABEL_ROLE_PREFIX
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.facts.names import listed
 from kajitori.why.gate.risks import Risk
+from kajitori.why.observations import Fault, Observations, Suspect
 from kajitori.why.repairs import template_of
 from kajitori.why.view import View
 
@@ -22,7 +23,7 @@ from kajitori.why.view import View
         risk=Risk.PLACEMENT,
     ),
 )
-async def find(workload: Object, view: View) -> Findings:
+async def find(workload: Object, view: View) -> Observations:
     has_pods, spec = status_of(workload).get("desiredNumberScheduled"), template_of(workload)["spec"]
     nodes, taints = list[str](), dict[str, Object]()
     for node in (each for each in await view.some(core.NODE) if matches_affinity(spec, each)):
@@ -35,4 +36,4 @@ async def find(workload: Object, view: View) -> Findings:
         view.note(f"it has no pod on {listed(nodes)}, because it does not tolerate {listed(taints)}")
     elif taints:
         about = {"nodes": listed(nodes), "taints": listed(taints)}
-        yield Finding("taint", about, state="unknown" if has_pods else "broken")
+        yield (Suspect if has_pods else Fault)("taint", about)

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.logs import log_of
@@ -23,6 +23,7 @@ from kajitori.why.facts.rbac import (
     visible_bindings,
 )
 from kajitori.why.gate.risks import Risk
+from kajitori.why.observations import Fault, Observation, Observations
 from kajitori.why.repairs import create
 from kajitori.why.view import Unreadable, View
 
@@ -54,7 +55,7 @@ _FIX = "grant it with a new role and binding, or correct {binding}"
         "grant it with a new role and binding, or use another ServiceAccount",
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     for each in containers(pod):
         log = await log_of(each, view)
         lines = log.find_errors(DENIAL, only_unresolved=view.is_scan and not each.is_troubled(view.now_s))
@@ -65,7 +66,7 @@ async def find(pod: Object, view: View) -> Findings:
                 yield replace(finding, parameters=about, evidence=[log.evidence(match), *finding.evidence])
 
 
-async def _of_request(pod: Object, request: Request, view: View) -> Finding | None:
+async def _of_request(pod: Object, request: Request, view: View) -> Observation | None:
     # A log is untrusted: it must not make the user grant permissions to somebody else.
     if request.account != (namespace_of(pod), pod["spec"].get("serviceAccountName")):
         return None
@@ -73,7 +74,7 @@ async def _of_request(pod: Object, request: Request, view: View) -> Finding | No
         if (await review(request, view)).get("allowed"):
             return None
     if request.user.endswith(":default") and (account := await _intended_account(request, view)):
-        return Finding("account", {"user": request.user, "request": request, "account": account})
+        return Fault("account", {"user": request.user, "request": request, "account": account})
     return replace(await denial(request, view), risk=None if _is_modest(request, pod) else Risk.PERMISSIONS)
 
 
@@ -92,9 +93,9 @@ async def _intended_account(request: Request, view: View) -> str:
     return allowed[0] if len(allowed) == 1 else ""
 
 
-async def denial(request: Request, view: View) -> Finding:
+async def denial(request: Request, view: View) -> Observation:
     """Whatever the nearest rule is, the command grants only the request."""
-    found = [(5, Finding("unbound"))]
+    found: list[tuple[int, Observation]] = [(5, Fault("unbound"))]
     try:
         for binding in await visible_bindings(view, request.namespace):
             found += [each async for each in _compare_binding(binding, request, view)]
@@ -106,7 +107,7 @@ async def denial(request: Request, view: View) -> Finding:
     return replace(nearest, parameters=about, commands=commands, denied=request)
 
 
-async def _compare_binding(binding: Object, request: Request, view: View) -> AsyncIterator[tuple[int, Finding]]:
+async def _compare_binding(binding: Object, request: Request, view: View) -> AsyncIterator[tuple[int, Observation]]:
     """The ways in which it nearly allows the request, each with its distance."""
     is_own = is_bound(binding, request)
     applies = namespace_of(binding) in ("", request.namespace)
@@ -119,7 +120,7 @@ async def _compare_binding(binding: Object, request: Request, view: View) -> Asy
     role = await role_of(binding, view)
     about: Object = {"binding": Ref.of(binding)}
     if role is None and is_own and applies:
-        yield 2, Finding("no_role", about | {"role": binding["roleRef"]["name"]})
+        yield 2, Fault("no_role", about | {"role": binding["roleRef"]["name"]})
     for rule in (role or {}).get("rules") or ():
         wrong = list(mismatches(rule, request))
         shown = [Evidence(f"rule of {binding['roleRef']['name']}", pairs(rule))]
@@ -127,10 +128,10 @@ async def _compare_binding(binding: Object, request: Request, view: View) -> Asy
             subject = " ".join(filter(None, (alike[0]["kind"], alike[0].get("namespace"), alike[0]["name"])))
             yield (
                 0 if alike[0]["name"] == name else 4,
-                Finding("subject", about | {"subject": subject}, shown, root=Ref.of(binding)),
+                Fault("subject", about | {"subject": subject}, shown, root=Ref.of(binding)),
             )
         elif not wrong and not applies:
-            yield 1, Finding("scope", about, shown)
+            yield 1, Fault("scope", about, shown)
         elif len(wrong) == 1 and is_own and applies and not name_of(binding).startswith("system:"):
             distance = 4 if wrong == ["resources"] else 3
-            yield distance, Finding("rule", about | {"fields": wrong[0]}, shown, root=Ref.of(role or binding))
+            yield distance, Fault("rule", about | {"fields": wrong[0]}, shown, root=Ref.of(role or binding))

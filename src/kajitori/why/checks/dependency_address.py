@@ -7,19 +7,18 @@ import re
 from dataclasses import replace
 from itertools import product
 
-from kajitori.api.kinds import core
+from kajitori.api.kinds import apps, core
 from kajitori.api.meta import Object, key_of, labels_of, name_of, namespace_of
 from kajitori.api.objects.network_failures import FailureType
-from kajitori.api.times import parse_timestamp
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
-from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of, with_failures
-from kajitori.why.facts.containers import Container, containers
-from kajitori.why.facts.errors import NOT_STARTED, failure_of
-from kajitori.why.facts.log_text import REPEATED
+from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of
+from kajitori.why.facts.calls import all_addresses, call_of
+from kajitori.why.facts.containers import containers
+from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.logs import NETWORK_ERROR
 from kajitori.why.facts.names import closest, elsewhere, is_typo, listed, pairs, services_elsewhere, similar_object
-from kajitori.why.facts.network_log import Failure, failures_of
+from kajitori.why.facts.network_log import failures_of
 from kajitori.why.facts.services import (
     intended_port,
     pods_of,
@@ -33,13 +32,12 @@ from kajitori.why.facts.services import (
 from kajitori.why.facts.settings import read_program
 from kajitori.why.facts.severity import is_error
 from kajitori.why.facts.sockets import find_other_ports, sockets_of
-from kajitori.why.facts.status import state_since
 from kajitori.why.gate.risks import Risk
-from kajitori.why.repairs import create_headless_service
+from kajitori.why.observations import Fault, Flaw, Observation, Observations, Suspect, Symptom, as_suspect, recast
+from kajitori.why.repairs import create_headless_service, template_of
 from kajitori.why.view import View
 
 _COMMON_PORTS = (80, 443, 8080)
-_START_S = 10
 _POD_LABEL = re.compile(r"(pod-name|-hash|-index)$")
 """Labels that controllers add, and that differ between the pods or revisions of a workload."""
 _UNREACHABLE = re.compile(r"(?i)refused|timed? ?out|no route|unreachable")
@@ -75,7 +73,11 @@ _USES = "container {container} connects to {host}"
         _USES + ", but the namespace {namespace} has no Service {name}",
         "create the Service, or correct the address",
     ),
-    port=Text("NoPort", _USES + ":{port}, but that Service has the ports {ports}", "use one of the Service's ports"),
+    port=Text(
+        "NoPort",
+        _USES + ":{port}, but that Service has the ports {ports}",
+        "use one of the Service's ports; or, if the address is right, correct the port of the Service",
+    ),
     closed=Text(
         "NotListening",
         _USES + ", which leads to port {port} of {server}, but that pod has the ports {ports}",
@@ -98,23 +100,38 @@ _USES = "container {container} connects to {host}"
         "NoEndpoints", _USES + ", but that Service has no ready endpoint", "repair what is behind Service {name}"
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
-    for each in await with_failures(await addresses_of(pod, view), pod, view):
+async def find(pod: Object, view: View) -> Observations:
+    for each in await all_addresses(pod, view):
         found = await view.or_gap(_of_service(each, view) if each.service else _without_service(each, view))
         if found := found or await view.or_gap(_find_closed_port(each, view)):
             about = {"container": each.caller, "host": each.host, "name": each.name, "namespace": each.namespace}
-            has_failed = each.is_failing or (each.failure and not found.is_latent)
-            is_apparent = _is_stuck(each.container, view.now_s) or await _is_near_miss(each, found, view)
-            yield replace(
-                found,
-                parameters={**about, **found.parameters},
-                evidence=[*each.quotations, *found.evidence],
-                state="broken" if has_failed and found.state == "broken" else "unknown",
-                is_latent=not (has_failed or is_apparent),
-            )
+            evidence = [*each.quotations, *found.evidence, *await _quote_exit(each, view)]
+            found = replace(found, parameters={**about, **found.parameters}, evidence=evidence)
+            yield await _relate_to_call(found, each, view)
 
 
-async def _is_near_miss(address: Address, found: Finding, view: View) -> bool:
+async def _quote_exit(address: Address, view: View) -> list[Evidence]:
+    """The error with which the container has exited, if that does not name the address."""
+    has_exited = address.container.failure(view.now_s) and not address.is_failing
+    failure = await failure_of(address.container, view) if has_exited else None
+    return [failure.evidence] if failure else []
+
+
+async def _relate_to_call(found: Observation, address: Address, view: View) -> Observation:
+    """`found` is about a setting. Without a failing call, it is only a suspect."""
+    call = call_of(address, view.now_s)
+    if call is None:
+        # A name that has failed earlier, and misses a Service, is still wrong.
+        has_failed = address.failure is not None and isinstance(found, Fault) and found.case != "closed"
+        return as_suspect(found, stands_out=has_failed or await _is_near_miss(address, found, view))
+    if isinstance(found, Suspect):
+        return replace(found, call=call, stands_out=found.stands_out or call.is_logged)
+    if call.protocol == "UDP" and found.case == "port":  # a client may try UDP first, as those of HTTP/3 do
+        found = recast(found, Flaw)
+    return replace(found, call=call)
+
+
+async def _is_near_miss(address: Address, found: Observation, view: View) -> bool:
     """Whether the address looks mistyped even without an error."""
     pod = address.container.pod
     if any(_FOR_BROWSERS.search(each.source) for each in address.evidence):
@@ -128,54 +145,45 @@ async def _is_near_miss(address: Address, found: Finding, view: View) -> bool:
     return address.port not in (80, 443) or f"{address.host}:" in await read_program(address.container, view)
 
 
-async def _without_service(address: Address, view: View) -> Finding | None:
+async def _without_service(address: Address, view: View) -> Observation | None:
     if not address.namespace:
         return await _outside(address, view)
     # An address that is only configured may be unused, and a word without a port need not be one.
     is_address = address.port or any("HOST" in each.source.upper() for each in address.evidence)
     found = await _find_meant(address, view) if address.failure or address.is_failing or is_address else None
-    if found and address.failure and not address.is_logged:
-        if _is_missed(address, address.failure, view.now_s):
-            is_open = address.container.failure(view.now_s) and await _has_other_reason(address, found, view)
-            return replace(found, is_latent=False, state="unknown" if is_open else "broken")
-        if not address.is_failing:
-            return None if found.case in _NO_CANDIDATE else found
+    if found and address.failure and call_of(address, view.now_s):
+        return found
     if found and (found.case == "misspelled" or await _may_be_needed(address, found, view)):
         # An error without a host may be about any address. An init container has only those that it needs.
         is_open = found.case in _NO_CANDIDATE and not address.is_logged and not address.container.is_init
         has_others = len(await addresses_of(address.container.pod, view)) > 1
-        return replace(found, state="unknown", is_symptom=True) if is_open and has_others else found
-    if found and not view.is_scan and found.case not in _NO_CANDIDATE:
+        return recast(found, Suspect) if is_open and has_others else found
+    if found and (address.failure or not view.is_scan) and found.case not in _NO_CANDIDATE:
         return found
-    workload = Ref.of((await view.owners(address.container.pod))[-1])
-    view.note(f"{workload}: container {address.caller} has the address {address.host}, but there is no such Service")
+    if not address.failure:  # the network log has its own note
+        workload = Ref.of((await view.owners(address.container.pod))[-1])
+        view.note(
+            f"{workload}: container {address.caller} has the address {address.host}, but there is no such Service"
+        )
     return None
 
 
-def _is_missed(address: Address, failure: Failure, now_s: float) -> bool:
-    """Whether a program needs a name that resembles no Service. Libraries probe for names of their own, such as that of
-    a tracing agent, and a program that tries once at its start, and then runs, does without that server."""
-    starts = [parse_timestamp(each.started_at) for each in containers(failure.pod) if each.started_at]
-    is_probe = failure.count < REPEATED and now_s - failure.age_s < max(starts, default=0) + _START_S
-    return bool(address.evidence) and ((failure.is_current and not is_probe) or address.container.is_troubled(now_s))
-
-
-async def _may_be_needed(address: Address, found: Finding, view: View) -> bool:
+async def _may_be_needed(address: Address, found: Observation, view: View) -> bool:
     if address.is_logged:
         return True
     container = address.container
     if not address.failure and not container.is_init and await failures_of(container.pod, view) is not None:
         return False  # the node would have seen the lookup fail
-    is_stuck = _is_stuck(container, view.now_s)
+    is_stuck = container.is_stuck(view.now_s)
     return address.is_failing or (is_stuck and not await _has_other_reason(address, found, view))
 
 
-async def _has_other_reason(address: Address, found: Finding, view: View) -> bool:
+async def _has_other_reason(address: Address, found: Observation, view: View) -> bool:
     failure = await failure_of(address.container, view) if found.case in _NO_CANDIDATE else None
     return bool(failure and is_error(failure.line) and not NETWORK_ERROR.search(failure.line))
 
 
-async def _find_meant(address: Address, view: View) -> Finding:
+async def _find_meant(address: Address, view: View) -> Observation:
     """Tries the nearest candidates first: in the pod, in the namespace, and in the cluster."""
     pod = address.container.pod
     own = namespace_of(pod)
@@ -195,24 +203,35 @@ async def _find_meant(address: Address, view: View) -> Finding:
     by_port = [each for each in by_port if name_of(each) in name or name in name_of(each)]
     if len(by_port) == 1:  # a weak likeness, which one failed lookup does not confirm
         renamed = await _renamed("misspelled", address, address.host.replace(name, name_of(by_port[0]), 1), view)
-        return replace(renamed, is_latent=True)
+        return renamed if address.is_failing else recast(renamed, Suspect)
     if address.host == name and (peer := await view.get(core.POD, name, own)) and peer["spec"].get("subdomain"):
         return await _renamed("pod", address, f"{name}.{peer['spec']['subdomain']}", view)
     root = Ref.to(core.SERVICE, name, address.namespace)
     if others:
-        return Finding("ambiguous", {"others": listed(map(namespace_of, others))})
+        return Flaw("ambiguous", {"others": listed(map(namespace_of, others))})
     existing = Evidence(f"Services in {address.namespace}", listed(map(name_of, services)))
-    return Finding("absent", evidence=[existing], root=root)
+    if orphan := await _find_orphan(address, services, view):
+        return Fault("absent", evidence=[existing, Evidence("no Service selects the pods of", str(orphan))], root=root)
+    return Flaw("absent", evidence=[existing], root=root)
 
 
-def _without_headless_service(address: Address) -> Finding:
+async def _find_orphan(address: Address, services: list[Object], view: View) -> Ref | None:
+    """Return the workload or pod of that name, if it lacks a Service. The address is then hardly an optional one."""
+    for resource in (apps.DEPLOYMENT, apps.STATEFUL_SET, core.POD):
+        if server := await view.find(resource, address.name, address.namespace):
+            labels = labels_of(template_of(server))
+            return None if any(selects(each, address.namespace, labels) for each in services) else Ref.of(server)
+    return None
+
+
+def _without_headless_service(address: Address) -> Observation:
     """The pod looks for its peers, and only a Service of exactly this name gives them DNS names."""
     shared = {key: value for key, value in labels_of(address.container.pod).items() if not _POD_LABEL.search(key)}
     commands = create_headless_service(address.name, address.namespace, shared) if shared else []
-    return Finding("absent", commands=commands, root=Ref.to(core.SERVICE, address.name, address.namespace))
+    return Fault("absent", commands=commands, root=Ref.to(core.SERVICE, address.name, address.namespace))
 
 
-async def _outside(address: Address, view: View) -> Finding | None:
+async def _outside(address: Address, view: View) -> Observation | None:
     """A name outside the cluster that begins with the name of a Service."""
     first, *rest = address.host.split(".")
     if not ({"svc", "cluster"} & set(rest) or (len(rest) == 1 and address.is_unresolved)):
@@ -225,7 +244,7 @@ async def _outside(address: Address, view: View) -> Finding | None:
     return await _renamed("malformed", address, f"{first}.{namespace_of(meant[0])}", view)
 
 
-async def _of_service(address: Address, view: View) -> Finding | None:
+async def _of_service(address: Address, view: View) -> Observation | None:
     service, domain = address.service or {}, address.host.partition(".svc.")[2]
     if domain and domain != await view.cluster_domain() and address.is_unresolved:
         return await _renamed("malformed", address, address.host.removesuffix(f".{domain}"), view)
@@ -235,40 +254,42 @@ async def _of_service(address: Address, view: View) -> Finding | None:
         return None
     if is_headless and isinstance(target := entry.get("targetPort"), int) and target != address.port:
         commands = await address.rewrite(view, address.host, target)
-        return Finding("headless", {"port": address.port, "ports": target}, commands=commands)
+        return Fault("headless", {"port": address.port, "ports": target}, commands=commands)
     if address.port and not is_headless and not entry:
         port = intended_port(service, address.port)
         commands = await address.rewrite(view, address.host, port) if port else []
         # If its settings have the right port, the question is why the program does not use them.
-        is_symptom = not commands and f"{address.host}:{port}" in await read_program(address.container, view)
+        has_right_port = not commands and f"{address.host}:{port}" in await read_program(address.container, view)
         ports = (_describe_port(each["port"], each.get("protocol")) for each in service["spec"].get("ports") or ())
         about = {"port": _describe_port(address.port, address.protocol), "ports": listed(ports)}
-        return Finding("port", about, commands=commands, is_symptom=is_symptom or not address.evidence)
+        if has_right_port:
+            return Symptom("port", about)
+        return Fault("port", about, commands=commands, rival=None if address.evidence else Ref.of(service))
     # While a Service has pods that are not ready, those have their own findings.
-    if address.failure and address.failure.is_current and selector_of(service) and not await pods_of(service, view):
+    if address.failure and call_of(address, view.now_s) and selector_of(service) and not await pods_of(service, view):
         selector = Evidence(f"selector of {name_of(service)}, which no pod has", pairs(selector_of(service)))
-        return Finding("unserved", evidence=[selector], root=Ref.of(service), is_symptom=True)
+        return Symptom("unserved", evidence=[selector], root=Ref.of(service))
     if address.is_failing and not await ready_endpoints(service, view):
-        return Finding("unserved", root=Ref.of(service), is_symptom=True)
+        return Symptom("unserved", root=Ref.of(service))
     return await _of_endpoints(address, service, view) if address.is_failing else None
 
 
-async def _of_endpoints(address: Address, service: Object, view: View) -> Finding | None:
+async def _of_endpoints(address: Address, service: Object, view: View) -> Observation | None:
     first, name, errors = address.host.partition(".")[0], name_of(service), str(address.evidence)
     if not selector_of(service) and _UNREACHABLE.search(errors) and key_of(service) != ("default", "kubernetes"):
         slices = await slices_of(service, view)
         ends = (end for each in slices for end in product(each.get("endpoints") or (), each.get("ports") or ()))
         endpoints = listed(f"{endpoint['addresses'][0]}:{port.get('port')}" for endpoint, port in ends)
-        return Finding("manual", {"endpoints": endpoints}, root=Ref.of(service), is_symptom=True)
+        return Symptom("manual", {"endpoints": endpoints}, root=Ref.of(service))
     if first != name and UNRESOLVABLE.search(errors):
         parts = ((each["spec"].get("hostname"), each["spec"].get("subdomain")) for each in await pods_of(service, view))
         names = [".".join(each) for each in parts if all(each)]
         if f"{first}.{name}" not in names:
-            return Finding("member", {"names": listed(names)})
+            return Fault("member", {"names": listed(names)})
     return None
 
 
-async def _find_closed_port(address: Address, view: View) -> Finding | None:
+async def _find_closed_port(address: Address, view: View) -> Observation | None:
     """Also for a denial, because a policy is right to deny a port that the server does not have."""
     kind = address.failure.type if address.failure else None
     if kind not in (FailureType.REFUSED, FailureType.DENIED) or not (found := await address.find_server(view)):
@@ -279,22 +300,15 @@ async def _find_closed_port(address: Address, view: View) -> Finding | None:
     about = {"port": _describe_port(port, protocol), "server": name_of(server), "ports": listed(ports)}
     root = Ref.of(address.service) if address.service else None
     if protocol == "TCP" and (sockets := await sockets_of(server, view)):  # service-port can propose the right port
-        return Finding("closed", about, [sockets.evidence], root=root, is_symptom=root is not None)
-    return Finding("closed", about, root=root, state="broken" if kind is FailureType.REFUSED else "unknown")
+        return (Symptom if root else Fault)("closed", about, [sockets.evidence], root=root)
+    seen = Fault("closed", about, root=root)
+    return seen if kind is FailureType.REFUSED else as_suspect(seen, stands_out=True)
 
 
 def _describe_port(number: int, protocol: str | None) -> str:
     return f"{number}/{protocol or 'TCP'}".removesuffix("/TCP")
 
 
-async def _renamed(case: str, address: Address, meant: str, view: View, namespace: str = "") -> Finding:
+async def _renamed(case: str, address: Address, meant: str, view: View, namespace: str = "") -> Observation:
     about = {"meant": meant, "namespace": namespace or address.namespace}
-    return Finding(case, about, commands=await address.rewrite(view, meant))
-
-
-def _is_stuck(container: Container, now_s: float) -> bool:
-    """Whether its program exits, or has run for a while without becoming ready."""
-    ended = container.failure(now_s) or {}
-    if container.status.get("ready") or ended.get("reason") in ("OOMKilled", *NOT_STARTED):
-        return False
-    return bool(ended) or (container.is_running and state_since(container.started_at, now_s) == "broken")
+    return Fault(case, about, commands=await address.rewrite(view, meant))

@@ -9,9 +9,10 @@ from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of, status_of
 from kajitori.api.objects.network_failures import FailureType
 from kajitori.api.selectors import from_label_selector
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of, with_failures, with_relayed_addresses
+from kajitori.why.facts.calls import call_of
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.controllers import find_other_policies
 from kajitori.why.facts.denials import find_denial
@@ -19,6 +20,7 @@ from kajitori.why.facts.names import name_workload, pairs
 from kajitori.why.facts.services import find_dns_service
 from kajitori.why.facts.sockets import find_other_ports
 from kajitori.why.gate.risks import Risk
+from kajitori.why.observations import Fault, Flaw, Observation, Observations, Suspect, as_suspect, recast
 from kajitori.why.view import View
 
 _CASES = {"port": "port", "label": "label", "unused": "label", "": "blocked"}
@@ -66,7 +68,7 @@ _DROPPED = re.compile(r"(?i)timed? ?out|EAI_AGAIN|temporary failure")
         risk=Risk.PROTECTION,
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     every = await with_failures(await with_relayed_addresses(pod, view), pod, view)
     namespace = namespace_of(pod)
     if not every or not status_of(pod).get("podIP"):
@@ -75,7 +77,7 @@ async def find(pod: Object, view: View) -> Findings:
     if others := await find_other_policies(view, namespace, *(each.namespace for each in every if each.service)):
         for each in (one for one in addresses if one.is_failing and _DROPPED.search(str(one.evidence))):
             about = {"container": each.container.name, "host": each.host, "policies": others}
-            yield Finding("other_plugin", about, each.evidence, state="unknown")
+            yield Suspect("other_plugin", about, each.evidence, stands_out=True)
         return
     policies = [] if pod["spec"].get("hostNetwork") else await view.all(networking.NETWORK_POLICY, namespace)
     own = [e for e in policies if from_label_selector(e["spec"].get("podSelector") or {}).matches(labels_of(pod))]
@@ -83,7 +85,7 @@ async def find(pod: Object, view: View) -> Findings:
     rules = [rule for each in isolating for rule in each["spec"].get("egress") or ()]
     lacks_dns = isolating and not any(_may_allow_dns(each, namespace) for each in rules)
     if lacks_dns and addresses and await _needs_dns_rule(addresses, every, view):
-        yield Finding("dns", {"policy": name_of(isolating[0])}, addresses[0].evidence, root=Ref.of(isolating[0]))
+        yield Fault("dns", {"policy": name_of(isolating[0])}, addresses[0].evidence, root=Ref.of(isolating[0]))
         return
     for each in every:
         if found := await view.or_gap(_find_blocked(each, view)):
@@ -93,7 +95,7 @@ async def find(pod: Object, view: View) -> Findings:
     for each in addresses:
         if is_confined and each.is_failing and not each.namespace:
             about = {"container": each.container.name, "host": each.host, "policy": name_of(isolating[0])}
-            yield Finding("outside", about, each.evidence, root=Ref.of(isolating[0]))
+            yield Fault("outside", about, each.evidence, root=Ref.of(isolating[0]))
 
 
 def _is_in_question(address: Address, view: View) -> bool:
@@ -106,7 +108,7 @@ def _is_expected_to_work(address: Address, view: View) -> bool:
     return address.is_failing or not (view.is_scan or address.is_only_recorded)
 
 
-async def _find_blocked(address: Address, view: View) -> Finding | None:
+async def _find_blocked(address: Address, view: View) -> Observation | None:
     client = address.container.pod
     is_denied = address.failure and address.failure.type is FailureType.DENIED
     if (address.is_only_recorded and not is_denied) or not (found := await address.find_server(view)):
@@ -117,7 +119,9 @@ async def _find_blocked(address: Address, view: View) -> Finding | None:
     if denial is None or await find_other_ports(server, port, view):
         return None
     is_mistyped = denial.flaw in ("port", "label")
-    if not (is_mistyped or _is_in_question(address, view) or (denial.flaw and is_denied and address.evidence)):
+    call = call_of(address, view.now_s)
+    stands_out = is_mistyped or _is_in_question(address, view) or bool(denial.flaw and is_denied and address.evidence)
+    if not stands_out and not (call and is_denied):
         return None
     labels = {key: value for key, value in labels_of(denial.meant).items() if not key.endswith("-hash")}
     about = {"container": address.caller, "host": address.host, "port": port[1], "labels": pairs(labels) or "no label"}
@@ -127,14 +131,15 @@ async def _find_blocked(address: Address, view: View) -> Finding | None:
     # A policy that merely selects no pod may be for another workload, which is scaled to zero.
     own_labels = (denial.policy["spec"].get("podSelector") or {}).get("matchLabels") or {}
     is_guess = denial.flaw == "unused" and denial.value == pairs(own_labels)
-    is_shown = _is_expected_to_work(address, view) or (is_denied and is_mistyped)
-    return Finding(
-        _CASES[denial.flaw],
-        about | {"policy": name_of(denial.policy), "verdict": denial.value},
-        [*address.quotations, rules],
-        root=Ref.of(denial.policy),
-        state="broken" if is_shown and not is_guess else "unknown",
-    )
+    about |= {"policy": name_of(denial.policy), "verdict": denial.value}
+    seen = Fault(_CASES[denial.flaw], about, [*address.quotations, rules], root=Ref.of(denial.policy), call=call)
+    is_optional = call and call.is_optional and not is_mistyped
+    if not is_guess and not is_optional and (_is_expected_to_work(address, view) or (is_denied and is_mistyped)):
+        return seen
+    # A denial without a flaw in the policy may be intended.
+    if call and not is_guess and (is_optional or (is_denied and not denial.flaw)):
+        return recast(seen, Flaw)
+    return as_suspect(seen, stands_out=stands_out)
 
 
 def _is_for_dns(rule: Object) -> bool:

@@ -4,9 +4,9 @@ import re
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object
-from kajitori.why.check import Finding, Findings, Text, check
-from kajitori.why.explanation import State
+from kajitori.why.check import Text, check
 from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of
+from kajitori.why.observations import Fault, Observations, Suspect
 from kajitori.why.repairs import edit_pods
 from kajitori.why.view import View
 
@@ -22,18 +22,16 @@ _UNRESOLVED = re.compile(rf"{UNRESOLVABLE.pattern}|name resolution|EAI_AGAIN|loo
         "set dnsPolicy to {right}",
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     own = pod["spec"].get("dnsPolicy", "ClusterFirst")
     right = "ClusterFirstWithHostNet" if pod["spec"].get("hostNetwork") else "ClusterFirst"
     if own in (right, "ClusterFirstWithHostNet"):
         return
     for each in sorted(await addresses_of(pod, view), key=lambda one: not one.is_failing):
         if each.service and (own != "None" or each.is_failing) and not _needs_no_dns(each, view.now_s):
-            state: State = "broken" if each.is_failing else "unknown"
             commands = await edit_pods(view, pod, lambda spec: spec.update(dnsPolicy=right))
-            is_latent = not each.is_failing and not each.container.is_troubled(view.now_s)
             about = {"container": each.container.name, "host": each.host, "policy": own, "right": right}
-            yield Finding("outside", about, each.evidence, commands, state=state, is_latent=is_latent)
+            yield (Fault if each.is_failing else Suspect)("outside", about, each.evidence, commands)
             return
 
 

@@ -5,11 +5,12 @@ from functools import partial
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.facts.claims import find_volume
 from kajitori.why.facts.containers import Container, container_named, containers, volume_named
 from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.mounts import Mount, mount_at, mounts_of, paths_in
+from kajitori.why.observations import Fault, Observation, Observations
 from kajitori.why.repairs import edit_pods, put
 from kajitori.why.view import View
 
@@ -70,33 +71,34 @@ _WRITES = "container {container} writes to {path}, but "
     ),
     read_only_root=Text("ReadOnly", _WRITES + "it has readOnlyRootFilesystem", "mount an emptyDir at {directory}"),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     for each in containers(pod):
         failure = await failure_of(each, view)
         if failure is None or failure.known not in ("permission", "read_only"):
             continue
-        paths, found = paths_in(failure.line), None
+        paths = paths_in(failure.line)
+        found: Observation | None = None
         is_limited = each.security("runAsUser") or (each.security("capabilities") or {}).get("drop")
         path = next((one for one in paths if mount_at(each, one)), paths[0] if paths else "")
         is_mount_point = path and any(one.path == path for one in mounts_of(each))
         has_final_user = each.security("runAsUser") and each.security("fsGroup") is not None
         if has_final_user and is_mount_point and _CHANGES_MODE.search(failure.line):
-            found = Finding("mount_point")
+            found = Fault("mount_point")
         elif _PRIVILEGED.search(failure.line) and is_limited:
-            found = None if has_final_user else Finding("capabilities")
+            found = None if has_final_user else Fault("capabilities")
         elif path:
             explain = _read_only if failure.known == "read_only" else _denied
             found = await explain(each, path, mount_at(each, path), view)
         if found:
             about = {"container": each.name, "path": path, **found.parameters}
-            yield Finding(found.case, about, [failure.evidence], found.commands)
+            yield Fault(found.case, about, [failure.evidence], found.commands)
 
 
-async def _denied(container: Container, path: str, mount: Mount | None, view: View) -> Finding | None:
+async def _denied(container: Container, path: str, mount: Mount | None, view: View) -> Observation | None:
     pod, user = container.pod, container.security("runAsUser")
     is_run = path in container.words[:1] or (container.failure(view.now_s) or {}).get("exitCode") in (126, 128)
     if mount is None:
-        return Finding("image", {"user": user}) if user and not is_run else None
+        return Fault("image", {"user": user}) if user and not is_run else None
     mode = mount.source.get("defaultMode", 0o644)
     about = {"volume": mount.name, "mode": f"0{mode:o}"}
     if mount.source and is_run and not mode & 0o001:
@@ -104,20 +106,20 @@ async def _denied(container: Container, path: str, mount: Mount | None, view: Vi
         commands = await edit_pods(
             view, pod, lambda spec: put(volume_named(spec, mount.name), f"{kind}.defaultMode", 0o755)
         )
-        return Finding("not_executable", about, commands=commands)
+        return Fault("not_executable", about, commands=commands)
     if not is_run and await _is_host_path(mount, pod, view):
-        return Finding("host_path", about)
+        return Fault("host_path", about)
     for other in (each for each in containers(pod) if each.is_init and user and not mount.source and not is_run):
         is_writer = any(each.entry and each.name == mount.name for each in mounts_of(other))
         if is_writer and other.security("runAsUser") != user and "chown" not in " ".join(other.words):
-            return Finding("owner", about | {"user": user, "other": other.name})
+            return Fault("owner", about | {"user": user, "other": other.name})
     is_claim = "persistentVolumeClaim" in mount.volume and user and not is_run
     if (is_claim or (mount.source and not mode & 0o004)) and container.security("fsGroup") is None:
         group = container.security("runAsGroup") or user
         commands = (
             await edit_pods(view, pod, partial(put, path="securityContext.fsGroup", value=group)) if group else []
         )
-        return Finding("claim" if is_claim else "unreadable", about | {"user": str(user)}, commands=commands)
+        return Fault("claim" if is_claim else "unreadable", about | {"user": str(user)}, commands=commands)
     return None
 
 
@@ -126,12 +128,12 @@ async def _is_host_path(mount: Mount, pod: Object, view: View) -> bool:
     return "hostPath" in (volume["spec"] if volume else mount.volume)
 
 
-async def _read_only(container: Container, path: str, mount: Mount | None, view: View) -> Finding | None:
+async def _read_only(container: Container, path: str, mount: Mount | None, view: View) -> Observation | None:
     if mount and mount.source:
-        return Finding("read_only_source", {"volume": mount.name})
+        return Fault("read_only_source", {"volume": mount.name})
     if mount and mount.entry.get("readOnly"):
         commands = await container.edit(view, partial(_make_writable, mount))
-        return Finding("read_only_mount", {"volume": mount.name}, commands=commands)
+        return Fault("read_only_mount", {"volume": mount.name}, commands=commands)
     if mount or not container.security("readOnlyRootFilesystem"):
         return None
     # Elsewhere, an emptyDir could hide files of the image.
@@ -140,7 +142,7 @@ async def _read_only(container: Container, path: str, mount: Mount | None, view:
         await edit_pods(view, container.pod, partial(_add_scratch, container.name, scratch[0])) if scratch else []
     )
     directory = scratch[0] if scratch else path.rpartition("/")[0] or path
-    return Finding("read_only_root", {"directory": directory}, commands=commands)
+    return Fault("read_only_root", {"directory": directory}, commands=commands)
 
 
 def _make_writable(mount: Mount, container: Object) -> None:

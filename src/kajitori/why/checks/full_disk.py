@@ -5,12 +5,13 @@ from kajitori.api.meta import Object, condition_is, name_of, status_of
 from kajitori.api.objects import local_path
 from kajitori.api.objects.pods import node_name
 from kajitori.api.times import timestamp
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.scheduling import decision_of, rejection_of
 from kajitori.why.facts.status import quoted
 from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a
+from kajitori.why.observations import Fault, Observations
 from kajitori.why.reader import last_seen
 from kajitori.why.view import View
 
@@ -26,7 +27,7 @@ from kajitori.why.view import View
         risk=Risk.DATA,
     ),
 )
-async def find(obj: Object, view: View) -> Findings:
+async def find(obj: Object, view: View) -> Observations:
     name = name_of(obj) if is_a(obj, core.NODE) else await _rejecting_node(obj, view)
     nodes = await view.some(core.NODE) if name and is_a(obj, core.POD) else [obj]
     if not any(name_of(each) == name and condition_is(each, "DiskPressure") for each in nodes):
@@ -36,7 +37,7 @@ async def find(obj: Object, view: View) -> Findings:
         reports = [each for each in await view.warnings(volume) if each.get("reason") == local_path.FILLS_DISK]
         if reports and last_seen(reports[0]) >= since and (claim := volume["spec"].get("claimRef")):
             about = {"node": name, "claim": f"{claim['namespace']}/{claim['name']}", "path": local_path.path_of(volume)}
-            yield Finding("claim", about, [quoted(reports[0])], root=Ref.to(core.NODE, name))
+            yield Fault("claim", about, [quoted(reports[0])], root=Ref.to(core.NODE, name))
 
 
 async def _rejecting_node(pod: Object, view: View) -> str:

@@ -4,9 +4,10 @@ from functools import partial
 
 from kajitori.api.gateway import kinds as gateway
 from kajitori.api.meta import Object, name_of, namespace_of
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.facts.names import elsewhere, listed
 from kajitori.why.gate.risks import Risk
+from kajitori.why.observations import Fault, Observations
 from kajitori.why.repairs import patch, put
 from kajitori.why.view import View
 
@@ -26,11 +27,11 @@ from kajitori.why.view import View
     ),
     no_listener=Text("NoParent", "Gateway {name} has no listener {listener}", "set sectionName to one of: {names}"),
 )
-async def find(obj: Object, view: View) -> Findings:
+async def find(obj: Object, view: View) -> Observations:
     name = obj["spec"].get("gatewayClassName")
     if name and name not in (names := [name_of(each) for each in await view.all(gateway.GATEWAY_CLASS)]):
         commands = patch(obj, lambda each: put(each, "spec.gatewayClassName", names[0])) if len(names) == 1 else []
-        yield Finding("no_class", {"name": name, "names": listed(names)}, commands=commands)
+        yield Fault("no_class", {"name": name, "names": listed(names)}, commands=commands)
     for index, parent in enumerate(obj["spec"].get("parentRefs") or ()):
         if (parent.get("group", gateway.GROUP), parent.get("kind", "Gateway")) != (gateway.GROUP, "Gateway"):
             continue
@@ -44,7 +45,7 @@ async def find(obj: Object, view: View) -> Findings:
             if parent.get("sectionName") in (None, *names):
                 continue
         commands = patch(obj, partial(_set, index, key, names[0])) if len(names) == 1 else []
-        yield Finding(
+        yield Fault(
             case, about | {"names": listed(names), "listener": parent.get("sectionName", "")}, commands=commands
         )
 

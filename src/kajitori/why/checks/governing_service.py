@@ -2,11 +2,12 @@
 
 from kajitori.api.kinds import apps, core
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of
-from kajitori.why.check import Finding, Findings, Text, check
-from kajitori.why.explanation import Ref, State
+from kajitori.why.check import Text, check
+from kajitori.why.explanation import Ref
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.services import selects
 from kajitori.why.facts.status import summary_of
+from kajitori.why.observations import Flaw, Observations, Suspect
 from kajitori.why.repairs import create_headless_service, template_of
 from kajitori.why.view import View
 
@@ -29,7 +30,7 @@ _NO_NAMES = "its pods have no DNS names, because "
         "recreate the Service with clusterIP: None, if the pods have to find each other",
     ),
 )
-async def find(workload: Object, view: View) -> Findings:
+async def find(workload: Object, view: View) -> Observations:
     name = workload["spec"].get("serviceName")
     namespace = namespace_of(workload)
     labels = labels_of(template_of(workload))
@@ -38,15 +39,11 @@ async def find(workload: Object, view: View) -> Findings:
         return
     every = await view.all(core.SERVICE, namespace)
     if others := [name_of(e) for e in every if e["spec"].get("clusterIP") == "None" and selects(e, namespace, labels)]:
-        yield Finding(
-            "other", {"name": name or "not set", "other": listed(others)}, state="broken" if has_peers else "unknown"
-        )
+        yield (Flaw if has_peers else Suspect)("other", {"name": name or "not set", "other": listed(others)})
     elif service and has_peers:
-        yield Finding("not_headless", {"name": name}, root=Ref.of(service), state="unknown")
+        yield Suspect("not_headless", {"name": name}, root=Ref.of(service))
     elif name and has_peers:
         commands = create_headless_service(name, namespace, labels)
         # A pod that fails for the lack of these names has its own finding.
-        state: State = "broken" if summary_of(workload)[0] else "unknown"
-        yield Finding(
-            "absent", {"name": name}, commands=commands, root=Ref.to(core.SERVICE, name, namespace), state=state
-        )
+        kind = Flaw if summary_of(workload)[0] else Suspect
+        yield kind("absent", {"name": name}, commands=commands, root=Ref.to(core.SERVICE, name, namespace))

@@ -11,11 +11,12 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of, status_of
 from kajitori.api.objects.pods import node_name
 from kajitori.api.values.images import full_repository, parse_image
-from kajitori.why.check import Finding, Findings, Text, check, unrecognized
+from kajitori.why.check import Text, check, unrecognized
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.names import closest, elsewhere, listed
 from kajitori.why.facts.status import quoted
+from kajitori.why.observations import Fault, Observations
 from kajitori.why.repairs import Command, edit_pods
 from kajitori.why.view import Unreadable, View
 
@@ -123,7 +124,7 @@ _FAILED = "container {container}: {image} cannot be pulled"
     playground=Text("", _FAILED + " in the playground", "correct its name, load it, or run a placeholder for it"),
     other=unrecognized(_FAILED, "see what it names, and the log of the node's container runtime"),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     for container in containers(pod):
         if (reason := container.waiting.get("reason", "")) in _REASONS:
             events = await view.warnings(pod)
@@ -137,7 +138,7 @@ async def find(pod: Object, view: View) -> Findings:
             if notice := next((each for each in notices if own in (each.get("message") or "")), None):
                 case, error, commands = "playground", quoted(notice), []
             about = {"container": container.name, "image": container.spec.get("image", ""), **details}
-            yield Finding(case, about, [error, quoted(secrets)], commands, reason=reason)
+            yield Fault(case, about, [error, quoted(secrets)], commands, reason=reason)
 
 
 async def _cause(container: Container, reason: str, error: str, view: View) -> tuple[str, Object, list[Command]]:

@@ -5,12 +5,13 @@ from kajitori.api.meta import Object, annotations_of, name_of, namespace_of
 from kajitori.api.objects.ingresses import NGINX_PREFIX, class_names, class_of
 from kajitori.api.selectors import from_label_selector
 from kajitori.network.envoy.resources.clusters import Backend
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.controllers import find_other_policies
 from kajitori.why.facts.services import backends_of, pods_of, port_of
 from kajitori.why.ingress_policies import ADMIT_THE_PROXY
 from kajitori.why.ingress_routes import USUAL_CLASSES
+from kajitori.why.observations import Fault, Observation, Observations, Suspect
 from kajitori.why.reader import Reader
 from kajitori.why.services import service_hops
 from kajitori.why.view import View, selected
@@ -36,7 +37,7 @@ from kajitori.why.view import View, selected
         ADMIT_THE_PROXY,
     ),
 )
-async def find(ingress: Object, view: View) -> Findings:
+async def find(ingress: Object, view: View) -> Observations:
     namespace, is_built_in = namespace_of(ingress), class_of(ingress) in USUAL_CLASSES
     has_protocol = any(each.endswith(("backend-protocol", "ssl-passthrough")) for each in annotations_of(ingress))
     policies = [
@@ -48,7 +49,7 @@ async def find(ingress: Object, view: View) -> Findings:
             continue
         is_tls = {port.get("name"), port.get("targetPort")} & {"https", 443, 8443} and not port.get("appProtocol")
         if is_tls and not has_protocol and (is_built_in or "nginx" in class_of(ingress)):
-            yield Finding("tls", {"name": each.name, "port": port["port"]}, state="unknown")
+            yield Suspect("tls", {"name": each.name, "port": port["port"]})
         pods = await pods_of(service, view) if policies else []
         own = [one for one in policies if selected(pods, from_label_selector(one["spec"].get("podSelector") or {}))]
         if own and not await find_other_policies(view, namespace):
@@ -57,13 +58,13 @@ async def find(ingress: Object, view: View) -> Findings:
                 yield finding
 
 
-async def _find_isolation(ingress: Object, backend: Backend, policies: list[Object], view: View) -> Finding | None:
+async def _find_isolation(ingress: Object, backend: Backend, policies: list[Object], view: View) -> Observation | None:
     """`policies` are those that select the backend's pods."""
     if class_of(ingress) in {*USUAL_CLASSES, *class_names(await view.some(networking.INGRESS_CLASS))}:
         hops = await service_hops(Reader(view.client, view.notes), backend, None)
         states = {hop.name: hop.state for hop in hops if hop.kind == "NetworkPolicy"}
         if blocking := next((each for each in policies if states.get(name_of(each)) == "broken"), None):
-            return Finding("blocked", {"name": backend.service, "policy": name_of(blocking)}, root=Ref.of(blocking))
+            return Fault("blocked", {"name": backend.service, "policy": name_of(blocking)}, root=Ref.of(blocking))
         # A pod always accepts traffic from its own node, where the built-in proxy runs.
         if "unknown" not in states.values() or len(await view.some(core.NODE)) < 2:
             return None
@@ -71,4 +72,4 @@ async def _find_isolation(ingress: Object, backend: Backend, policies: list[Obje
     if not peers or any(peer.keys() != {"podSelector"} for peer in peers):
         return None
     about = {"name": backend.service, "policy": name_of(policies[0])}
-    return Finding("policy", about, root=Ref.of(policies[0]), state="unknown")
+    return Suspect("policy", about, root=Ref.of(policies[0]))

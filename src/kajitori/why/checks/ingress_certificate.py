@@ -4,11 +4,12 @@ from functools import partial
 
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, name_of, namespace_of
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.certificates import certificate_problem
 from kajitori.why.facts.controllers import routes_like_nginx
 from kajitori.why.facts.names import elsewhere, listed, similar_object
+from kajitori.why.observations import Fault, Observations, Suspect
 from kajitori.why.repairs import patch
 from kajitori.why.view import Unreadable, View
 
@@ -40,7 +41,7 @@ from kajitori.why.view import Unreadable, View
         "issue one for these hosts",
     ),
 )
-async def find(ingress: Object, view: View) -> Findings:
+async def find(ingress: Object, view: View) -> Observations:
     namespace = namespace_of(ingress)
     # Other controllers may take the certificate from a cloud service or from their own namespace.
     is_read_here = routes_like_nginx(ingress, await view.some(networking.INGRESS_CLASS))
@@ -51,23 +52,21 @@ async def find(ingress: Object, view: View) -> Findings:
         except Unreadable as error:  # the role `view` may not read Secrets
             view.note(f"the certificate in Secret {name} was not verified: {error}")
             for event in [each for each in await view.warnings(ingress) if name in each.get("message", "")][:1]:
-                yield Finding("reported", {"detail": event["message"]}, state="unknown")
+                yield Suspect("reported", {"detail": event["message"]}, stands_out=True)
             continue
         if problem:
             (case, detail), commands = problem, []
-            is_certain = is_read_here or case != "absent"
+            kind = Fault if is_read_here or case != "absent" else Suspect
             if case == "absent" and (similar := await similar_object(view, core.SECRET, name, namespace)):
                 case, detail = "misspelled", name_of(similar)
                 commands = patch(ingress, partial(_rename, index, detail))
             elif case == "absent":
                 detail = listed(map(namespace_of, await elsewhere(view, core.SECRET, name)))
-            yield Finding(
+            yield kind(
                 case,
                 {"name": name, "hosts": listed(hosts), "detail": detail},
                 commands=commands,
                 root=Ref.to(core.SECRET, name, namespace),
-                state="broken" if is_certain else "unknown",
-                is_latent=not is_certain,
             )
 
 

@@ -10,11 +10,11 @@ from kajitori.api.objects.ingresses import class_names, class_of, named_by
 from kajitori.api.well_known import ANNOTATION_INGRESS_CLASS
 from kajitori.network.envoy.resources.notices import ANNOTATION, BAD_PATH, CLOSED
 from kajitori.network.ingress.ingress_rules import read_ingress, route
-from kajitori.why.check import Finding, Findings, Text, check
-from kajitori.why.explanation import State
+from kajitori.why.check import Text, check
 from kajitori.why.facts.names import closest, listed
-from kajitori.why.facts.status import GRACE_S, age_s, last_written, quoted
+from kajitori.why.facts.status import last_written, quoted
 from kajitori.why.ingress_routes import USUAL_CLASSES, with_unread_ca
+from kajitori.why.observations import Fault, Observations, Suspect, since
 from kajitori.why.reader import last_seen
 from kajitori.why.repairs import patch
 from kajitori.why.view import Unreadable, View
@@ -45,7 +45,7 @@ _UNMEANT = re.compile(r"""ignored: (it is unknown|['"])""")
         "create it, or correct the annotation",
     ),
 )
-async def find(ingress: Object, view: View) -> Findings:
+async def find(ingress: Object, view: View) -> Observations:
     name, has_address = class_of(ingress), (status_of(ingress).get("loadBalancer") or {}).get("ingress")
     try:
         classes = await view.all(networking.INGRESS_CLASS)
@@ -60,43 +60,46 @@ async def find(ingress: Object, view: View) -> Findings:
     elif has_address:
         return
     elif events := [each for each in await view.warnings(ingress) if each.get("reason") != "IngressClassMissing"]:
-        yield Finding("reported", {"error": events[0].get("message", "")}, reason=events[0].get("reason", ""))
+        yield Fault("reported", {"error": events[0].get("message", "")}, reason=events[0].get("reason", ""))
     elif name in names or ingress["metadata"].get("finalizers") or name.startswith("gce"):
         # GKE has no IngressClass, and some controllers publish no address.
-        state: State = "progressing" if age_s(ingress, view.now_s) < GRACE_S else "unknown"
+        period = since(ingress["metadata"]["creationTimestamp"])
         evidence = [quoted(each) for each in (await view.events(ingress))[:1]]
-        yield Finding("no_address", {"name": name or "none"}, evidence, state=state, is_latent=True)
+        yield Suspect("no_address", {"name": name or "none"}, evidence, period=period)
     else:
         meant = closest(name, names) or (names[0] if len(names) == 1 else "")
         commands = patch(ingress, partial(_set_class, meant)) if meant else []
-        yield Finding("no_class", {"name": name or "none", "classes": listed(names)}, commands=commands)
+        yield Fault("no_class", {"name": name or "none", "classes": listed(names)}, commands=commands)
 
 
-async def _of_built_in(ingress: Object, view: View) -> Findings:
-    reading, since, is_complete = read_ingress(ingress, with_unread_ca), last_written(ingress, with_status=False), True
+async def _of_built_in(ingress: Object, view: View) -> Observations:
+    reading, changed, is_complete = (
+        read_ingress(ingress, with_unread_ca),
+        last_written(ingress, with_status=False),
+        True,
+    )
     errors = {rule.settings.closed for rules in route([reading]).by_host().values() for rule in rules} - {""}
     for error in filter(None, errors):
-        yield Finding("closed", {"error": error})
+        yield Fault("closed", {"error": error})
     for each in reading.notices:
         # Most ignored annotations only tune nginx.
-        if each.reason == BAD_PATH or (
-            each.reason == ANNOTATION and not view.is_scan and _UNMEANT.search(each.message)
-        ):
-            state: State = "broken" if each.reason == BAD_PATH else "unknown"
-            yield Finding("ignored", {"error": each.message}, reason=each.reason, state=state)
+        if each.reason == BAD_PATH:
+            yield Fault("ignored", {"error": each.message}, reason=each.reason)
+        elif each.reason == ANNOTATION and _UNMEANT.search(each.message):
+            yield Suspect("ignored", {"error": each.message}, reason=each.reason)
     certificates = {each.get("secretName") for each in ingress["spec"].get("tls") or ()}
     for kind, key in (each for each in named_by(ingress) if each[1].name not in certificates):
         with suppress(Unreadable):
             source = await view.get(core.SECRET if kind == "Secret" else core.CONFIG_MAP, key.name, key.namespace)
             if source is None:
                 is_complete = False
-                yield Finding("no_source", {"kind": kind, "name": key.name})
+                yield Fault("no_source", {"kind": kind, "name": key.name})
             else:
-                since = max(since, last_written(source))
+                changed = max(changed, last_written(source))
     # Only the controller knows whether the content of those objects is usable.
     for event in await view.warnings(ingress) if is_complete and not any(errors) else ():
-        if event.get("reason") == CLOSED and last_seen(event) > since[:19]:
-            yield Finding("closed", {"error": event.get("message", "")}, state="unknown")
+        if event.get("reason") == CLOSED and last_seen(event) > changed[:19]:
+            yield Suspect("closed", {"error": event.get("message", "")}, stands_out=True)
             return
 
 

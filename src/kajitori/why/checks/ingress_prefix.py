@@ -2,7 +2,7 @@
 
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, annotations_of, namespace_of
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.access_log import find_responses
 from kajitori.why.facts.containers import containers
@@ -10,6 +10,7 @@ from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.services import pods_of
 from kajitori.why.facts.settings import read_program
 from kajitori.why.facts.status import is_healthy
+from kajitori.why.observations import Fault, Observations, Suspect
 from kajitori.why.view import View
 
 _PODS_MAX = 3
@@ -26,7 +27,7 @@ _FIX = "strip it with the annotation rewrite-target, or let the application serv
     not_found=Text("PrefixNotServed", _PASSES + "whose pod responds with 404", _FIX),
     unknown=Text("PrefixNotServed", _PASSES + "whose routes do not have it", _FIX),
 )
-async def find(ingress: Object, view: View) -> Findings:
+async def find(ingress: Object, view: View) -> Observations:
     if any(word in name for name in annotations_of(ingress) for word in _REWRITES):
         return
     for rule in ingress["spec"].get("rules") or ():
@@ -35,7 +36,7 @@ async def find(ingress: Object, view: View) -> Findings:
             service = await view.get(core.SERVICE, name, namespace_of(ingress)) if prefix else None
             if service and (found := await _judge_pods(service, prefix, view)):
                 about = {"prefix": prefix, "service": name}
-                yield Finding(found[0], about, found[1], state="broken" if found[0] == "not_found" else "unknown")
+                yield (Fault if found[0] == "not_found" else Suspect)(found[0], about, found[1])
 
 
 async def _judge_pods(service: Object, prefix: str, view: View) -> tuple[str, list[Evidence]] | None:

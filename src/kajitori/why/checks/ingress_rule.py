@@ -7,9 +7,10 @@ from functools import partial
 from kajitori.api.kinds import networking
 from kajitori.api.meta import Object, annotations_of
 from kajitori.api.objects.ingresses import NGINX_PREFIX
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.facts.controllers import routes_like_nginx
 from kajitori.why.facts.names import closest
+from kajitori.why.observations import Fault, Observations, Suspect
 from kajitori.why.repairs import patch
 from kajitori.why.view import View
 
@@ -38,7 +39,7 @@ from kajitori.why.view import View
         "use the same host in both",
     ),
 )
-async def find(ingress: Object, view: View) -> Findings:
+async def find(ingress: Object, view: View) -> Observations:
     if not routes_like_nginx(ingress, await view.some(networking.INGRESS_CLASS)):
         return
     annotations, spec = annotations_of(ingress), ingress["spec"]
@@ -50,17 +51,17 @@ async def find(ingress: Object, view: View) -> Findings:
         if not is_regex and kind != "ImplementationSpecific" and (wildcard := re.search(r"/\(?\.?\*\)?$", path)):
             prefix = path[: wildcard.start()] or "/"
             commands = patch(ingress, partial(_set_prefix, path, prefix))
-            yield Finding("wildcard", {"path": path, "type": kind, "prefix": prefix}, commands=commands)
+            yield Fault("wildcard", {"path": path, "type": kind, "prefix": prefix}, commands=commands)
         elif len(re.findall(r"(?<!\\)\((?!\?)", path)) < wanted and path != "/":
-            yield Finding("no_group", {"path": path, "target": target}, state="unknown")
+            yield Suspect("no_group", {"path": path, "target": target}, stands_out=True)
         elif target.startswith("/") and "$" not in target and kind != "Exact" and target != path:
-            yield Finding("constant", {"path": path, "target": target}, state="unknown", is_latent=True)
+            yield Suspect("constant", {"path": path, "target": target})
     hosts = {each["host"] for each in spec.get("rules") or () if each.get("host")}
     secured = {host for each in spec.get("tls") or () for host in each.get("hosts") or ()}
     bare = [host for host in sorted(hosts - secured) if f"*.{host.partition('.')[2]}" not in secured]
     for unused in sorted(each for each in secured - hosts if "*" not in each):
         if host := closest(unused, bare) or (bare[0] if len(hosts) == len(bare) == 1 else ""):
-            yield Finding("tls_host", {"listed": unused, "host": host})
+            yield Fault("tls_host", {"listed": unused, "host": host})
 
 
 def _paths(ingress: Object) -> Iterator[Object]:

@@ -7,11 +7,12 @@ from kajitori.api.kinds import batch
 from kajitori.api.meta import Object, condition_is, name_of, namespace_of, status_of
 from kajitori.api.times import parse_timestamp
 from kajitori.api.values.cron import parse_cron
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.facts.containers import quote_commands
 from kajitori.why.facts.creation import owned_by
 from kajitori.why.facts.status import quoted
 from kajitori.why.kinds import is_a
+from kajitori.why.observations import Fault, Hint, Observations
 from kajitori.why.reader import last_seen
 from kajitori.why.repairs import template_of
 from kajitori.why.view import View
@@ -55,29 +56,29 @@ _NOT_STARTED = ("FailedScheduling", "FailedMount", "FailedAttachVolume", "Failed
         "find out why they do not finish; set activeDeadlineSeconds, and concurrencyPolicy: Forbid",
     ),
 )
-async def find(workload: Object, view: View) -> Findings:
+async def find(workload: Object, view: View) -> Observations:
     spec, status = workload["spec"], status_of(workload)
     if is_a(workload, batch.CRON_JOB):
         active, last = status.get("active") or (), status.get("lastScheduleTime") or ""
         if len(active) >= _OVERLAPPING:
-            yield Finding("overlap", {"count": len(active)}, state="unknown", is_symptom=True)
+            yield Hint("overlap", {"count": len(active)})
         elif spec.get("failedJobsHistoryLimit") == 0 and not active and last > (status.get("lastSuccessfulTime") or ""):
-            yield Finding("jobs_deleted", {"time": last}, state="unknown", is_symptom=True)
+            yield Hint("jobs_deleted", {"time": last})
         elif spec.get("concurrencyPolicy") == "Replace" and active and last and (time := _unsuccessful_since(workload)):
-            yield Finding("replaced", {"time": time}, state="unknown", is_symptom=True)
+            yield Hint("replaced", {"time": time})
     elif status.get("active") and not view.is_scan and not spec.get("activeDeadlineSeconds"):
         if (ran_s := view.now_s - parse_timestamp(status["startTime"])) > _LONG_S and not status.get("succeeded"):
-            yield Finding("running", {"minutes": int(ran_s // 60)}, state="unknown", is_symptom=True)
+            yield Hint("running", {"minutes": int(ran_s // 60)})
     elif condition_is(workload, "Failed") and not await owned_by(workload, view):
         events = await _of_former_pods(workload, view)
         # A backoff only repeats that there was an error.
         errors = [e for e in events if e.get("reason") in _NOT_STARTED and "BackOff" not in e.get("message", "")]
         if errors and not any("restarting" in each.get("message", "") for each in events):
-            yield Finding("never_started", {"error": max((each.get("message", "") for each in errors), key=len)})
+            yield Fault("never_started", {"error": max((each.get("message", "") for each in errors), key=len)})
         elif template_of(workload)["spec"].get("restartPolicy") == "OnFailure" and not spec.get(
             "activeDeadlineSeconds"
         ):
-            yield Finding("logs_deleted", evidence=[*map(quoted, events[:1]), *quote_commands(template_of(workload))])
+            yield Fault("logs_deleted", evidence=[*map(quoted, events[:1]), *quote_commands(template_of(workload))])
 
 
 def _unsuccessful_since(cron: Object) -> str:

@@ -2,23 +2,22 @@
 
 import re
 from collections.abc import Iterable, Mapping
-from dataclasses import replace
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of, status_of
 from kajitori.api.objects.pods import containers_of
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.facts.addresses import addresses_of
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.context import context_of
-from kajitori.why.facts.errors import Failure, failure_of, recognized
+from kajitori.why.facts.errors import LoggedError, failure_of, recognized
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.services import port_numbers, selects
 from kajitori.why.facts.sockets import sockets_of
-from kajitori.why.facts.status import state_since
 from kajitori.why.facts.variables import variables_of
 from kajitori.why.gate.risks import Risk
+from kajitori.why.observations import Fault, Observation, Observations, Suspect, as_suspect, since
 from kajitori.why.view import View
 
 _LOOPBACK = re.compile(r"(?:localhost|127\.0\.0\.1|\[?::1\]?)(?![\w.])(?:(?::| |.{1,80}?\bport\W{1,2})(\d{2,5})\b)?")
@@ -53,7 +52,7 @@ _LISTENING = re.compile(r"(?i)bind|listen")
         "use the name of a Service, because the addresses of pods and recreated Services change",
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     for each in containers(pod):
         lasting = await failure_of(each, view)
         failure = lasting or await _find_last_error(each, view)
@@ -66,10 +65,10 @@ async def find(pod: Object, view: View) -> Findings:
             if lasting:
                 yield found
             elif found.case == "unread":  # the configuration confirms a single error
-                yield replace(found, state="unknown")
+                yield as_suspect(found, stands_out=True)
 
 
-async def _find_last_error(container: Container, view: View) -> Failure | None:
+async def _find_last_error(container: Container, view: View) -> LoggedError | None:
     """Return the last line of the log, if it is an error."""
     log = await log_of(container, view) if container.is_running else None
     return recognized(log.source, log.statements[-1:]) if log and log.has_error else None
@@ -82,7 +81,7 @@ async def _has_only_local_hosts(container: Container, error: str, view: View) ->
     return not any(each.container.name == container.name for each in await addresses_of(container.pod, view))
 
 
-async def _loopback(container: Container, failure: Failure, view: View) -> Finding | None:
+async def _loopback(container: Container, failure: LoggedError, view: View) -> Observation | None:
     pod, variables = container.pod, await variables_of(container, view)
     inherited = await variables_of(Container(pod, {**container.spec, "env": []}, {}, is_init=False), view)
     local = {name: e for name, e in variables.items() if _LOOPBACK.search(e.value) and not _LISTENING.search(name)}
@@ -100,16 +99,16 @@ async def _loopback(container: Container, failure: Failure, view: View) -> Findi
     for service in map(name_of, meant):
         address = re.compile(rf"(?<![\w.-]){re.escape(service)}(\.[\w.-]+)?:{port}\b")
         if not local and (names := [name for name, each in variables.items() if address.search(each.value)]):
-            return Finding("unread", about | {"service": service, "variable": names[0]}, evidence)
+            return Fault("unread", about | {"service": service, "variable": names[0]}, evidence)
     if meant:
-        return Finding("loopback", about | {"service": listed(map(name_of, meant))}, evidence)
+        return Fault("loopback", about | {"service": listed(map(name_of, meant))}, evidence)
     others = [number for name, numbers in own.items() if name != container.name for number in numbers]
     sockets = await sockets_of(pod, view) if len(own) > 1 and not others else None
     if sockets and port not in sockets.reachable | sockets.local:
         others = sorted((sockets.reachable | sockets.local) - set(own[container.name]))
     if others:
-        state = state_since(status_of(pod).get("startTime"), view.now_s)
-        return Finding("sibling", about | {"ports": listed(others)}, evidence, state=state)
+        period = since(status_of(pod).get("startTime"))
+        return Fault("sibling", about | {"ports": listed(others)}, evidence, period=period)
     return None
 
 
@@ -123,7 +122,7 @@ def _port_beside(container: Container, values: Mapping[str, str], hosts: Iterabl
     return 0
 
 
-async def _fixed(container: Container, failure: Failure, view: View) -> Finding | None:
+async def _fixed(container: Container, failure: LoggedError, view: View) -> Observation | None:
     namespace, variables = namespace_of(container.pod), await variables_of(container, view)
     for address in _PRIVATE.findall(failure.line):
         for name in (name for name, each in variables.items() if address in _PRIVATE.findall(each.value)):
@@ -131,5 +130,5 @@ async def _fixed(container: Container, failure: Failure, view: View) -> Finding 
             known += [status_of(each).get("podIP") for each in await view.all(core.POD, namespace)]
             if address not in known:
                 about = {"container": container.name, "address": address, "variable": name}
-                return Finding("fixed", about, [failure.evidence], state="unknown")
+                return Suspect("fixed", about, [failure.evidence], stands_out=True)
     return None

@@ -5,23 +5,23 @@ from contextlib import suppress
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, condition_of, namespace_of
 from kajitori.api.times import parse_timestamp
-from kajitori.why.check import Finding, Findings, Rank, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.facts.addresses import addresses_of, follow_calls
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.context import context_of
 from kajitori.why.facts.credentials import mask_for
-from kajitori.why.facts.errors import KNOWN_ERRORS, failure_of, has_followed_fix
+from kajitori.why.facts.errors import KNOWN_ERRORS, OF_A_CALL, LoggedError, failure_of, has_followed_fix
 from kajitori.why.facts.log_groups import summarize
 from kajitori.why.facts.log_text import REPEATED, Log
 from kajitori.why.facts.logs import NETWORK_ERROR, log_of
+from kajitori.why.facts.network_log import record_of
 from kajitori.why.facts.rbac import DENIAL
 from kajitori.why.facts.services import pods_of
 from kajitori.why.facts.severity import Severity
-from kajitori.why.facts.status import GRACE_S, last_written, state_since
+from kajitori.why.facts.status import GRACE_S, last_written
+from kajitori.why.observations import ONGOING, Failure, Observation, Observations, Period, Symptom, since
 from kajitori.why.view import Unreadable, View
 
-_OF_A_CALL = ("", "connection", "hangup", "server_error")
-"""The errors that may follow from a fault of a server."""
 _RECONNECT_S = 10
 """A client goes on failing for a moment after its server has become ready."""
 _KNOWN = {
@@ -33,16 +33,18 @@ _KNOWN = {
 @check(
     "crash",
     core.POD,
-    rank=Rank.GENERAL,
     cases=_KNOWN,
     errors=Text("LoggedErrors", "container {container} runs, but logs errors: {gist}", "correct what the log reports"),
+    ended=Text(
+        "LoggedErrors", "the errors of container {container} may have ended with a change to its servers: {gist}"
+    ),
     setting=Text(
         "LoggedErrors",
         "container {container} runs, but logs errors: {gist}",
         "check the settings that the error refers to: {settings}",
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     for each in (each for each in containers(pod) if each.is_running and not each.failure(view.now_s)):
         log = await log_of(each, view)
         if finding := await _judge_log(each, log, view):
@@ -53,7 +55,7 @@ async def find(pod: Object, view: View) -> Findings:
                 view.note(f"container {each.name} has logged: {(await mask_for(pod, view)).hide(line)}")
 
 
-async def _judge_log(container: Container, log: Log, view: View) -> Finding | None:
+async def _judge_log(container: Container, log: Log, view: View) -> Observation | None:
     failure, is_ready = await failure_of(container, view), container.status.get("ready")
     if failure is None or DENIAL.search(failure.line):  # denied-request verifies those
         return None
@@ -62,26 +64,46 @@ async def _judge_log(container: Container, log: Log, view: View) -> Finding | No
         return None
     if view.is_scan and NETWORK_ERROR.search(failure.line) and _has_connected(container, log, view.now_s):
         return None
-    line = (await mask_for(container.pod, view)).hide(failure.line)
-    if failure.known in _OF_A_CALL and await _precedes_change(container, log, view):
-        view.note(f"the errors of container {container.name} may have ended with a change to its servers: {line}")
-        return None
+    is_of_call = failure.known in ("", *OF_A_CALL)
+    about = {"container": container.name, "gist": failure.line, "variable": failure.variable}
+    if is_of_call and (ended_s := await _find_end(container, log, failure, view)):
+        return Symptom("ended", about, period=Period(until_s=ended_s))
     if is_connection and sum(each.count for each in log.groups if NETWORK_ERROR.search(each.line)) < REPEATED:
         addresses = await addresses_of(container.pod, view)
         if any(one.service and one.is_failing for one in addresses):
             # That Service is examined, and the error may be from before its repair.
+            line = (await mask_for(container.pod, view)).hide(failure.line)
             view.note(f"the log of container {container.name} ends with: {line}")
             return None
     context = await context_of(container, failure, view)
     is_single = sum(each.count for each in log.groups) <= 1
     known = "" if has_followed_fix(container, failure) else failure.known
-    return Finding(
+    return (Symptom if is_of_call else Failure)(
         known or ("setting" if context.names else "errors"),
-        {"container": container.name, "gist": failure.line, "variable": failure.variable, "settings": context.names},
+        about | {"settings": context.names},
         [log.evidence(line=failure.line) if is_single else log.summary(), *context.evidence],
-        state="unknown" if is_ready else state_since(container.started_at, view.now_s),
-        is_symptom=failure.known in _OF_A_CALL,
+        period=ONGOING if is_ready else since(container.started_at),
     )
+
+
+async def _find_end(container: Container, log: Log, failure: LoggedError, view: View) -> float | None:
+    """Return the time of the last error about a call, if something shows that the call has worked since."""
+    has_ended = await _precedes_change(container, log, view) or await _is_accepted_now(container, failure, view)
+    return max(log.times.values(), default=None) if has_ended else None
+
+
+async def _is_accepted_now(container: Container, failure: LoggedError, view: View) -> bool:
+    """Whether a Service has refused it, and its node no longer knows of that. A success deletes such a record."""
+    if "refused" not in failure.line.lower():
+        return False
+    with suppress(Unreadable):
+        record = await record_of(container.pod, view)
+        is_clean = record.get("recorded") and not record["incomplete"] and not record["items"]
+        log, addresses = await log_of(container, view), await addresses_of(container.pod, view)
+        is_covered = is_clean and log.times and not log.is_before(failure.line, view.now_s - record["sinceSeconds"])
+        own = (each for each in addresses if each.container.name == container.name)
+        return bool(is_covered) and any(each.service and each.is_logged for each in own)
+    return False
 
 
 def _has_connected(container: Container, log: Log, now_s: float) -> bool:

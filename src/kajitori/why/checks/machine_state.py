@@ -13,8 +13,9 @@ from kajitori.machines.comparison import KINDS, Disagreement, compare
 from kajitori.machines.facts import FACTS
 from kajitori.machines.model import Machine, Survey, build_survey
 from kajitori.machines.survey import read_survey
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
+from kajitori.why.observations import Fault, Observations
 from kajitori.why.view import View
 
 
@@ -32,7 +33,7 @@ class _Comparison(NamedTuple):
     cases={name: Text(kind.reason, kind.message, kind.remedy) for name, kind in KINDS.items()},
     problem=Text("MachineUnhealthy", "the machine {node} has a problem: {problem}", "run `kajitori status` on {node}"),
 )
-async def find(node: Object, view: View) -> Findings:
+async def find(node: Object, view: View) -> Observations:
     name = name_of(node)
     is_of_kajitori = not annotations_of(node).keys().isdisjoint((MACHINE_IP, FACTS))
     if not is_of_kajitori or not view.has_programs:
@@ -41,11 +42,11 @@ async def find(node: Object, view: View) -> Findings:
     for gap in found.gaps:
         view.note(gap)
     for each in found.disagreements.get(name, ()):
-        yield Finding(each.kind, each.parameters, root=Ref.to(core.NODE, each.subject))
+        yield Fault(each.kind, each.parameters, root=Ref.to(core.NODE, each.subject))
     # Other checks report a node that is down, and stopped components.
     if (machine := found.machines.get(name)) and not machine.silence:
         for problem in (*machine.faults(), *machine.warnings()):
-            yield Finding("problem", {"node": name, "problem": problem})
+            yield Fault("problem", {"node": name, "problem": problem})
 
 
 async def _compare(view: View) -> _Comparison:

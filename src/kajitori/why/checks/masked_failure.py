@@ -3,7 +3,7 @@
 from kajitori.api.kinds import batch, core
 from kajitori.api.meta import Object, condition_is
 from kajitori.api.objects.pods import phase
-from kajitori.why.check import Finding, Findings, Rank, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.context import context_of
 from kajitori.why.facts.creation import owned_by
@@ -12,6 +12,7 @@ from kajitori.why.facts.log_text import is_success
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.severity import Severity, is_error, severity_of
 from kajitori.why.kinds import is_a
+from kajitori.why.observations import Observations, Suspect
 from kajitori.why.view import View
 
 _LINES_JUDGED = 10
@@ -21,7 +22,6 @@ _LINES_JUDGED = 10
     "crash",
     core.POD,
     batch.JOB,
-    rank=Rank.GENERAL,
     in_scans=False,
     logged=Text(
         "LoggedErrors",
@@ -29,7 +29,7 @@ _LINES_JUDGED = 10
         "correct what the log reports; let a script fail with `set -e -o pipefail`",
     ),
 )
-async def find(obj: Object, view: View) -> Findings:
+async def find(obj: Object, view: View) -> Observations:
     pods = [obj] if is_a(obj, core.POD) else []
     if condition_is(obj, "Complete"):
         pods = [each for each in await owned_by(obj, view) if phase(each) == "Succeeded"][:1]
@@ -46,7 +46,7 @@ async def find(obj: Object, view: View) -> Findings:
                 or failure.known == "connection"
             ):
                 evidence = [*(await context_of(each, failure, view)).evidence, log.evidence(line=line)]
-                yield Finding("logged", {"container": each.name, "gist": line}, evidence, state="unknown")
+                yield Suspect("logged", {"container": each.name, "gist": line}, evidence)
                 break
 
 

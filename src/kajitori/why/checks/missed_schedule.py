@@ -7,16 +7,15 @@ from kajitori.api.kinds import batch
 from kajitori.api.meta import Object, status_of
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.api.values.cron import parse_cron
-from kajitori.why.check import Finding, Findings, Rank, Text, check
-from kajitori.why.explanation import State
+from kajitori.why.check import Text, check
 from kajitori.why.facts.status import GRACE_S
+from kajitori.why.observations import Failure, Fault, Observations, Period, Suspect, Symptom
 from kajitori.why.view import View
 
 
 @check(
     "workload",
     batch.CRON_JOB,
-    rank=Rank.GENERAL,
     never=Text("NeverScheduled", "the schedule {schedule} matches no date", "correct the schedule"),
     blocked=Text(
         "JobAlreadyActive",
@@ -27,21 +26,22 @@ from kajitori.why.view import View
         "MissSchedule", "no Job was started at {time}", "raise startingDeadlineSeconds, or check the controller manager"
     ),
 )
-async def find(cron: Object, view: View) -> Findings:
+async def find(cron: Object, view: View) -> Observations:
     spec, status = cron["spec"], status_of(cron)
     last_s = parse_timestamp(status.get("lastScheduleTime") or cron["metadata"]["creationTimestamp"])
     zone = ZoneInfo(spec["timeZone"]) if spec.get("timeZone") else UTC
     due = parse_cron(spec["schedule"]).next_after(datetime.fromtimestamp(last_s, zone))
     if due is None:
-        yield Finding("never", {"schedule": spec["schedule"]})
+        yield Fault("never", {"schedule": spec["schedule"]})
     elif not spec.get("suspend") and (late_s := view.now_s - due.timestamp()) >= 0:
         about = {"time": timestamp(due.timestamp())}
         if status.get("active") and spec.get("concurrencyPolicy") == "Forbid":
             # A Job that takes a little longer than its interval is what the policy is for.
-            state: State = "progressing" if view.is_scan and late_s <= GRACE_S else "broken"
-            yield Finding("blocked", about | {"job": status["active"][0]["name"]}, state=state, is_symptom=True)
-        elif late_s > GRACE_S:
-            # Without a time zone, the schedule is in that of the controller manager.
-            yield Finding("missed", about, state="broken" if spec.get("timeZone") else "unknown")
+            period = Period(due.timestamp(), usual_s=GRACE_S + 1 if view.is_scan else 0)
+            yield Symptom("blocked", about | {"job": status["active"][0]["name"]}, period=period)
+        elif late_s > GRACE_S and spec.get("timeZone"):
+            yield Failure("missed", about)
+        elif late_s > GRACE_S:  # the schedule is in the time zone of the controller manager, which may be another
+            yield Suspect("missed", about, stands_out=True)
     elif not (spec.get("suspend") or status.get("lastScheduleTime") or view.is_scan):
         view.note(f"its schedule {spec['schedule']!r} is first due at {timestamp(due.timestamp())}, if read in {zone}")

@@ -5,9 +5,10 @@ from functools import partial
 from kajitori.api.kinds import core, dynamic_resources
 from kajitori.api.meta import Object, name_of, namespace_of, status_of
 from kajitori.api.objects.pods import phase
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.names import elsewhere, listed, similar_object
+from kajitori.why.observations import Fault, Observations
 from kajitori.why.repairs import edit_pods
 from kajitori.why.view import View
 
@@ -27,7 +28,7 @@ from kajitori.why.view import View
     ),
     device=Text("ClaimNotFound", "{kind} {name} does not exist", "create it, or correct spec.resourceClaims", "device"),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     if phase(pod) != "Pending" and view.has_programs:
         return
     namespace, resource = namespace_of(pod), core.PERSISTENT_VOLUME_CLAIM
@@ -36,7 +37,7 @@ async def find(pod: Object, view: View) -> Findings:
             similar = name_of(found) if (found := await similar_object(view, resource, name, namespace)) else ""
             commands = await edit_pods(view, pod, partial(_rename, name, similar)) if similar else []
             others = listed(map(namespace_of, await elsewhere(view, resource, name)))
-            yield Finding(
+            yield Fault(
                 "misspelled" if similar else "absent",
                 {"name": name, "similar": similar, "others": others},
                 (),
@@ -52,7 +53,7 @@ async def find(pod: Object, view: View) -> Findings:
             else dynamic_resources.RESOURCE_CLAIM_TEMPLATE
         )
         if await view.get(resource, name, namespace) is None:
-            yield Finding("device", {"kind": resource.kind, "name": name}, root=Ref.to(resource, name, namespace))
+            yield Fault("device", {"kind": resource.kind, "name": name}, root=Ref.to(resource, name, namespace))
 
 
 def _sources(spec: Object) -> list[Object]:

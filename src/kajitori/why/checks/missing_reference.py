@@ -6,12 +6,13 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.objects.pods import node_name, phase
 from kajitori.api.resource import Resource
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.names import closest, elsewhere, listed, similar_object
 from kajitori.why.facts.references import Reference, references_of
 from kajitori.why.gate.risks import Risk
+from kajitori.why.observations import Fault, Observations
 from kajitori.why.repairs import edit_pods
 from kajitori.why.view import View
 
@@ -35,7 +36,7 @@ _OTHER = {"Secret": core.CONFIG_MAP, "ConfigMap": core.SECRET}
     misspelled_key=Text("", "{kind} {name} has no key {key}, but it has {similar}", "refer to the key {similar}"),
     absent_key=Text("", "{kind} {name} has no key {key}; its keys: {keys}", "add the key, or refer to one that exists"),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     reasons, namespace = {each.waiting.get("reason") for each in containers(pod)}, namespace_of(pod)
     if not node_name(pod) or not (phase(pod) == "Pending" or "CreateContainerConfigError" in reasons):
         return
@@ -44,7 +45,7 @@ async def find(pod: Object, view: View) -> Findings:
         about = {"kind": wanted.kind, "name": name, "namespace": namespace}
         reason = "FailedMount" if wanted.is_volume else "CreateContainerConfigError"
         finding = partial(
-            Finding,
+            Fault,
             root=Ref.to(resource, name, namespace),
             reason=reason,
             category="volume" if wanted.is_volume else None,

@@ -9,13 +9,14 @@ from itertools import chain, product
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.names import closest, is_typo
 from kajitori.why.facts.variables import variables_of
 from kajitori.why.gate.risks import Risk
+from kajitori.why.observations import Fault, Observation, Observations, Suspect
 from kajitori.why.view import Unreadable, View
 
 _LACKS = "container {container} lacks the variable {variable}"
@@ -52,7 +53,7 @@ _KINDS = {"configMap": core.CONFIG_MAP, "secret": core.SECRET}
         "MissingVariable", _LACKS + "; {source} has the key {key}, but is not used", "take {variable} from that key"
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     for each in containers(pod):
         failure = await failure_of(each, view)
         if failure and failure.variable and (found := await _cause(each, failure.variable, view)):
@@ -62,7 +63,7 @@ async def find(pod: Object, view: View) -> Findings:
             yield found
 
 
-async def _find_misnamed(container: Container, view: View) -> Finding | None:
+async def _find_misnamed(container: Container, view: View) -> Observation | None:
     """A command or a probe reads one name, and `env` has a mistyped one that nothing reads. The image may define it."""
     probes = (each.get("exec", {}).get("command", ()) for key, each in container.spec.items() if key.endswith("Probe"))
     script = " ".join(chain(container.words, *probes))
@@ -75,29 +76,29 @@ async def _find_misnamed(container: Container, view: View) -> Finding | None:
         keys = [source.get("key") for source in (each.get("valueFrom") or {}).values()]
         if wanted not in defined and (wanted in keys or is_typo(each["name"], wanted)):
             about = {"container": container.name, "variable": wanted, "similar": each["name"]}
-            return Finding("misspelled", about, [Evidence("read by a command", f"${wanted}")], state="unknown")
+            return Suspect("misspelled", about, [Evidence("read by a command", f"${wanted}")], stands_out=True)
     return None
 
 
-async def _cause(container: Container, wanted: str, view: View) -> Finding | None:
+async def _cause(container: Container, wanted: str, view: View) -> Observation | None:
     variables, entries = await variables_of(container, view, with_secrets=True), container.spec.get("env") or []
     names = [each["name"] for each in entries]
     if wanted in variables or {"name": wanted} in entries:
-        return None if wanted in variables and variables[wanted].value else Finding("empty")
+        return None if wanted in variables and variables[wanted].value else Fault("empty")
     if wanted not in names and (similar := closest(wanted, names)):
         commands = await container.edit(view, partial(_rename, similar, wanted))
-        return Finding("misspelled", {"similar": similar}, commands=commands)
+        return Fault("misspelled", {"similar": similar}, commands=commands)
     similar = closest(wanted, variables) or next((name for name, each in variables.items() if each.key == wanted), "")
     if wanted not in names and similar and (source := variables[similar].source):
         return await _taken_from(container, wanted, source, variables[similar].key, view, similar)
     if source_name := await _absent_option(container, wanted, view):
-        return Finding("optional", {"source": source_name})
+        return Fault("optional", {"source": source_name})
     for each in variables.values():
         if each.source and re.search(rf"(?m)^(export )?{wanted} ?[=:]", each.value):
-            return Finding("file", {"key": each.key, "source": Ref.of(each.source)})
+            return Fault("file", {"key": each.key, "source": Ref.of(each.source)})
     for other in containers(container.pod) if wanted not in names else ():
         if any(each["name"] == wanted for each in other.spec.get("env") or ()):
-            return Finding("sibling", {"other": other.name})
+            return Fault("sibling", {"other": other.name})
     objects = [each for kind in _KINDS.values() for each in await view.some(kind, namespace_of(container.pod))]
     holders = [each for each in objects if wanted in (each.get("data") or ())]
     is_clear = len(holders) == 1 and wanted not in names
@@ -119,7 +120,7 @@ async def _absent_option(container: Container, wanted: str, view: View) -> Ref |
 
 async def _taken_from(
     container: Container, wanted: str, source: Object, key: str, view: View, similar: str = ""
-) -> Finding:
+) -> Observation:
     is_secret = source["kind"] == "Secret"
     entry = {
         "name": wanted,
@@ -129,7 +130,7 @@ async def _taken_from(
     risk = Risk.GUESS if (not is_typo(key, wanted) if similar else is_secret) else None
     commands = await container.edit(view, lambda each: each.setdefault("env", []).append(entry))
     about = {"source": Ref.of(source), "key": key, "similar": similar}
-    return Finding("key" if similar else "unused", about, commands=commands, risk=risk)
+    return Fault("key" if similar else "unused", about, commands=commands, risk=risk)
 
 
 def _rename(old: str, new: str, container: Object) -> None:

@@ -4,8 +4,9 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, namespace_of
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import from_label_selector
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.facts.names import listed
+from kajitori.why.observations import Fault, Observations
 from kajitori.why.view import View, selected
 
 _MONITOR = Resource(group="monitoring.coreos.com", version="v1", kind="ServiceMonitor", plural="servicemonitors")
@@ -21,7 +22,7 @@ _MONITOR = Resource(group="monitoring.coreos.com", version="v1", kind="ServiceMo
         "set the endpoint's port to the name of a Service's port",
     ),
 )
-async def find(monitor: Object, view: View) -> Findings:
+async def find(monitor: Object, view: View) -> Observations:
     spec = monitor["spec"]
     scope = spec.get("namespaceSelector") or {}
     namespaces = [""] if scope.get("any") else scope.get("matchNames") or [namespace_of(monitor)]
@@ -31,4 +32,4 @@ async def find(monitor: Object, view: View) -> Findings:
     wanted = [each.get("port") for each in spec.get("endpoints") or ()]
     # Charts also list the ports of optional sidecars, so one endpoint that works is enough.
     if services and wanted and all(port and port not in names for port in wanted):
-        yield Finding("unknown", {"port": wanted[0], "ports": listed(sorted(filter(None, names)))})
+        yield Fault("unknown", {"port": wanted[0], "ports": listed(sorted(filter(None, names)))})

@@ -5,14 +5,15 @@ from functools import partial
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object
-from kajitori.why.check import Finding, Findings, Text, check
-from kajitori.why.explanation import Evidence, State
+from kajitori.why.check import Text, check
+from kajitori.why.explanation import Evidence
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.mounts import Mount, mount_at, mounts_of, paths_in
 from kajitori.why.facts.names import closest, listed
 from kajitori.why.facts.settings import describe_volumes
 from kajitori.why.facts.variables import variables_of
+from kajitori.why.observations import Fault, Observation, Observations, Suspect
 from kajitori.why.view import View
 
 _MISSING = re.compile(r"(?i)no such file|ENOENT|not ?found|(can't|cannot) (open|find|read)|(not|n't) exist")
@@ -73,7 +74,7 @@ _NEEDS = "container {container} needs {path}, "
         "remove that volumeMount, or fill the volume in an init container",
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     for each in containers(pod):
         failure = await failure_of(each, view)
         line, evidence = (failure.line, [failure.evidence]) if failure else ("", [])
@@ -84,20 +85,17 @@ async def find(pod: Object, view: View) -> Findings:
         found = found or (await _of_relative_paths(each, line, view) if is_missing else [])
         if failure and failure.known == "module" and not found:
             hiding = (mount for mount in mounts_of(each) if mount.path.endswith(_LIBRARIES))
-            found = [Finding("libraries", {"volume": mount.name, "mount": mount.path}) for mount in hiding]
+            found = [Fault("libraries", {"volume": mount.name, "mount": mount.path}) for mount in hiding]
         if failure and failure.known == "connection" and not found:
             found = await _of_variables(each, view)
         for one in found:
             # A ready program may do without the file, and only the image shows what a volume hides.
             is_shown = failure and one.case not in ("hidden", "unfilled", "unshared", "libraries")
-            state: State = "broken" if is_shown or each.is_troubled(view.now_s) else "unknown"
-            about = {"container": each.name, **one.parameters}
-            yield Finding(
-                one.case, about, [*evidence, *one.evidence], one.commands, state=state, is_latent=state != "broken"
-            )
+            kind = Fault if is_shown or each.is_troubled(view.now_s) else Suspect
+            yield kind(one.case, {"container": each.name, **one.parameters}, [*evidence, *one.evidence], one.commands)
 
 
-async def _of_mount(container: Container, mount: Mount, line: str, view: View) -> Finding | None:
+async def _of_mount(container: Container, mount: Mount, line: str, view: View) -> Observation | None:
     wanted, base = mount.entry.get("subPath"), mount.path.rpartition("/")[2]
     is_failing = line or container.failure(view.now_s)
     if not mount.entry or not (wanted or is_failing) or not (files := await mount.files(container.pod, view)):
@@ -106,30 +104,30 @@ async def _of_mount(container: Container, mount: Mount, line: str, view: View) -
     if wanted and not any(f"{each}/".startswith(f"{wanted.rstrip('/')}/") for each in files):
         meant = closest(wanted, files) or (base if base in files else next(iter(files)) if len(files) == 1 else "")
         commands = await container.edit(view, partial(_set_sub_path, mount, meant)) if meant else []
-        return Finding("sub_path", about, commands=commands)
+        return Fault("sub_path", about, commands=commands)
     if not wanted and base in files and ("directory" in line.lower() or mount.path in paths_in(line)):
-        return Finding("directory", about, commands=await container.edit(view, partial(_set_sub_path, mount, base)))
+        return Fault("directory", about, commands=await container.edit(view, partial(_set_sub_path, mount, base)))
     for path in paths_in(" ".join(container.words)) if container.failure(view.now_s) else ():
         text = files.get(mount.file_at(path), "") if mount.covers(path) else ""
         if "\r\n" in text and (text.startswith("#!") or path.endswith(".sh")):
-            return Finding("line_endings", about | {"path": path, "file": mount.file_at(path)})
+            return Fault("line_endings", about | {"path": path, "file": mount.file_at(path)})
     return None
 
 
-async def _of_path(container: Container, path: str, view: View) -> Finding | None:
+async def _of_path(container: Container, path: str, view: View) -> Observation | None:
     pod, own, base = container.pod, mount_at(container, path), path.rpartition("/")[2]
     files, about = await own.files(pod, view) if own else None, {"path": path, "file": base}
     if own and (path == own.path or "projected" in own.volume or own.file_at(path) in (files or ())):
         return None
     if own and (similar := closest(base, files or ()) or _with_stem(base, files or {})):
-        return Finding("misspelled", about | {"volume": own.name, "files": listed(files or ()), "similar": similar})
+        return Fault("misspelled", about | {"volume": own.name, "files": listed(files or ()), "similar": similar})
     for mount in mounts_of(container):
         if base in (await mount.files(pod, view) or ()):
             entry = {"name": mount.name, "mountPath": path, "subPath": base}
             # A file cannot be mounted into the read-only directory of a ConfigMap.
             commands = [] if files else await container.edit(view, partial(_add, entry))
             about |= {"volume": mount.name, "mount": mount.path or "none"}
-            return Finding("elsewhere", about, commands=commands)
+            return Fault("elsewhere", about, commands=commands)
     if found := _of_other_containers(container, path):
         return found
     for init in (each for each in containers(pod) if each.is_init and each.name != container.name):
@@ -137,16 +135,14 @@ async def _of_path(container: Container, path: str, view: View) -> Finding | Non
             each for each in mounts_of(init) if own and each.entry and each.name == own.name and not own.source
         ):
             command = Evidence(f"command of {init.name}", " ".join(init.words))
-            return Finding(
-                "unfilled", about | {"other": init.name, "volume": mount.name, "mount": mount.path}, [command]
-            )
+            return Fault("unfilled", about | {"other": init.name, "volume": mount.name, "mount": mount.path}, [command])
     if own is None:
         return None
     volumes = Evidence("its volume", "\n".join(await describe_volumes(container, path, view)))
-    return Finding("hidden", about | {"volume": own.name, "mount": own.path}, [volumes])
+    return Fault("hidden", about | {"volume": own.name, "mount": own.path}, [volumes])
 
 
-async def _of_variables(container: Container, view: View) -> list[Finding]:
+async def _of_variables(container: Container, view: View) -> list[Observation]:
     """A program that misses the file with its addresses may silently use its defaults."""
     paths = [
         each.value for each in (await variables_of(container, view)).values() if paths_in(each.value) == [each.value]
@@ -155,23 +151,23 @@ async def _of_variables(container: Container, view: View) -> list[Finding]:
     return [each for each in found if each and each.case in ("misspelled", "elsewhere")]
 
 
-async def _of_relative_paths(container: Container, line: str, view: View) -> list[Finding]:
+async def _of_relative_paths(container: Container, line: str, view: View) -> list[Observation]:
     for path in _RELATIVE.findall(line):
         for mount in (each for each in mounts_of(container) if each.entry and not each.entry.get("subPath")):
             is_there = path.removeprefix("./") in (await mount.files(container.pod, view) or ())
             if is_there and mount.path != container.spec.get("workingDir", "").rstrip("/"):
-                return [Finding("relative", {"path": path, "volume": mount.name, "mount": mount.path})]
+                return [Fault("relative", {"path": path, "volume": mount.name, "mount": mount.path})]
     return []
 
 
-def _of_other_containers(container: Container, path: str) -> Finding | None:
+def _of_other_containers(container: Container, path: str) -> Observation | None:
     """Another container's command names a file of this name, which is not the same file."""
     base = path.rpartition("/")[2]
     for other in (each for each in containers(container.pod) if each.name != container.name):
         theirs = [each for each in paths_in(" ".join(other.words)) if each.endswith(f"/{base}")]
         if theirs and all(_locate(other, each) != _locate(container, path) for each in theirs):
             about = {"path": path, "own": _locate(container, path), "other": other.name, "theirs": theirs[0]}
-            return Finding("unshared", about | {"place": _locate(other, theirs[0])})
+            return Fault("unshared", about | {"place": _locate(other, theirs[0])})
     return None
 
 

@@ -2,10 +2,11 @@
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, namespace_of
-from kajitori.why.check import Finding, Findings, Rank, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.addresses import UNRESOLVABLE, addresses_of
 from kajitori.why.facts.errors import failure_of
+from kajitori.why.observations import Fault, Observations, Suspect
 from kajitori.why.view import View
 
 _SETTINGS = ("coredns-custom", "coredns")
@@ -14,7 +15,6 @@ _SETTINGS = ("coredns-custom", "coredns")
 @check(
     "network",
     core.POD,
-    rank=Rank.GENERAL,
     alias=Text(
         "HostAlias",
         "container {container} connects to {host}, which the pod's hostAliases map to {address}",
@@ -26,12 +26,12 @@ _SETTINGS = ("coredns-custom", "coredns")
         "correct or remove that rule",
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     for each in (each for each in await addresses_of(pod, view) if each.is_failing):
         about, failure = {"container": each.container.name, "host": each.host}, await failure_of(each.container, view)
         for alias in pod["spec"].get("hostAliases") or () if failure else ():
             if each.host in alias.get("hostnames", ()):
-                yield Finding("alias", about | {"address": alias["ip"]}, each.evidence, state="unknown")
+                yield Suspect("alias", about | {"address": alias["ip"]}, each.evidence, stands_out=True)
         if not (each.service and failure and UNRESOLVABLE.search(failure.line)):
             continue
         for name in _SETTINGS:
@@ -40,4 +40,4 @@ async def find(pod: Object, view: View) -> Findings:
             own = f"{each.name}.{namespace_of(each.service)}."
             if rules := [line.strip() for line in lines if own in line.replace("\\", "")]:
                 evidence = [*each.evidence, Evidence(f"ConfigMap {name}", "\n".join(rules))]
-                yield Finding("overridden", about | {"source": Ref.of(settings)}, evidence, root=Ref.of(settings))
+                yield Fault("overridden", about | {"source": Ref.of(settings)}, evidence, root=Ref.of(settings))

@@ -8,11 +8,12 @@ from kajitori.api.objects.components import KUBELET, stopped_on
 from kajitori.api.objects.machines import MACHINE_IP, SIMULATED, is_adoptable
 from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
-from kajitori.why.check import Finding, Findings, Rank, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.status import is_healthy
 from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a
+from kajitori.why.observations import Blocker, Observations
 from kajitori.why.view import View
 
 _ERRORS = {"runtime": "container runtime is down|PLEG is not healthy", "network": "NetworkPluginNotReady"}
@@ -23,8 +24,8 @@ _ERRORS = {"runtime": "container runtime is down|PLEG is not healthy", "network"
     "node",
     core.POD,
     core.NODE,
-    rank=Rank.OVERRIDING,
     in_deletion=True,
+    for_components=True,
     not_ready=Text(
         "NodeNotReady",
         "node {node} is not ready: {error}",
@@ -58,13 +59,13 @@ _ERRORS = {"runtime": "container runtime is down|PLEG is not healthy", "network"
         risk=Risk.PLACEMENT,
     ),
 )
-async def find(obj: Object, view: View) -> Findings:
+async def find(obj: Object, view: View) -> Observations:
     is_pod = is_a(obj, core.POD)
     name = node_name(obj) if is_pod else name_of(obj)
     if not name or (is_pod and (is_terminal(obj) or (is_healthy(obj) and not is_deleting(obj)))):
         return
     if (node := await view.get(core.NODE, name)) is None:
-        yield Finding("absent", {"node": name})
+        yield Blocker("absent", {"node": name})
     elif not condition_is(node, "Ready") and KUBELET not in stopped_on(node):
         error = (condition_of(node, "Ready") or {}).get("message") or "it has reported no status"
         case = next((case for case, words in _ERRORS.items() if re.search(words, error)), "not_ready")
@@ -73,4 +74,4 @@ async def find(obj: Object, view: View) -> Findings:
             case = "server_down"
         elif case == "not_ready" and is_adoptable(node) and SIMULATED not in labels_of(node):
             case = "not_adopted"
-        yield Finding(case, {"node": name, "error": error}, root=Ref.of(node))
+        yield Blocker(case, {"node": name, "error": error}, root=Ref.of(node))

@@ -3,14 +3,14 @@
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object
 from kajitori.api.objects.other_networks import other_network_of
-from kajitori.why.check import Finding, Findings, Rank, Text, check
+from kajitori.why.check import Text, check
+from kajitori.why.observations import Observations, Symptom
 from kajitori.why.view import View
 
 
 @check(
     "network",
     core.NODE,
-    rank=Rank.GENERAL,
     ignored=Text(
         "CNIConfigIgnored",
         "the node ignores {file}: no pod network needs installing, because Kajitori has one built in",
@@ -22,10 +22,9 @@ from kajitori.why.view import View
         "delete these pods, and create those again that have no controller",
     ),
 )
-async def find(node: Object, view: View) -> Findings:
+async def find(node: Object, view: View) -> Observations:
     other = other_network_of(node)
-    # As symptoms, they do not hide the fixes for the node's other problems.
     if other.pods:
-        yield Finding("pods", {"pods": ", ".join(sorted(other.pods.values()))}, is_symptom=True)
+        yield Symptom("pods", {"pods": ", ".join(sorted(other.pods.values()))})
     for file in other.files:
-        yield Finding("ignored", {"file": file}, is_symptom=True)
+        yield Symptom("ignored", {"file": file})

@@ -7,11 +7,12 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, annotations_of
 from kajitori.api.values import quantity
 from kajitori.api.well_known import ANNOTATION_LIMIT_RANGER
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.variables import variables_of
+from kajitori.why.observations import Fault, Observations
 from kajitori.why.repairs import put
 from kajitori.why.view import View
 
@@ -34,7 +35,7 @@ _KILLED = "container {container} (restarts: {restarts}) ran out of memory"
         "request the memory that it needs, or free memory on the node",
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     for each in containers(pod):
         ended = each.failure(view.now_s) or {}
         if ended.get("reason") == "OOMKilled" or "OOM-killed" in (ended.get("message") or ""):
@@ -55,4 +56,4 @@ async def find(pod: Object, view: View) -> Findings:
             evidence = [each.exit_evidence(ended), (await log_of(each, view)).evidence()]
             evidence.append(Evidence("defaults of a LimitRange", annotations_of(pod).get(ANNOTATION_LIMIT_RANGER, "")))
             case = "node" if not limit else "heap" if heap_bytes >= limit_bytes else "limit"
-            yield Finding(case, about, evidence, commands)
+            yield Fault(case, about, evidence, commands)

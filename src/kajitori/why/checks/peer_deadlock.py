@@ -5,12 +5,13 @@ from functools import partial
 
 from kajitori.api.kinds import apps, core
 from kajitori.api.meta import Object, name_of, namespace_of, status_of
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.logs import NETWORK_ERROR, log_of
-from kajitori.why.facts.status import is_healthy, state_since
+from kajitori.why.facts.status import is_healthy
 from kajitori.why.kinds import is_a
+from kajitori.why.observations import Fault, Observations, since
 from kajitori.why.repairs import patch, put
 from kajitori.why.view import View
 
@@ -29,10 +30,10 @@ from kajitori.why.view import View
         "set publishNotReadyAddresses in Service {service}",
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     if is_healthy(pod) or not is_a(owner := (await view.owners(pod))[-1], apps.STATEFUL_SET):
         return
-    namespace, state = namespace_of(pod), state_since(status_of(pod).get("startTime"), view.now_s)
+    namespace, period = namespace_of(pod), since(status_of(pod).get("startTime"))
     peers = re.compile(rf"(?<![\w.-]){re.escape(name_of(owner))}-(\d{{1,4}})(\.[\w.-]+)?(?![\w-])")
     for each in (each for each in containers(pod) if each.is_troubled(view.now_s)):
         log = await log_of(each, view)
@@ -45,7 +46,7 @@ async def find(pod: Object, view: View) -> Findings:
         name = owner["spec"].get("serviceName", "")
         service, about = await view.get(core.SERVICE, name, namespace), {"container": each.name, "peer": match[0]}
         if peer is None and owner["spec"].get("podManagementPolicy") == "OrderedReady":
-            yield Finding("ordered", about, [log.evidence(match)], state=state)
+            yield Fault("ordered", about, [log.evidence(match)], period=period)
         elif (
             peer
             and match[2]
@@ -54,6 +55,11 @@ async def find(pod: Object, view: View) -> Findings:
             and not service["spec"].get("publishNotReadyAddresses")
         ):
             commands = patch(service, partial(put, path="spec.publishNotReadyAddresses", value=True))
-            yield Finding(
-                "unpublished", about | {"service": name}, [log.evidence(match)], commands, Ref.of(service), state=state
+            yield Fault(
+                "unpublished",
+                about | {"service": name},
+                [log.evidence(match)],
+                commands,
+                Ref.of(service),
+                period=period,
             )

@@ -7,14 +7,14 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, spec_of, uid_of
 from kajitori.api.objects.other_networks import other_network_of
 from kajitori.api.objects.pods import node_name
-from kajitori.why.check import Finding, Findings, Rank, Text, check
+from kajitori.why.check import Text, check
+from kajitori.why.observations import Blocker, Observations
 from kajitori.why.view import View
 
 
 @check(
     "network",
     core.POD,
-    rank=Rank.OVERRIDING,
     add_on=Text(
         "CNIConfigIgnored",
         "its node ignores {file}: no pod network needs installing, because Kajitori has one built in",
@@ -26,17 +26,17 @@ from kajitori.why.view import View
         "delete the pod, and create it again if it has no controller",
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     # Most users of a namespace may not read Nodes, which is no reason to doubt their pods.
     node = await view.find(core.NODE, node_name(pod))
     if node is None:
         return
     other = other_network_of(node)
     if uid_of(pod) in other.pods:
-        yield Finding("address")
+        yield Blocker("address")
     for file in other.files:
         if _is_installer_of(pod, file):
-            yield Finding("add_on", {"file": file})
+            yield Blocker("add_on", {"file": file})
 
 
 def _is_installer_of(pod: Object, file: str) -> bool:

@@ -5,8 +5,9 @@ import re
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, condition_of, status_of
 from kajitori.api.objects.pods import phase
-from kajitori.why.check import Finding, Findings, Rank, Text, check, unrecognized
+from kajitori.why.check import Text, check, unrecognized
 from kajitori.why.facts.setup import STEPS, setup_failures
+from kajitori.why.observations import Failure, Observations
 from kajitori.why.view import View
 
 _ENDS = {"Evicted": "evicted", "DeadlineExceeded": "deadline", "UnexpectedAdmissionError": "device"}
@@ -39,7 +40,6 @@ _ERRORS = {"volume": _VOLUME_ERRORS, "attach": _VOLUME_ERRORS, "sandbox": _SANDB
 @check(
     "node",
     core.POD,
-    rank=Rank.GENERAL,
     mount=Text(
         "",
         "{error}",
@@ -51,7 +51,7 @@ _ERRORS = {"volume": _VOLUME_ERRORS, "attach": _VOLUME_ERRORS, "sandbox": _SANDB
     multi_attach=Text(
         "",
         "{error}",
-        "ReadWriteOnce serves one node: run one replica with the strategy Recreate, or use ReadWriteMany",
+        "ReadWriteOnce serves one node: keep its pods on one node and update them with the strategy Recreate, or use ReadWriteMany",
         "volume",
     ),
     device=Text("", "{error}", "check the device's driver or plugin on the node", "device"),
@@ -110,17 +110,17 @@ _ERRORS = {"volume": _VOLUME_ERRORS, "attach": _VOLUME_ERRORS, "sandbox": _SANDB
     ),
     resize=Text("", "the pod cannot be resized: {error}", "request less, or recreate the pod on a larger node"),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     status = status_of(pod)
     if phase(pod) == "Failed" and (reason := status.get("reason")):
-        yield Finding(_ENDS.get(reason, "rejected"), {"error": status.get("message") or reason}, reason=reason)
+        yield Failure(_ENDS.get(reason, "rejected"), {"error": status.get("message") or reason}, reason=reason)
     elif failures := await setup_failures(pod, view):
         for reason, event in failures.items():
             error = event.get("message") or reason
             known = _ERRORS.get(STEPS[reason], {})
             case = next((name for name, words in known.items() if re.search(words, error)), STEPS[reason])
-            yield Finding(case, {"error": error}, reason=reason)
+            yield Failure(case, {"error": error}, reason=reason)
     elif (pending := condition_of(pod, "PodResizePending")) and pending.get("status") == "True":
-        yield Finding(
+        yield Failure(
             "resize", {"error": pending.get("message") or ""}, reason=pending.get("reason") or "PodResizePending"
         )

@@ -3,12 +3,13 @@
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.selectors import from_label_selector
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.controllers import find_other_policies
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.services import pods_of
 from kajitori.why.kinds import is_a
+from kajitori.why.observations import Observations, Suspect
 from kajitori.why.view import Unreadable, View, selected
 
 _PEERS = {"ingress": "from", "egress": "to"}
@@ -25,7 +26,7 @@ _PEERS = {"ingress": "from", "egress": "to"}
         "correct the labels; a podSelector alone means this namespace, and both selectors in one item must both match",
     ),
 )
-async def find(obj: Object, view: View) -> Findings:
+async def find(obj: Object, view: View) -> Observations:
     if await find_other_policies(view, namespace_of(obj)):
         return
     policies, directions = [obj], list(_PEERS)
@@ -40,7 +41,7 @@ async def find(obj: Object, view: View) -> Findings:
         peers = [peer for _, rule in rules for peer in rule.get(_PEERS[direction]) or [{}]]
         if peers and not any([await _matches_any(each, namespace_of(obj), view) for each in peers]):
             about = {"direction": direction, "policy": name_of(rules[0][0]), "peers": listed(map(_described, peers))}
-            yield Finding("nobody", about, root=Ref.of(rules[0][0]), state="unknown")
+            yield Suspect("nobody", about, root=Ref.of(rules[0][0]))
 
 
 async def _matches_any(peer: Object, own: str, view: View) -> bool:

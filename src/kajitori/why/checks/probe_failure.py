@@ -1,14 +1,16 @@
 """A probe restarts a container or keeps it from being ready. The check compares the probe with the listening ports."""
 
 import re
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, labels_of, namespace_of
-from kajitori.why.check import Finding, Findings, Text, check, unrecognized
-from kajitori.why.explanation import Evidence, State
+from kajitori.why.check import Text, check, unrecognized
+from kajitori.why.explanation import Evidence
 from kajitori.why.facts.access_log import without_probes
+from kajitori.why.facts.calls import list_failing_calls
 from kajitori.why.facts.containers import Container, containers, port_number
 from kajitori.why.facts.context import context_of
 from kajitori.why.facts.errors import failure_of
@@ -17,11 +19,24 @@ from kajitori.why.facts.names import listed
 from kajitori.why.facts.services import selects
 from kajitori.why.facts.settings import read_program
 from kajitori.why.facts.sockets import infer_sockets, sockets_of
-from kajitori.why.facts.status import GRACE_S, quoted, state_since
+from kajitori.why.facts.status import GRACE_S, has_lasted, quoted
 from kajitori.why.facts.variables import variables_of
 from kajitori.why.gate.risks import Risk
+from kajitori.why.observations import (
+    ONGOING,
+    UNDER_WAY,
+    Failure,
+    Fault,
+    Hint,
+    Observation,
+    Observations,
+    Period,
+    Suspect,
+    Symptom,
+    since,
+)
 from kajitori.why.repairs import Command, put
-from kajitori.why.view import View
+from kajitori.why.view import Unreadable, View
 
 _FAILS = "container {container}: its {probe} probe {effect}"
 _ERRORS = {
@@ -144,12 +159,12 @@ _LOGGED = {
         "correct what the log reports, or the probe; a slow application needs a startupProbe",
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     for each in containers(pod):
         if not (failing := await each.failing_probe(view)):
             continue
         failure = await failure_of(each, view)
-        is_waiting = bool(failure and failure.known in ("connection", "api_server"))
+        is_waiting = bool(failure and failure.known in ("connection", "api_server")) or await _misses_server(each, view)
         probe = _Probe(each, *failing, is_killing=bool(await each.killing_probe(view)), is_waiting=is_waiting)
         found = await _check_form(probe, view) or await _check_port(probe, view) or await _read_error(probe, view)
         about = {
@@ -168,6 +183,13 @@ async def find(pod: Object, view: View) -> Findings:
         if failure and found.case in ("other", "exit", "silent", "unhealthy"):
             evidence += (await context_of(each, failure, view)).evidence
         yield replace(found, parameters={**about, **found.parameters}, evidence=list(dict.fromkeys(evidence)))
+
+
+async def _misses_server(container: Container, view: View) -> bool:
+    with suppress(Unreadable):
+        calls = await list_failing_calls(container.pod, view)
+        return any(each.container == container.name and each.server and not each.is_optional for each in calls)
+    return False
 
 
 @dataclass(frozen=True, slots=True)
@@ -196,33 +218,34 @@ class _Probe:
     def error(self) -> str:
         return self.event.get("message") or "it has not succeeded yet"
 
-    def state_at(self, now_s: float) -> State:
+    @property
+    def period(self) -> Period:
         """For an error that may end when the application has started."""
         failing_s = self.spec.get("failureThreshold", 3) * self.spec.get("periodSeconds", 10)
         grace_s = self.spec.get("initialDelaySeconds", 0) + max(GRACE_S, failing_s)
-        return "broken" if self.is_killing else state_since(self.container.started_at, now_s, grace_s)
+        return ONGOING if self.is_killing else since(self.container.started_at, grace_s)
 
     async def set_field(self, path: str, value: object, view: View) -> list[Command]:
         return await self.container.edit(view, partial(put, path=f"{self.field}.{path}", value=value))
 
 
-async def _check_form(probe: _Probe, view: View) -> Finding | None:
+async def _check_form(probe: _Probe, view: View) -> Observation | None:
     host = probe.target.get("host")
     if host in ("localhost", "127.0.0.1") and not probe.container.pod["spec"].get("hostNetwork"):
-        return Finding("host", {"host": host}, commands=await probe.container.edit(view, _remove_hosts))
+        return Fault("host", {"host": host}, commands=await probe.container.edit(view, _remove_hosts))
     delay_s = probe.spec.get("initialDelaySeconds", 0)
-    if not probe.event and state_since(probe.container.started_at, view.now_s, delay_s) == "progressing":
-        state: State = "unknown" if delay_s >= _LONG_DELAY_S else "progressing"
-        return Finding("delayed", {"delay": delay_s}, state=state)
+    if not probe.event and not has_lasted(probe.container.started_at, view.now_s, delay_s):
+        period = ONGOING if delay_s >= _LONG_DELAY_S else UNDER_WAY
+        return Suspect("delayed", {"delay": delay_s}, period=period, stands_out=True)
     words = probe.words
     if len(words) == 1 and " " in words[0].strip():
-        return Finding("one_word", commands=await probe.set_field("exec.command", ["sh", "-c", *words], view))
+        return Fault("one_word", commands=await probe.set_field("exec.command", ["sh", "-c", *words], view))
     if words and not words[0].endswith("sh") and (match := _OF_A_SHELL.search(" ".join(words))):
-        return Finding("no_shell", {"text": match[0].strip()})
+        return Fault("no_shell", {"text": match[0].strip()})
     return None
 
 
-async def _check_port(probe: _Probe, view: View) -> Finding | None:
+async def _check_port(probe: _Probe, view: View) -> Observation | None:
     container = probe.container
     port = port_number(container.spec, probe.target.get("port", 0))
     # A gRPC probe reports a closed port as a timeout.
@@ -234,7 +257,7 @@ async def _check_port(probe: _Probe, view: View) -> Finding | None:
         sockets = infer_sockets(await log_of(container, view)) or sockets
     evidence = [sockets.evidence] if sockets else []
     if sockets and port in sockets.local:
-        return Finding("loopback", evidence=evidence)
+        return Fault("loopback", evidence=evidence)
     declared = {each["containerPort"] for each in container.spec.get("ports") or ()}
     ports = sockets.reachable if sockets else declared
     # A container that has not started to listen may share its pod with one that has.
@@ -245,23 +268,23 @@ async def _check_port(probe: _Probe, view: View) -> Finding | None:
         commands = await container.edit(view, partial(_set_port, probe.target["port"], min(meant)))
         # A port for probes need not be declared, and one of several may open later than the others.
         is_sure = len(meant) == 1 and (port is None or (sockets and not {port, *meant} <= declared))
-        state = "broken" if is_sure or "refused" in probe.error else probe.state_at(view.now_s)
+        period = ONGOING if is_sure or "refused" in probe.error else probe.period
         about = {"actual": listed(sorted(meant))}
-        return Finding("port", about, evidence, commands, state=state, risk=None if is_sure else Risk.UNCONFIRMED)
+        return Fault("port", about, evidence, commands, period=period, risk=None if is_sure else Risk.UNCONFIRMED)
     if not sockets and declared == {port} and "refused" in probe.error:
         # Without the sockets, only a Service can show that the declaration itself is wrong.
         namespace = namespace_of(container.pod)
         own = [e for e in await view.some(core.SERVICE, namespace) if selects(e, namespace, labels_of(container.pod))]
         targets = {port_number(container.spec, e.get("targetPort", 0)) for s in own for e in s["spec"].get("ports", ())}
         if all(targets) and targets and port not in targets and len(container.pod["spec"]["containers"]) == 1:
-            return Finding("declared", {"number": port, "actual": listed(targets)}, state=probe.state_at(view.now_s))
+            return Fault("declared", {"number": port, "actual": listed(targets)}, period=probe.period)
     is_own = sockets or port in declared or await _is_configured(port, container, view)
     if probe.is_killing and "refused" in probe.error and not probe.is_waiting and is_own:
         failures = max(150, 2 * probe.spec.get("failureThreshold", 3))
         startup = probe.spec | {"periodSeconds": 2, "failureThreshold": failures}
         commands = await container.edit(view, partial(put, path="startupProbe", value=startup))
         case = "short_start" if probe.field == "startupProbe" else "slow_start"
-        return Finding(case, evidence=evidence, commands=commands)
+        return Fault(case, evidence=evidence, commands=commands)
     found = await _read_error(probe, view)
     if found.case == "other" and sockets and not (sockets.reachable or sockets.local):
         return replace(found, case="silent", evidence=[*evidence, Evidence("command", " ".join(container.words))])
@@ -274,7 +297,7 @@ async def _is_configured(port: int | None, container: Container, view: View) -> 
     return bool(re.search(rf"\b{port}\b", " ".join((*container.words, *values))))
 
 
-async def _read_error(probe: _Probe, view: View) -> Finding:
+async def _read_error(probe: _Probe, view: View) -> Observation:
     case = next((case for case, words in _ERRORS.items() if re.search(words, probe.error)), "other")
     commands = []
     if case in ("path", "protected") and (failure := await failure_of(probe.container, view)):
@@ -286,10 +309,9 @@ async def _read_error(probe: _Probe, view: View) -> Finding:
         case = "scheme"
     if case == "timeout" and "grpc" in probe.spec and "failed to connect" in probe.error:
         # A server that is merely slow, such as a JVM that starts under a CPU limit, gives the same error.
-        state = probe.state_at(view.now_s)
-        return Finding("grpc", state="unknown" if state == "broken" and not probe.is_killing else state)
+        return Failure("grpc") if probe.is_killing else Suspect("grpc", period=probe.period, stands_out=True)
     if case == "timeout" and await _has_one_worker(probe.container, view):
-        return Finding("one_worker", state=probe.state_at(view.now_s))
+        return Fault("one_worker", period=probe.period)
     if case == "timeout":
         commands = await probe.set_field("timeoutSeconds", 5 * probe.spec.get("timeoutSeconds", 1), view)
     elif case == "scheme":
@@ -299,12 +321,14 @@ async def _read_error(probe: _Probe, view: View) -> Finding:
     is_open = case in ("other", "errored", "timeout", "unhealthy") or (
         case == "command" and "executable" not in probe.error
     )
-    is_symptom = case in ("other", "unhealthy") and (probe.is_waiting or not probe.is_killing)
-    state = probe.state_at(view.now_s) if is_open else "broken"
-    if is_symptom and state == "broken" and await _may_be_starting(probe.container, view):
-        state = "unknown"
-    case = "exit" if case == "other" and probe.words and probe.event else case
-    return Finding(case, commands=commands, state=state, is_symptom=is_symptom)
+    period = probe.period if is_open else ONGOING
+    named = "exit" if case == "other" and probe.words and probe.event else case
+    if case in ("other", "unhealthy") and (probe.is_waiting or not probe.is_killing):
+        if not probe.is_waiting and await _may_be_starting(probe.container, view):
+            return Hint(named, period=period)
+        return Symptom(named, period=period)
+    # A timeout names no setting. It also occurs in a correct workload on a busy node.
+    return (Failure if case == "timeout" else Fault)(named, commands=commands, period=period)
 
 
 async def _may_be_starting(container: Container, view: View) -> bool:

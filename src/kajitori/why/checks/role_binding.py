@@ -2,12 +2,13 @@
 
 from kajitori.api.kinds import core, rbac
 from kajitori.api.meta import Object, name_of, namespace_of
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.names import elsewhere, listed
 from kajitori.why.facts.rbac import ACCOUNT_PREFIX, Request, is_bound, role_of, visible_bindings
 from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a
+from kajitori.why.observations import Fault, Observations
 from kajitori.why.view import View
 
 
@@ -46,7 +47,7 @@ from kajitori.why.view import View
         "create it, or correct the subject",
     ),
 )
-async def find(obj: Object, view: View) -> Findings:
+async def find(obj: Object, view: View) -> Observations:
     is_account, bindings = is_a(obj, core.SERVICE_ACCOUNT), [obj]
     if is_account:
         every = await visible_bindings(view, namespace_of(obj))
@@ -60,7 +61,7 @@ async def find(obj: Object, view: View) -> Findings:
         if await role_of(binding, view) is None:
             kind, role = binding["roleRef"]["kind"], binding["roleRef"]["name"]
             is_other = kind == "Role" and role in map(name_of, await view.some(rbac.CLUSTER_ROLE))
-            yield Finding("other_kind" if is_other else "no_role", about | {"kind": kind, "role": role}, root=root)
+            yield Fault("other_kind" if is_other else "no_role", about | {"kind": kind, "role": role}, root=root)
         for subject in binding.get("subjects") or ():
             name, named = subject["name"], subject.get("namespace") or namespace_of(binding)
             about |= {"name": name, "named": named}
@@ -68,13 +69,13 @@ async def find(obj: Object, view: View) -> Findings:
                 continue
             exists = await view.get(core.SERVICE_ACCOUNT, name, named) is not None
             if subject["kind"] == "User" and exists and is_account:
-                yield Finding("user", about, root=root)
+                yield Fault("user", about, root=root)
             elif subject["kind"] == "ServiceAccount" and not exists:
                 others = [namespace_of(each) for each in await elsewhere(view, core.SERVICE_ACCOUNT, name)]
                 others = [namespace_of(binding)] if namespace_of(binding) in others else others
                 if len(others) == 1 and not any(
                     e["name"] == name and e.get("namespace") == others[0] for e in binding["subjects"]
                 ):
-                    yield Finding("elsewhere", about | {"actual": others[0]}, root=root)
+                    yield Fault("elsewhere", about | {"actual": others[0]}, root=root)
                 else:
-                    yield Finding("absent", about, root=root)
+                    yield Fault("absent", about, root=root)

@@ -3,9 +3,10 @@
 from kajitori.api.kinds import rbac
 from kajitori.api.meta import Object, name_of
 from kajitori.client.kinds import named
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.facts.names import listed
 from kajitori.why.gate.risks import Risk
+from kajitori.why.observations import Fault, Observations
 from kajitori.why.view import View
 
 
@@ -21,7 +22,7 @@ from kajitori.why.view import View
         risk=Risk.PERMISSIONS,
     ),
 )
-async def find(role: Object, view: View) -> Findings:
+async def find(role: Object, view: View) -> Observations:
     kinds, rules = await view.kinds(), role.get("rules") or []
     # Many roles repeat a resource for the groups that it once had.
     granted = {
@@ -36,4 +37,4 @@ async def find(role: Object, view: View) -> Findings:
             if meant and (meant.group, meant.plural) not in granted:
                 about = {"role": name_of(role), "resource": word, "groups": listed(map(repr, groups))}
                 about |= {"plural": meant.plural, "group": repr(meant.group)}
-                yield Finding("unserved", about)
+                yield Fault("unserved", about)

@@ -3,12 +3,13 @@
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object
 from kajitori.api.objects.pods import phase
-from kajitori.why.check import Finding, Findings, Rank, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.facts.creation import creation_error
 from kajitori.why.facts.rollouts import has_quota_now, waits_for_old_pod
 from kajitori.why.facts.scheduling import is_unscheduled, rejection_evidence
 from kajitori.why.facts.status import quoted
 from kajitori.why.kinds import WORKLOADS, is_a
+from kajitori.why.observations import Observations, Wait
 from kajitori.why.view import View
 
 
@@ -16,11 +17,10 @@ from kajitori.why.view import View
     "workload",
     core.POD,
     *WORKLOADS,
-    rank=Rank.WAITING,
     old_pod=Text("Waiting", "a new pod waits until an old one has ended: {error}"),
     retry=Text("Waiting", "the quota suffices by now, and the controller will try again: {error}"),
 )
-async def find(obj: Object, view: View) -> Findings:
+async def find(obj: Object, view: View) -> Observations:
     if not is_a(obj, core.POD):
         errors = [await creation_error(obj, view)]
     elif is_unscheduled(obj):
@@ -32,7 +32,7 @@ async def find(obj: Object, view: View) -> Findings:
         return
     for error in filter(None, errors):
         if await waits_for_old_pod(obj, error.text, view):
-            yield Finding("old_pod", {"error": error.text}, state="progressing")
+            yield Wait("old_pod", {"error": error.text})
             return
         if await has_quota_now(obj, error.text, view):
-            yield Finding("retry", {"error": error.text}, state="progressing")
+            yield Wait("retry", {"error": error.text})

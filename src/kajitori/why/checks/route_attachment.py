@@ -7,10 +7,11 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.network.gateway.hosts import common_hosts
 from kajitori.network.gateway.listeners import admits
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.services import ROUTES
+from kajitori.why.observations import Fault, Observation, Observations
 from kajitori.why.view import Unreadable, View
 
 
@@ -34,7 +35,7 @@ from kajitori.why.view import Unreadable, View
         "create it with `kubectl create secret tls`, or correct certificateRefs",
     ),
 )
-async def find(obj: Object, view: View) -> Findings:
+async def find(obj: Object, view: View) -> Observations:
     own = namespace_of(obj)
     for listener in obj["spec"].get("listeners") or ():
         for each in (listener.get("tls") or {}).get("certificateRefs") or ():
@@ -43,7 +44,7 @@ async def find(obj: Object, view: View) -> Findings:
                 if each.get("kind", "Secret") == "Secret" and not await view.get(
                     core.SECRET, root.name, root.namespace
                 ):
-                    yield Finding("certificate", {"name": root.name, "listener": listener["name"]}, root=root)
+                    yield Fault("certificate", {"name": root.name, "listener": listener["name"]}, root=root)
     for parent in obj["spec"].get("parentRefs") or ():
         with suppress(Unreadable):
             found = await view.get(gateway.GATEWAY, parent["name"], parent.get("namespace") or own)
@@ -55,7 +56,7 @@ async def find(obj: Object, view: View) -> Findings:
                 yield finding
 
 
-async def _cause(route: Object, parent: Object, found: Object, view: View) -> Finding | None:
+async def _cause(route: Object, parent: Object, found: Object, view: View) -> Observation | None:
     namespace, hosts = await view.get(core.NAMESPACE, namespace_of(route)), route["spec"].get("hostnames") or ()
     named = [each for each in found["spec"]["listeners"] if parent.get("sectionName") in (None, each["name"])]
     allowing = [
@@ -70,7 +71,7 @@ async def _cause(route: Object, parent: Object, found: Object, view: View) -> Fi
     ]
     about = {"gateway": name_of(found), "namespace": namespace_of(route), "hosts": listed(hosts)}
     if named and not allowing:
-        return Finding("namespace", about, root=Ref.of(found))
+        return Fault("namespace", about, root=Ref.of(found))
     if allowing and not any(common_hosts(each.get("hostname", ""), hosts) for each in allowing):
-        return Finding("hostname", about | {"names": listed(each["hostname"] for each in allowing)})
+        return Fault("hostname", about | {"names": listed(each["hostname"] for each in allowing)})
     return None

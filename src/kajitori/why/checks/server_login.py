@@ -7,15 +7,16 @@ from urllib.parse import unquote
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.credentials import mask_for
-from kajitori.why.facts.errors import Failure, failure_of
+from kajitori.why.facts.errors import LoggedError, failure_of
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.servers import find_servers, product_in, product_of
 from kajitori.why.facts.settings import find_settings
 from kajitori.why.facts.variables import Variable, changed_at, variables_of
+from kajitori.why.observations import Fault, Observation, Observations, as_suspect
 from kajitori.why.view import View
 
 _PASSWORD = re.compile(
@@ -65,7 +66,7 @@ _CLIENT = "container {container} "
         "correct the host and port that it connects to",
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     for client in containers(pod):
         failure = await failure_of(client, view)
         if not failure or failure.known not in ("credentials", "no_password", "schema", "hangup"):
@@ -79,11 +80,11 @@ async def find(pod: Object, view: View) -> Findings:
             yield replace(found, parameters=about, evidence=[failure.evidence], root=root)
 
 
-async def _compare(client: Container, server: Container, failure: Failure, view: View) -> Finding | None:
+async def _compare(client: Container, server: Container, failure: LoggedError, view: View) -> Observation | None:
     theirs = await variables_of(server, view, with_secrets=True)
     if failure.known == "hangup":
         wanted, actual = "HTTP" if _HTTP.search(failure.line) else product_in(failure.line), product_of(server)
-        return Finding("protocol", {"wanted": wanted, "actual": actual}) if "" != wanted != actual != "" else None
+        return Fault("protocol", {"wanted": wanted, "actual": actual}) if "" != wanted != actual != "" else None
     if match := _DATABASE.search(failure.line):
         return _compare_name("database", match[1] or match[2], theirs, ("POSTGRES_DB", "MYSQL_DATABASE"))
     user = match[1] if (match := _USER.search(failure.line)) else "root"
@@ -92,20 +93,20 @@ async def _compare(client: Container, server: Container, failure: Failure, view:
         text = "\n".join((failure.line, *(await log_of(server, view)).lines))
         if f'ole "{user}" does not exist' in text:
             return found
-        return None if text.count(f'failed for user "{user}"') > 1 else replace(found, state="unknown")
+        return None if text.count(f'failed for user "{user}"') > 1 else as_suspect(found, stands_out=True)
     return None if failure.known == "schema" else await _compare_passwords(client, server, theirs, view)
 
 
-def _compare_name(case: str, wanted: str, theirs: Mapping[str, Variable], names: tuple[str, ...]) -> Finding | None:
+def _compare_name(case: str, wanted: str, theirs: Mapping[str, Variable], names: tuple[str, ...]) -> Observation | None:
     for name in (each for each in names if each in theirs and theirs[each].value != wanted.strip()):
         actual = f"in {_locate(name, theirs[name])}" if theirs[name].is_secret else theirs[name].value
-        return Finding(case, {"wanted": wanted, "actual": actual})
+        return Fault(case, {"wanted": wanted, "actual": actual})
     return None
 
 
 async def _compare_passwords(
     client: Container, server: Container, theirs: Mapping[str, Variable], view: View
-) -> Finding | None:
+) -> Observation | None:
     required = await _find_required(server, theirs, view)
     variables = await variables_of(client, view, with_secrets=True)
     own = {name: each.value for name, each in variables.items() if re.search(r"(?i)pass|pwd", name)}
@@ -118,12 +119,12 @@ async def _compare_passwords(
         # variable-value reports a password that is only quoted, encoded or followed by a line break.
         if any(each.resembles(one.value) for one in variables.values()) or each.value in own.values():
             is_rotated = each.source and changed_at(each.source) > (server.started_at or "9")
-            return Finding("rotated", about) if is_rotated else None
+            return Fault("rotated", about) if is_rotated else None
     if own:
-        return None if any(value.startswith("$") for value in own.values()) else Finding("password", about)
+        return None if any(value.startswith("$") for value in own.values()) else Fault("password", about)
     # It may have one in a file, in its command, or in a Secret that cannot be read.
     spec = str([client.words, client.spec.get("env"), client.spec.get("envFrom"), client.pod["spec"].get("volumes")])
-    return None if re.search(r"(?i)secret|pass|-a\b|://\S*@", spec) else Finding("no_password", about)
+    return None if re.search(r"(?i)secret|pass|-a\b|://\S*@", spec) else Fault("no_password", about)
 
 
 async def _find_required(server: Container, theirs: Mapping[str, Variable], view: View) -> dict[str, Variable]:

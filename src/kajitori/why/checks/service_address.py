@@ -5,8 +5,8 @@ import re
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, condition_of, name_of, namespace_of
 from kajitori.api.services import LOAD_BALANCER_CONDITION, load_balancer_addresses
-from kajitori.why.check import Finding, Findings, Text, check
-from kajitori.why.facts.status import state_since
+from kajitori.why.check import Text, check
+from kajitori.why.observations import Fault, Observations, Symptom, since
 from kajitori.why.repairs import patch, put
 from kajitori.why.view import View
 
@@ -35,37 +35,30 @@ from kajitori.why.view import View
         "use a Service without a selector, and an EndpointSlice with that address",
     ),
 )
-async def find(service: Object, view: View) -> Findings:
+async def find(service: Object, view: View) -> Observations:
     spec = service["spec"]
     labels = (spec.get("externalName") or "").split(".")
     if labels[2:3] == ["svc"] and await view.get(core.SERVICE, labels[0], labels[1]) is None:
-        yield Finding("alias", {"host": spec["externalName"]})
+        yield Fault("alias", {"host": spec["externalName"]})
     elif re.fullmatch(r"[\d.]+", spec.get("externalName") or ""):
-        yield Finding("address_alias", {"host": spec["externalName"]})
+        yield Fault("address_alias", {"host": spec["externalName"]})
     elif labels[0] and labels[2:] in ([], ["svc"]):
         namespace = labels[1] if labels[1:] else namespace_of(service)
         is_other = (namespace, labels[0]) != (namespace_of(service), name_of(service))
         if is_other and await view.some(core.SERVICE, namespace, fields=f"metadata.name={labels[0]}"):
             meant = f"{labels[0]}.{namespace}.svc.{await view.cluster_domain()}"
             commands = patch(service, lambda each: put(each, "spec.externalName", meant))
-            yield Finding("short_alias", {"host": spec["externalName"], "meant": meant}, commands=commands)
+            yield Fault("short_alias", {"host": spec["externalName"], "meant": meant}, commands=commands)
     if spec.get("type") != "LoadBalancer" or load_balancer_addresses(service):
         return
     if (condition := condition_of(service, LOAD_BALANCER_CONDITION)) and condition["status"] == "False":
         error, _, advice = condition["message"].partition("; ")
-        yield Finding(
-            "rejected",
-            {"error": error, "advice": advice},
-            reason=condition["reason"],
-            is_symptom=condition["reason"] == "NoMachine",
-        )
+        kind = Symptom if condition["reason"] == "NoMachine" else Fault
+        yield kind("rejected", {"error": error, "advice": advice}, reason=condition["reason"])
     elif events := await view.warnings(service):
-        yield Finding(
-            "rejected", {"error": events[0].get("message") or "", "advice": ""}, reason=events[0].get("reason") or ""
-        )
+        about = {"error": events[0].get("message") or "", "advice": ""}
+        yield Fault("rejected", about, reason=events[0].get("reason") or "")
     elif name := spec.get("loadBalancerClass"):
-        yield Finding(
-            "no_class", {"name": name}, state=state_since(service["metadata"]["creationTimestamp"], view.now_s)
-        )
+        yield Fault("no_class", {"name": name}, period=since(service["metadata"]["creationTimestamp"]))
     else:
-        yield Finding("no_controller", state=state_since(service["metadata"]["creationTimestamp"], view.now_s))
+        yield Fault("no_controller", period=since(service["metadata"]["creationTimestamp"]))

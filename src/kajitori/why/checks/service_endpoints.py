@@ -6,7 +6,7 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, controller_kind_of, controller_uid_of, name_of
 from kajitori.api.objects.pods import node_name
 from kajitori.api.values.images import parse_image
-from kajitori.why.check import Finding, Findings, Rank, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.names import listed
@@ -14,6 +14,7 @@ from kajitori.why.facts.servers import product_of
 from kajitori.why.facts.services import AUXILIARY_PORT, may_be_unused, pods_of, selector_of, slices_of
 from kajitori.why.facts.settings import find_settings
 from kajitori.why.facts.status import is_healthy
+from kajitori.why.observations import Fault, Flaw, Observation, Observations, Suspect
 from kajitori.why.view import View
 
 _WORKLOADS_MAX = 5
@@ -24,7 +25,6 @@ _REPLICATION = r"replicaof|slaveof|cluster-enabled|primary_conninfo|REPLICATION_
 @check(
     "network",
     core.SERVICE,
-    rank=Rank.GENERAL,
     port_name=Text(
         "NoPort",
         "its port {port} has the name {name}, but its EndpointSlices have ports with the names: {names}",
@@ -38,7 +38,7 @@ _REPLICATION = r"replicaof|slaveof|cluster-enabled|primary_conninfo|REPLICATION_
     independent=Text(
         "MixedEndpoints",
         "it spreads connections over {count} {product} servers, which each have their own data",
-        "run one replica, or set up replication and select only the primary",
+        "let the Service select only one of them, or set up replication and select only the primary",
     ),
     replica=Text(
         "MixedEndpoints",
@@ -56,7 +56,7 @@ _REPLICATION = r"replicaof|slaveof|cluster-enabled|primary_conninfo|REPLICATION_
         "set it to Cluster, or send requests only to the nodes of its pods",
     ),
 )
-async def find(service: Object, view: View) -> Findings:
+async def find(service: Object, view: View) -> Observations:
     spec = service["spec"]
     if not selector_of(service):
         names = {port.get("name") or "" for each in await slices_of(service, view) for port in each.get("ports") or ()}
@@ -66,37 +66,37 @@ async def find(service: Object, view: View) -> Findings:
                 "name": repr(port.get("name", "")),
                 "names": listed(map(repr, sorted(names))),
             }
-            yield Finding("port_name", about, is_latent=may_be_unused(service))
+            yield (Flaw if may_be_unused(service) else Fault)("port_name", about)
     if view.is_scan or not (pods := [each for each in await pods_of(service, view) if is_healthy(each)]):
         return  # the other cases may be intended
     owned = list({controller_uid_of(each) or name_of(each): each for each in pods}.values())
     images = {Ref.of((await view.owners(each))[-1]): _program(each) for each in owned[:_WORKLOADS_MAX]}
     if len(set(images.values())) > 1 and spec.get("clusterIP") != "None":
         workloads = listed(f"{ref.kind} {ref.name} ({image})" for ref, image in images.items())
-        yield Finding("foreign", {"workloads": workloads}, state="unknown")
+        yield Suspect("foreign", {"workloads": workloads})
     if spec.get("clusterIP") != "None" and not may_be_unused(service):
         for finding in filter(None, (await _check_databases(pods, view), _check_auxiliary_port(spec, pods[0]))):
             yield finding
     if (spec.get("type"), spec.get("externalTrafficPolicy")) == ("NodePort", "Local") and (
         nodes := sorted(set(map(name_of, await view.some(core.NODE))) - set(map(node_name, pods)))
     ):
-        yield Finding("local", {"nodes": listed(nodes)}, state="unknown")
+        yield Suspect("local", {"nodes": listed(nodes)})
 
 
-async def _check_databases(pods: list[Object], view: View) -> Finding | None:
+async def _check_databases(pods: list[Object], view: View) -> Observation | None:
     servers = [each for pod in pods[:_WORKLOADS_MAX] for each in containers(pod) if product_of(each) in _UNCLUSTERED]
     if len({name_of(each.pod) for each in servers}) < 2:
         return None
     replicas = [each for each in servers if await find_settings(each, "", "", _REPLICATION, view)]
     if replicas and len(replicas) < len(servers):
-        return Finding("replica", {"replica": name_of(replicas[0].pod)}, state="unknown")
+        return Suspect("replica", {"replica": name_of(replicas[0].pod)})
     # The members of a StatefulSet may have their roles from a script or an operator.
     if not replicas and all(controller_kind_of(each) == "ReplicaSet" for each in pods):
-        return Finding("independent", {"count": len(pods), "product": product_of(servers[0])}, state="unknown")
+        return Suspect("independent", {"count": len(pods), "product": product_of(servers[0])})
     return None
 
 
-def _check_auxiliary_port(spec: Object, pod: Object) -> Finding | None:
+def _check_auxiliary_port(spec: Object, pod: Object) -> Observation | None:
     ports = spec.get("ports") or []
     declared = [e for each in pod["spec"]["containers"] for e in each.get("ports") or ()]
     others = [each["containerPort"] for each in declared if not AUXILIARY_PORT.search(each.get("name", ""))]
@@ -104,7 +104,7 @@ def _check_auxiliary_port(spec: Object, pod: Object) -> Finding | None:
         is_target = ports[0].get("targetPort") in (each["containerPort"], each.get("name"))
         if is_target and each["containerPort"] not in (*others, ports[0]["port"]):
             about = {"port": ports[0]["port"], "name": each["name"], "others": listed(others)}
-            return Finding("auxiliary", about, state="unknown")
+            return Suspect("auxiliary", about)
     return None
 
 

@@ -8,20 +8,22 @@ from functools import partial
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, controller_uid_of, status_of
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import containers, declared_ports, target_port
+from kajitori.why.facts.differences import compare_with_siblings
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.services import AUXILIARY_PORT, may_be_unused, pods_of
 from kajitori.why.facts.settings import read_program
 from kajitori.why.facts.sockets import sockets_of
-from kajitori.why.facts.status import is_healthy, state_since
+from kajitori.why.facts.status import is_healthy
 from kajitori.why.gate.risks import Risk
+from kajitori.why.observations import Fault, Flaw, Observation, Observations, Suspect, Symptom, recast, since
 from kajitori.why.repairs import patch
 from kajitori.why.view import View
 
-_LEADS = "port {port} leads to port {target}"
+_LEADS = "the Service's port {port} leads to the pod's port {target}"
 
 
 @check(
@@ -36,6 +38,12 @@ _LEADS = "port {port} leads to port {target}"
         "NotListening",
         _LEADS + ", but {workload} listens on: {ports}",
         "correct the targetPort",
+    ),
+    disagrees=Text(
+        "NotListening",
+        _LEADS + ", which {workload} declares too, but its program listens on: {ports}",
+        "check the container's image, command and port settings; if the program is right, correct the targetPort and "
+        "the containerPort",
     ),
     silent=Text(
         "NotListening",
@@ -63,23 +71,31 @@ _LEADS = "port {port} leads to port {target}"
         "correct the targetPort, unless the application also listens on {target}",
     ),
 )
-async def find(service: Object, view: View) -> Findings:
+async def find(service: Object, view: View) -> Observations:
     # The first pod of each owner, which other checks read too.
     pods = {controller_uid_of(e): e for e in reversed(await pods_of(service, view)) if is_healthy(e)}
     tops = {Ref.of((await view.owners(pod))[-1]): pod for pod in list(pods.values())[:5]}
     ports = service["spec"].get("ports") or []
     for workload in tops if ports else ():
-        found = [
-            each for index in range(len(ports)) if (each := await _check_port(service, index, workload, tops, view))
-        ]
-        for each in found:
-            # A gateway opens a port only when a route needs it.
-            yield replace(each, is_latent=each.is_latent or len(found) < len(ports) or may_be_unused(service))
+        found = [await _check_port(service, index, workload, tops, view) for index in range(len(ports))]
+        # A Service works for its clients as long as they use another port. A gateway opens one only for a route.
+        is_useless = all(found) and not may_be_unused(service)
+        for port, seen in zip(ports, found, strict=True):
+            if seen is None:
+                continue
+            if is_useless:
+                yield seen
+            elif isinstance(seen, Suspect):
+                yield replace(seen, stands_out=False)
+            else:
+                yield replace(
+                    recast(seen, Flaw), port=None if all(found) else (port.get("protocol", "TCP"), port["port"])
+                )
 
 
 async def _check_port(
     service: Object, index: int, workload: Ref, tops: dict[Ref, Object], view: View
-) -> Finding | None:
+) -> Observation | None:
     """`tops` has one pod of each workload of the Service."""
     pod = tops[workload]
     ports = service["spec"]["ports"]
@@ -103,23 +119,36 @@ async def _check_port(
     about |= {"protocol": protocol, "other": other, "ports": listed(sorted(actual))}
     evidence = [sockets.evidence] if sockets else []
     if other != protocol and number not in own:
-        return Finding("protocol", about, evidence, patch(service, partial(_set, index, "protocol", other)))
+        return Fault("protocol", about, evidence, patch(service, partial(_set, index, "protocol", other)))
     if sockets and number in sockets.local:
-        return Finding("loopback", about, evidence, root=workload)
+        return Fault("loopback", about, evidence, root=workload)
     if _served_by_another(pod, tops.values(), target, protocol):
         # Pods without a named port are no endpoints, so they get no requests.
-        return Finding("mixed", about, evidence, is_latent=number is None)
+        return (Flaw if number is None else Fault)("mixed", about, evidence)
     main = {each for each in actual if not _is_auxiliary(each, declared)}
     if number and not is_seen:
         if await _is_given(pod, number, view):
             return None
-        return Finding("undeclared", about, evidence, state="unknown", is_latent=not main, risk=Risk.UNCONFIRMED)
+        return Suspect("undeclared", about, evidence, risk=Risk.UNCONFIRMED, stands_out=bool(main))
     if number and not actual and not (sockets and sockets.local):
-        return await _explain_silence(pod, Finding("silent", about, evidence, root=workload), view)
+        return await _explain_silence(pod, Symptom("silent", about, evidence, root=workload), view)
+    if number in own and not main <= own:
+        about["ports"] = listed(sorted(actual - own))
+        evidence += await _describe_program(pod, number, view)
+        return Fault("disagrees", about, evidence, root=workload, risk=Risk.GUESS, rival=Ref.of(service))
     # One of several declared ports may only be down.
     is_clear = len(main) == len(ports) == len(tops) == 1 and not {number, *main} <= own
     commands = patch(service, partial(_set, index, "targetPort", min(main))) if is_clear else []
-    return Finding("closed" if number else "unnamed", about, evidence, commands, risk=None if is_clear else Risk.GUESS)
+    return Fault("closed" if number else "unnamed", about, evidence, commands, risk=None if is_clear else Risk.GUESS)
+
+
+async def _describe_program(pod: Object, number: int | None, view: View) -> list[Evidence]:
+    """Quote what runs in the container that declares a port."""
+    for each in containers(pod):
+        if any(port["containerPort"] == number for port in each.spec.get("ports") or ()):
+            siblings = await compare_with_siblings(pod, each.name, view)
+            return [Evidence(f"command of {each.name}", " ".join(each.words)), *siblings]
+    return []
 
 
 async def _is_given(pod: Object, number: int, view: View) -> bool:
@@ -134,11 +163,11 @@ async def _is_given(pod: Object, number: int, view: View) -> bool:
     return False
 
 
-async def _explain_silence(pod: Object, finding: Finding, view: View) -> Finding:
+async def _explain_silence(pod: Object, finding: Observation, view: View) -> Observation:
     """Without a readiness probe, a pod is ready before it listens."""
     main = next(each for each in containers(pod) if each.spec == pod["spec"]["containers"][0])
     evidence = [*finding.evidence, Evidence("command", " ".join(main.words)), (await log_of(main, view)).evidence()]
-    return replace(finding, evidence=evidence, state=state_since(status_of(pod).get("startTime"), view.now_s))
+    return replace(finding, evidence=evidence, period=since(status_of(pod).get("startTime")))
 
 
 def _is_auxiliary(number: int, declared: Iterable[Object]) -> bool:

@@ -5,13 +5,14 @@ from dataclasses import replace
 
 from kajitori.api.kinds import apps, batch, core
 from kajitori.api.meta import Object, controller_kind_of, controller_of, key_of, labels_of, name_of, namespace_of
-from kajitori.why.check import Finding, Findings, Text, check
-from kajitori.why.explanation import Ref, State
+from kajitori.why.check import Text, check
+from kajitori.why.explanation import Ref
 from kajitori.why.facts.names import elsewhere, is_respelled_label, listed, pairs
 from kajitori.why.facts.services import likeness, may_be_unused, pods_of, ready_endpoints, selector_of
 from kajitori.why.facts.status import is_idle
 from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a
+from kajitori.why.observations import ONGOING, UNDER_WAY, Fault, Flaw, Observation, Observations, Symptom, recast
 from kajitori.why.repairs import patch, put, template_of
 from kajitori.why.view import Unreadable, View
 
@@ -39,11 +40,11 @@ _NONE = "no pod has the labels {selector}"
     no_pods=Text("NoPods", _NONE, "correct the Service's selector, or deploy its pods"),
     no_selector=Text("NoEndpoints", "it has no selector and no ready endpoint", "add a selector or an EndpointSlice"),
 )
-async def find(service: Object, view: View) -> Findings:
+async def find(service: Object, view: View) -> Observations:
     if not (selector := selector_of(service)):
         needs_none = service["spec"].get("type") == "ExternalName" or key_of(service) in _BUILT_IN
         if not needs_none and not await ready_endpoints(service, view):
-            yield Finding("no_selector", is_latent=may_be_unused(service))
+            yield (Flaw if may_be_unused(service) else Fault)("no_selector")
         return
     if await pods_of(service, view):
         return
@@ -56,24 +57,24 @@ async def find(service: Object, view: View) -> Findings:
     else:
         bare = [each for each in await view.some(core.POD, namespace_of(service)) if not controller_of(each)]
         found = await _explain_mismatch(service, [*workloads, *bare], view)
-        found = replace(found, is_latent=found.case != "similar" and may_be_unused(service))
+        found = recast(found, Flaw) if found.case != "similar" and may_be_unused(service) else found
     if found:
         yield replace(found, parameters={"selector": pairs(selector), **found.parameters})
 
 
-def _explain_absence(workload: Object, view: View) -> Finding | None:
+def _explain_absence(workload: Object, view: View) -> Observation | None:
     root = Ref.of(workload)
     if workload["spec"].get("replicas") == 0:
-        return Finding("scaled_to_zero", {"workload": root}, root=root, is_latent=True)
+        return Flaw("scaled_to_zero", {"workload": root}, root=root)
     if is_a(workload, batch.JOB, batch.CRON_JOB):
         return None
-    state: State = "progressing" if view.is_scan else "broken"
-    return Finding(
-        "not_created", {"workload": root}, root=root, is_symptom=True, state=state, is_latent=is_idle(workload)
-    )
+    if is_idle(workload):
+        return Flaw("not_created", {"workload": root}, root=root)
+    # A scan examines that workload too, and its finding says why.
+    return Symptom("not_created", {"workload": root}, root=root, period=UNDER_WAY if view.is_scan else ONGOING)
 
 
-async def _explain_mismatch(service: Object, workloads: list[Object], view: View) -> Finding:
+async def _explain_mismatch(service: Object, workloads: list[Object], view: View) -> Observation:
     selector = selector_of(service)
     scored = [(likeness(service, each), each) for each in workloads if labels_of(template_of(each))]
     most = max((score for score, _ in scored), default=0)
@@ -84,9 +85,9 @@ async def _explain_mismatch(service: Object, workloads: list[Object], view: View
         # Pods beside a Service of the same name belong to another installation.
         served = map(namespace_of, [service, *await elsewhere(view, core.SERVICE, name_of(service))])
         if namespaces := sorted(set(map(namespace_of, others)) - set(served)):
-            return Finding("elsewhere", {"namespace": listed(namespaces)})
+            return Fault("elsewhere", {"namespace": listed(namespaces)})
     sharing = [each for each in workloads if 0 < len(_find_unmet(service, each)) < len(selector)]
-    return _compare_labels(service, sharing[0]) if len(sharing) == 1 else Finding("no_pods")
+    return _compare_labels(service, sharing[0]) if len(sharing) == 1 else Fault("no_pods")
 
 
 def _find_unmet(service: Object, workload: Object) -> dict[str, str]:
@@ -94,7 +95,7 @@ def _find_unmet(service: Object, workload: Object) -> dict[str, str]:
     return {key: value for key, value in selector_of(service).items() if labels.get(key) != value}
 
 
-def _compare_labels(service: Object, workload: Object) -> Finding:
+def _compare_labels(service: Object, workload: Object) -> Observation:
     """A label is only respelled. One that the pods lack, such as role=primary in a failover, may be right."""
     labels = dict(labels_of(template_of(workload)))
     unmet = _find_unmet(service, workload)
@@ -103,6 +104,6 @@ def _compare_labels(service: Object, workload: Object) -> Finding:
         meant.update([each for each in labels.items() if is_respelled_label(wrong, each)][:1])
     about = {"workload": Ref.of(workload), "labels": pairs(labels)}
     if len(meant) < len(selector_of(service)):
-        return Finding("partial", about | {"unmet": pairs(unmet)})
+        return Fault("partial", about | {"unmet": pairs(unmet)})
     commands = patch(service, lambda each: put(each, "spec.selector", meant))
-    return Finding("similar", about | {"meant": pairs(meant)}, commands=commands)
+    return Fault("similar", about | {"meant": pairs(meant)}, commands=commands)

@@ -1,21 +1,20 @@
 """A Service has ready pods, but a NetworkPolicy or its internalTrafficPolicy keeps clients from them."""
 
-from dataclasses import replace
-
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, condition_of, controller_kind_of, labels_of, name_of, namespace_of, status_of
 from kajitori.api.objects.pods import node_name
 from kajitori.network.policy.documents import Direction
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import target_port
 from kajitori.why.facts.controllers import find_other_policies
-from kajitori.why.facts.denials import selects_nothing
+from kajitori.why.facts.denials import denies_all_egress, selects_nothing
 from kajitori.why.facts.names import closest, listed, pairs
 from kajitori.why.facts.services import may_be_unused, pods_of, ready_endpoints
 from kajitori.why.facts.sockets import find_other_ports
-from kajitori.why.facts.status import is_healthy, state_since
+from kajitori.why.facts.status import is_healthy
 from kajitori.why.gate.risks import Risk
+from kajitori.why.observations import Fault, Flaw, Observation, Observations, Symptom, recast, since
 from kajitori.why.policies import End, policy_hop
 from kajitori.why.view import View
 
@@ -27,6 +26,12 @@ from kajitori.why.view import View
         "Isolated",
         "NetworkPolicy {policy} isolates its pods, and no rule allows port {port} from any client",
         "add an ingress rule for the Service's clients and its targetPort",
+        risk=Risk.PROTECTION,
+    ),
+    sealed=Text(
+        "Isolated",
+        "NetworkPolicy {policy} isolates its pods in both directions, and no rule allows port {port} from any client",
+        "add an ingress rule for the Service's clients and its targetPort, and egress rules for what the pods call",
         risk=Risk.PROTECTION,
     ),
     unselected=Text(
@@ -47,23 +52,19 @@ from kajitori.why.view import View
         "check that the controller manager is running",
     ),
 )
-async def find(service: Object, view: View) -> Findings:
+async def find(service: Object, view: View) -> Observations:
     pods = [each for each in await pods_of(service, view) if is_healthy(each)]
     if not pods:
         return
     if not await ready_endpoints(service, view):
-        since = (condition_of(pods[0], "Ready") or {}).get("lastTransitionTime") or ""
-        yield Finding(
-            "unlisted",
-            state=state_since(max(since, service["metadata"]["creationTimestamp"]), view.now_s),
-            is_symptom=True,
-        )
+        ready_at = (condition_of(pods[0], "Ready") or {}).get("lastTransitionTime") or ""
+        yield Symptom("unlisted", period=since(max(ready_at, service["metadata"]["creationTimestamp"])))
     is_everywhere = controller_kind_of(pods[0]) == "DaemonSet"
     is_local = service["spec"].get("internalTrafficPolicy") == "Local" and not is_everywhere
     if is_local and (
         nodes := sorted({name_of(each) for each in await view.all(core.NODE)} - set(map(node_name, pods)))
     ):
-        yield Finding("local", {"nodes": listed(nodes)}, is_latent=True)
+        yield Flaw("local", {"nodes": listed(nodes)})
     policies = await view.all(networking.NETWORK_POLICY, namespace_of(service))
     # The client is unknown, so only the ports of the rules count here.
     for_anyone = [
@@ -82,12 +83,14 @@ async def find(service: Object, view: View) -> Findings:
                 closed.append((hop.name, number))
     if closed and len(closed) == len(ports) and not await find_other_policies(view, namespace_of(service)):
         root = Ref.to(networking.NETWORK_POLICY, closed[0][0], namespace_of(service))
-        isolated = Finding("isolated", {"policy": root.name, "port": listed(number for _, number in closed)}, root=root)
+        about = {"policy": root.name, "port": listed(number for _, number in closed)}
+        is_sealed = any(name_of(each) == root.name and denies_all_egress(each) for each in policies)
+        isolated = Fault("sealed" if is_sealed else "isolated", about, root=root)
         found = await _find_stray_policy(service, pods[0], policies, view) or isolated
-        yield replace(found, is_latent=may_be_unused(service))
+        yield recast(found, Flaw) if may_be_unused(service) else found
 
 
-async def _find_stray_policy(service: Object, pod: Object, policies: list[Object], view: View) -> Finding | None:
+async def _find_stray_policy(service: Object, pod: Object, policies: list[Object], view: View) -> Observation | None:
     """Finds a policy that selects no pod, and whose name or selector shows that it is meant for this one."""
     for policy in (each for each in policies if each["spec"].get("ingress")):
         selector = (policy["spec"].get("podSelector") or {}).get("matchLabels") or {}
@@ -95,5 +98,5 @@ async def _find_stray_policy(service: Object, pod: Object, policies: list[Object
         is_meant = is_similar or f"-{name_of(policy)}".removesuffix("-policy").endswith(f"-{name_of(service)}")
         if selector and is_meant and await selects_nothing(selector, namespace_of(pod), view):
             about = {"policy": name_of(policy), "selector": pairs(selector), "labels": pairs(labels_of(pod))}
-            return Finding("unselected", about, root=Ref.of(policy))
+            return Fault("unselected", about, root=Ref.of(policy))
     return None

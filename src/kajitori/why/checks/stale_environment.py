@@ -6,13 +6,14 @@ from contextlib import suppress
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, namespace_of
-from kajitori.why.check import Finding, Findings, Rank, Text, check
-from kajitori.why.explanation import Ref, State
+from kajitori.why.check import Text, check
+from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.mounts import mounts_of
 from kajitori.why.facts.references import references_of
 from kajitori.why.facts.variables import changed_at
+from kajitori.why.observations import Fault, Observations, Suspect
 from kajitori.why.repairs import restart
 from kajitori.why.view import Unreadable, View
 
@@ -22,7 +23,6 @@ _STARTED = "container {container} started before {source} changed at {time}, and
 @check(
     "config",
     core.POD,
-    rank=Rank.GENERAL,
     stale=Text("StaleEnvironment", _STARTED + "the old variables", "restart the pod"),
     sub_path=Text(
         "StaleEnvironment",
@@ -35,12 +35,12 @@ _STARTED = "container {container} started before {source} changed at {time}, and
         "create it again",
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     for each in (each for each in containers(pod) if each.started_at):
-        is_failing = each.is_troubled(view.now_s) or await failure_of(each, view)
+        failure = await failure_of(each, view)
+        is_failing, evidence = each.is_troubled(view.now_s) or failure, [failure.evidence] if failure else []
         if view.is_scan and not is_failing:
             continue
-        state: State = "broken" if is_failing else "unknown"
         cases = {one[:2]: "stale" for one in references_of({"containers": [each.spec]})}
         for mount in (one for one in mounts_of(each) if one.entry):
             for one in references_of({"volumes": [mount.volume]}):
@@ -52,8 +52,8 @@ async def find(pod: Object, view: View) -> Findings:
                 ref = Ref.to(resource, name, namespace_of(pod))
                 about = {"container": each.name, "source": ref, "time": changed_at(source) if source else ""}
                 if source is None:
-                    yield Finding("deleted", about, root=ref, state="unknown")
+                    yield Suspect("deleted", about, root=ref, stands_out=True)
                 elif str(about["time"]) > (each.started_at or "") and case:
-                    yield Finding(case, about, commands=await restart(view, pod), state=state)
+                    yield (Fault if is_failing else Suspect)(case, about, evidence, await restart(view, pod))
                 elif str(about["time"]) > (each.started_at or ""):
                     view.note(f"{ref} changed at {about['time']}; container {each.name} must read its files again")

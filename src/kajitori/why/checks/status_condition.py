@@ -7,12 +7,12 @@ from itertools import islice
 from kajitori.api.gateway import kinds as gateway
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, status_of
-from kajitori.why.check import Finding, Findings, Rank, Text, check
-from kajitori.why.explanation import Ref, State
+from kajitori.why.check import Text, check
+from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import RECENT_S
 from kajitori.why.facts.operators import operators_of
-from kajitori.why.facts.status import state_since
 from kajitori.why.kinds import WORKLOADS, is_a, is_custom
+from kajitori.why.observations import ONGOING, Failure, Hint, Observation, Observations, Period, Suspect, Symptom, since
 from kajitori.why.view import View
 
 _GOOD = re.compile(
@@ -42,7 +42,6 @@ _FIX = "correct what it reports; the log of its controller may say more"
 
 @check(
     "workload",
-    rank=Rank.GENERAL,
     condition=Text("", "its condition {type} is {status}: {error}", _FIX),
     pressure=Text(
         "",
@@ -62,7 +61,7 @@ _FIX = "correct what it reports; the log of its controller may say more"
         "check that its operator is running and watches this namespace",
     ),
 )
-async def find(obj: Object, view: View) -> Findings:
+async def find(obj: Object, view: View) -> Observations:
     if is_a(obj, core.POD, core.SERVICE, core.PERSISTENT_VOLUME_CLAIM, *WORKLOADS):  # these have checks of their own
         return
     status, created = status_of(obj), obj["metadata"].get("creationTimestamp")
@@ -72,13 +71,13 @@ async def find(obj: Object, view: View) -> Findings:
     ]
     conditions = [each for holder in holders for each in _documents(holder.get("conditions"))]
     if conditions and all(each.get("message") == _GATEWAY_DEFAULT for each in conditions):
-        yield Finding("unobserved", state=state_since(created, view.now_s), is_symptom=True)
+        yield Symptom("unobserved", period=since(created))
         return
     is_up = any(each.get("type") in ("Ready", "Available") and each.get("status") == "True" for each in conditions)
     for each in conditions:
-        if found := _of_condition(obj, each, view.now_s, is_up=is_up):
+        if found := _of_condition(obj, each, is_up=is_up):
             yield found
-    for finding in _of_fields(status, state_since(created, view.now_s, RECENT_S)):
+    for finding in _of_fields(status, since(created, RECENT_S)):
         yield finding
     for finding in islice(_find_bad_states(status), _FIELDS_MAX):
         yield finding
@@ -87,12 +86,12 @@ async def find(obj: Object, view: View) -> Findings:
     if not is_custom(group := Ref.of(obj).group) or view.is_scan:
         return
     if is_behind or (not status and await _has_status(obj, view)):
-        yield Finding("unobserved", state="unknown", is_symptom=True)
+        yield Hint("unobserved")
     elif not status and group != gateway.GROUP and not await operators_of(obj, view):
-        yield Finding("no_operator", state="unknown", is_symptom=True)
+        yield Hint("no_operator")
 
 
-def _of_condition(obj: Object, condition: Object, now_s: float, *, is_up: bool) -> Finding | None:
+def _of_condition(obj: Object, condition: Object, *, is_up: bool) -> Observation | None:
     """With `is_up`, the object reports that it works, so another condition may be about an optional feature."""
     kind, value, reason = (str(condition.get(name) or "") for name in ("type", "status", "reason"))
     if _BAD.search(kind):
@@ -106,17 +105,16 @@ def _of_condition(obj: Object, condition: Object, now_s: float, *, is_up: bool) 
     is_vital = _BAD.search(kind) or _GOOD.fullmatch(kind) or kind == "Progressing" or is_a(obj, core.NODE)
     spec = obj["spec"] if isinstance(obj.get("spec"), dict) else {}
     is_idle = _IDLE_REASON.search(reason) or spec.get("replicas") == 0 or spec.get("suspend") is True
-    return Finding(
+    may_be_intended = is_idle or condition.get("severity") == "Info" or (is_up and not is_vital)
+    return (Suspect if may_be_intended else Symptom)(
         "pressure" if is_a(obj, core.NODE) and kind.endswith("Pressure") else "condition",
         {"type": kind, "status": value or "False", "error": condition.get("message") or reason or "no message"},
         reason=reason or kind,
-        state=state_since(condition.get("lastTransitionTime"), now_s) if value == "Unknown" else "broken",
-        is_symptom=True,
-        is_latent=bool(is_idle or condition.get("severity") == "Info" or (is_up and not is_vital)),
+        period=since(condition.get("lastTransitionTime")) if value == "Unknown" else ONGOING,
     )
 
 
-def _find_bad_states(holder: Object, path: tuple[str, ...] = ()) -> Iterator[Finding]:
+def _find_bad_states(holder: Object, path: tuple[str, ...] = ()) -> Iterator[Observation]:
     """Yields fields such as `health: red` and lists of `errors`, also those of the object's parts."""
     error = holder.get("message") or holder.get("reason") or holder.get("errorMessage")
     for key, value in holder.items():
@@ -124,31 +122,31 @@ def _find_bad_states(holder: Object, path: tuple[str, ...] = ()) -> Iterator[Fin
             about = {"field": ".".join((*path, key)), "phase": value, "error": f": {error}" if error else ""}
             if (is_bad := _BAD_PHASE.search(value)) or _DOUBTFUL_PHASE.fullmatch(value):
                 reason = value if value.isidentifier() else "Error"
-                yield Finding("phase", about, reason=reason, state="broken" if is_bad else "unknown", is_symptom=True)
+                yield (Symptom if is_bad else Hint)("phase", about, reason=reason)
         elif key == "errors" and isinstance(value, list) and value:
             first = value[0].get("message", value[0]) if isinstance(value[0], dict) else value[0]
             about = {"field": ".".join((*path, key)), "phase": "set", "error": f": {first}"}
-            yield Finding("phase", about, reason="Error", is_symptom=True)
+            yield Symptom("phase", about, reason="Error")
         elif len(path) < _DEPTH_MAX and not _PAST.search(key):
             for each in _documents(value if isinstance(value, list) else [value]):
                 yield from _find_bad_states(each, (*path, key))
 
 
-def _of_fields(status: Object, open_state: State) -> Iterator[Finding]:
+def _of_fields(status: Object, open_period: Period) -> Iterator[Observation]:
     """The fields with which operators commonly report without conditions."""
     for key in ("phase", "state", "status", "health"):
         holder = status[key] if isinstance(status.get(key), dict) else {**status, "status": status.get(key)}
         if isinstance(value := holder.get("status"), str) and _OPEN_PHASE.fullmatch(value):
             error = holder.get("message") or holder.get("reason")
             about = {"field": key, "phase": value, "error": f": {error}" if error else ""}
-            yield Finding("phase", about, reason=value, state=open_state, is_symptom=True)
+            yield Symptom("phase", about, reason=value, period=open_period)
     for key in ("error", "lastError", "errorMessage", "failureMessage"):
         if error := status[key].get("message") if isinstance(status.get(key), dict) else status.get(key):
-            yield Finding("phase", {"field": key, "phase": "set", "error": f": {error}"}, reason="Error")
+            yield Failure("phase", {"field": key, "phase": "set", "error": f": {error}"}, reason="Error")
             return
     for key in (each for each in ("ready", "readyToUse", "healthy") if status.get(each) is False):
         about = {"field": key, "phase": "false", "error": f": {status['message']}" if status.get("message") else ""}
-        yield Finding("phase", about, reason="NotReady", state=open_state, is_symptom=True)
+        yield Symptom("phase", about, reason="NotReady", period=open_period)
 
 
 def _documents(value: object) -> list[Object]:

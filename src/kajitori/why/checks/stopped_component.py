@@ -26,11 +26,12 @@ from kajitori.api.times import parse_timestamp
 from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
 from kajitori.client.interface import Disconnected
 from kajitori.machines.facts import FACTS, facts_of
-from kajitori.why.check import Finding, Findings, Rank, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.scheduling import is_unscheduled
-from kajitori.why.facts.status import is_healthy, state_since
+from kajitori.why.facts.status import is_healthy
 from kajitori.why.kinds import WORKLOADS, is_a
+from kajitori.why.observations import UNDER_WAY, Blocker, Observation, Observations, since
 from kajitori.why.view import Unreadable, View
 
 _FIX = "run `{command}`"
@@ -46,8 +47,8 @@ _RECENT_S = 600.0
     core.POD,
     core.NODE,
     *WORKLOADS,
-    rank=Rank.OVERRIDING,
     in_deletion=True,
+    for_components=True,
     scheduler=Text("ComponentStopped", "the scheduler is stopped, so it assigns no pods to nodes", _FIX, "scheduling"),
     controller_manager=Text(
         "ComponentStopped",
@@ -69,7 +70,7 @@ _RECENT_S = 600.0
         "ComponentStalled", "the process {process} is stalled, so no pod is scheduled or replaced", _STALL_FIX
     ),
 )
-async def find(obj: Object, view: View) -> Findings:
+async def find(obj: Object, view: View) -> Observations:
     if is_a(obj, core.NODE):
         for component in stopped_on(obj):
             yield await _stopped_on_node(component, obj, view)
@@ -77,13 +78,13 @@ async def find(obj: Object, view: View) -> Findings:
         yield found
 
 
-def _stopped(component: str, node: Object | None) -> Finding:
+def _stopped(component: str, node: Object | None) -> Observation:
     name = name_of(node) if node else ""
     about = {"node": name, "command": start_command(component, name)}
-    return Finding(component.replace("-", "_"), about, root=Ref.of(node) if node else None)
+    return Blocker(component.replace("-", "_"), about, root=Ref.of(node) if node else None)
 
 
-async def _stopped_on_node(component: str, node: Object, view: View) -> Finding:
+async def _stopped_on_node(component: str, node: Object, view: View) -> Observation:
     """With several machines, the fix names the one on which to run it."""
     found = _stopped(component, node)
     if MACHINE_IP not in annotations_of(node):
@@ -96,7 +97,7 @@ async def _stopped_on_node(component: str, node: Object, view: View) -> Finding:
     return replace(found, case="on_one_server", parameters={**found.parameters, "component": component})
 
 
-async def _of_pod(pod: Object, view: View) -> Finding | None:
+async def _of_pod(pod: Object, view: View) -> Observation | None:
     if is_unscheduled(pod) and pod["spec"].get("schedulerName") == "default-scheduler":
         return await _of_cluster(SCHEDULER, view)
     if is_component_pod(pod) and is_ready(pod):
@@ -117,22 +118,22 @@ async def _of_pod(pod: Object, view: View) -> Finding | None:
         ready = condition_of(pod, "Ready") or {}
         if ready.get("reason") == STALLED:
             return _stall("stalled", pod, ready)
-        since = ready.get("lastTransitionTime") or pod["metadata"]["creationTimestamp"]
-        return Finding("not_ready", {"pod": name_of(pod)}, state=state_since(since, view.now_s))
+        began = ready.get("lastTransitionTime") or pod["metadata"]["creationTimestamp"]
+        return Blocker("not_ready", {"pod": name_of(pod)}, period=since(began))
     return None
 
 
-def _stall(case: str, pod: Object, report: Object) -> Finding:
+def _stall(case: str, pod: Object, report: Object) -> Observation:
     """The root is the node, so that the components of one process share one finding."""
     about = {"process": annotations_of(pod)[PROCESS], "stall": report.get("message", "")}
-    return Finding(case, about, root=Ref.to(core.NODE, node_name(pod)))
+    return Blocker(case, about, root=Ref.to(core.NODE, node_name(pod)))
 
 
-def _recent_restart(pod: Object, now_s: float) -> Finding | None:
+def _recent_restart(pod: Object, now_s: float) -> Observation | None:
     for container in pod["status"].get("containerStatuses") or ():
         ended = (container.get("lastState") or {}).get("terminated") or {}
         if ended.get("reason") == STALLED and now_s - parse_timestamp(ended["finishedAt"]) < _RECENT_S:
-            return replace(_stall("restarted", pod, ended), state="progressing")
+            return replace(_stall("restarted", pod, ended), period=UNDER_WAY)
     return None
 
 
@@ -141,14 +142,14 @@ def _has_stalled_controllers(node: Object) -> bool:
     return facts is not None and _CONTROLLERS in facts.stalled
 
 
-async def _of_cluster(component: str, view: View) -> Finding | None:
-    async def read() -> Finding | None:
+async def _of_cluster(component: str, view: View) -> Observation | None:
+    async def read() -> Observation | None:
         nodes = await _list_nodes(view)
         servers = [
             each for each in nodes if LABEL_ROLE_CONTROL_PLANE in labels_of(each) or component in stopped_on(each)
         ]
         if servers and all(map(_has_stalled_controllers, servers)):
-            return Finding("controllers_stalled", {"process": _CONTROLLERS}, root=Ref.of(servers[0]))
+            return Blocker("controllers_stalled", {"process": _CONTROLLERS}, root=Ref.of(servers[0]))
         if servers:
             return _stopped(component, servers[0]) if all(component in stopped_on(each) for each in servers) else None
         if nodes and SIMULATED in labels_of(nodes[0]) and not view.is_offline:  # no node agent reports for the server
@@ -157,10 +158,10 @@ async def _of_cluster(component: str, view: View) -> Finding | None:
             if message == STOPPED_MESSAGE:
                 return _stopped(component, None)
             if message.startswith(STALLED):
-                return Finding("controllers_stalled", {"process": _CONTROLLERS})
+                return Blocker("controllers_stalled", {"process": _CONTROLLERS})
         return None
 
-    async def read_if_allowed() -> Finding | None:
+    async def read_if_allowed() -> Observation | None:
         try:
             return await read()
         except (Forbidden, NotFound):

@@ -8,10 +8,10 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object
 from kajitori.api.times import timestamp
 from kajitori.api.well_known import SECRET_TLS
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.facts.certificates import certificate_problem
 from kajitori.why.facts.services import EXTENSIONS, client_configs, may_be_unreachable
-from kajitori.why.facts.status import state_since
+from kajitori.why.observations import Fault, Observations, since
 from kajitori.why.view import View
 
 
@@ -36,11 +36,11 @@ from kajitori.why.view import View
         "issue a new CA and server certificate, and update caBundle",
     ),
 )
-async def find(obj: Object, view: View) -> Findings:
+async def find(obj: Object, view: View) -> Observations:
     if view.is_scan and may_be_unreachable(obj):
         return
     if obj.get("type") == SECRET_TLS and (problem := certificate_problem(obj, (), view.now_s)):
-        yield Finding("expired" if problem[0] == "expired" else "invalid", {"time": problem[1]})
+        yield Fault("expired" if problem[0] == "expired" else "invalid", {"time": problem[1]})
     for config in client_configs(obj):
         service = config.get("service")
         # Without its Service, the CA is the lesser problem.
@@ -48,10 +48,10 @@ async def find(obj: Object, view: View) -> Findings:
             if await view.get(core.SERVICE, service["name"], service["namespace"]) is None:
                 continue
             if (end_s := _end_s(config.get("caBundle") or "")) is None:
-                state = state_since(obj["metadata"]["creationTimestamp"], view.now_s)
-                yield Finding("no_ca", {"name": service["name"]}, state=state)
+                period = since(obj["metadata"]["creationTimestamp"])
+                yield Fault("no_ca", {"name": service["name"]}, period=period)
             elif end_s < view.now_s:
-                yield Finding("expired_ca", {"name": service["name"], "time": timestamp(end_s)})
+                yield Fault("expired_ca", {"name": service["name"], "time": timestamp(end_s)})
 
 
 def _end_s(bundle: str) -> float | None:

@@ -4,15 +4,16 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, condition_is, condition_of, is_deleting, name_of, status_of
 from kajitori.api.times import parse_timestamp
 from kajitori.api.well_known import FINALIZER_PV_PROTECTION, FINALIZER_PVC_PROTECTION
-from kajitori.why.check import Finding, Findings, Text, check
-from kajitori.why.explanation import Evidence, Ref, State
+from kajitori.why.check import Text, check
+from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.claims import holders_of
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.operators import operators_of
-from kajitori.why.facts.status import GRACE_S, describe_age, listed_conditions, state_since
+from kajitori.why.facts.status import GRACE_S, describe_age, listed_conditions
 from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a, is_custom
+from kajitori.why.observations import ONGOING, UNDER_WAY, Fault, Observation, Observations, Symptom, since
 from kajitori.why.view import View, read_each
 
 _OWN = {
@@ -42,7 +43,7 @@ _CONTENT_MAX = 5
     claim_in_use=Text(
         "InUse",
         "the deletion of {object} waits for the pods that use it: {pods}",
-        "delete these pods, or scale their workload down",
+        "delete these pods; if their workload creates them again, remove the volume from its template",
         risk=Risk.DATA,
     ),
     volume_in_use=Text("InUse", "its deletion waits for its claim {claim}", "delete that claim", risk=Risk.DATA),
@@ -61,13 +62,13 @@ _CONTENT_MAX = 5
     ),
     waiting=Text("Finalizers", "its deletion waits for: {finalizers}", "see `kajitori why` for its dependents"),
 )
-async def find(obj: Object, view: View) -> Findings:
+async def find(obj: Object, view: View) -> Observations:
     if not is_deleting(obj):
         return
     found, time = [each async for each in _holds(obj, view)], obj["metadata"]["deletionTimestamp"]
     if is_a(obj, core.NAMESPACE) and condition_is(obj, "NamespaceDeletionDiscoveryFailure"):
         error = (condition_of(obj, "NamespaceDeletionDiscoveryFailure") or {}).get("message", "")
-        found.append(Finding("discovery", {"error": error}, is_symptom=True))
+        found.append(Symptom("discovery", {"error": error}))
     for each in [one for one in await _content(obj, view) if is_deleting(one)][:_CONTENT_MAX]:
         found += [finding async for finding in _holds(each, view)]
     finalizers = listed(
@@ -80,46 +81,42 @@ async def find(obj: Object, view: View) -> Findings:
         found = _find_stop_hooks(obj, view.now_s)
     if not found:
         case = "stopping" if is_a(obj, core.POD) else "waiting"
-        found.append(
-            Finding(
-                case, {"time": time, "finalizers": finalizers}, state=state_since(time, view.now_s), is_symptom=True
-            )
-        )
+        found.append(Symptom(case, {"time": time, "finalizers": finalizers}, period=since(time)))
     for finding in found:
         yield finding
 
 
-def _find_stop_hooks(pod: Object, now_s: float) -> list[Finding]:
+def _find_stop_hooks(pod: Object, now_s: float) -> list[Observation]:
     time = pod["metadata"]["deletionTimestamp"]
     left_s = parse_timestamp(time) - now_s
     if left_s < 0:  # the kubelet ends a hook with the grace period
         return []
     age = describe_age(pod["metadata"].get("deletionGracePeriodSeconds", 0) - left_s)
     return [
-        Finding("hook", {"container": each.name, "age": age, "time": time}, state="progressing", is_symptom=True)
+        Symptom("hook", {"container": each.name, "age": age, "time": time}, period=UNDER_WAY)
         for each in containers(pod)
         if each.is_running and "preStop" in (each.spec.get("lifecycle") or {})
     ]
 
 
-async def _holds(obj: Object, view: View) -> Findings:
+async def _holds(obj: Object, view: View) -> Observations:
     ref, finalizers = Ref.of(obj), obj["metadata"].get("finalizers") or []
     if is_a(obj, core.PERSISTENT_VOLUME_CLAIM) and (pods := await holders_of(obj, view)):
-        state: State = "progressing" if all(map(is_deleting, pods)) else "broken"
-        yield Finding("claim_in_use", {"object": ref, "pods": listed(map(name_of, pods))}, root=ref, state=state)
+        period = UNDER_WAY if all(map(is_deleting, pods)) else ONGOING
+        yield Fault("claim_in_use", {"object": ref, "pods": listed(map(name_of, pods))}, root=ref, period=period)
     if is_a(obj, core.PERSISTENT_VOLUME) and status_of(obj).get("phase") == "Bound":
         claim = obj["spec"].get("claimRef") or {}
-        yield Finding("volume_in_use", {"claim": f"{claim.get('namespace', '')}/{claim.get('name', '')}"})
+        yield Fault("volume_in_use", {"claim": f"{claim.get('namespace', '')}/{claim.get('name', '')}"})
     if foreign := [each for each in finalizers if each not in _OWN]:
-        state = state_since(obj["metadata"]["deletionTimestamp"], view.now_s, GRACE_S / 2)
+        period = since(obj["metadata"]["deletionTimestamp"], GRACE_S / 2)
         about = {"object": ref, "finalizers": listed(foreign)}
         operators = await operators_of(obj, view) if is_custom(ref.group) else []
         evidence = _reports_since_deletion(obj)
         if operators:  # its cleanup can still happen
             about["operator"] = listed(map(Ref.of, operators))
-            yield Finding("operator", about, evidence, root=ref, state=state, is_symptom=True)
+            yield Symptom("operator", about, evidence, root=ref, period=period)
         else:
-            yield Finding("finalizer", about, evidence, root=ref, state=state)
+            yield Fault("finalizer", about, evidence, root=ref, period=period)
 
 
 def _reports_since_deletion(obj: Object) -> list[Evidence]:

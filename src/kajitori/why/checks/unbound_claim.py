@@ -10,12 +10,13 @@ from kajitori.api.objects.pods import node_name
 from kajitori.api.selectors import from_label_selector
 from kajitori.api.values import quantity
 from kajitori.api.well_known import ANNOTATION_SELECTED_NODE, NO_PROVISIONER
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.claims import KINDS, claims_of, pending_claims, users_of, volumes_for
 from kajitori.why.facts.names import closest, listed
-from kajitori.why.facts.status import quoted, state_since
+from kajitori.why.facts.status import quoted
 from kajitori.why.gate.risks import Risk
+from kajitori.why.observations import Fault, Observation, Observations, since
 from kajitori.why.repairs import put, recreate
 from kajitori.why.view import View
 
@@ -71,10 +72,10 @@ _UNBOUND = "PersistentVolumeClaim {claim} is not bound: "
         "ClaimTerminating", "PersistentVolumeClaim {claim} is being deleted", "recreate the claim once it is gone"
     ),
 )
-async def find(obj: Object, view: View) -> Findings:
+async def find(obj: Object, view: View) -> Observations:
     for claim in await claims_of(obj, view):
         if is_deleting(claim) or status_of(claim).get("phase") == "Lost":
-            yield Finding("deleting" if is_deleting(claim) else "lost", {"claim": name_of(claim)}, root=Ref.of(claim))
+            yield Fault("deleting" if is_deleting(claim) else "lost", {"claim": name_of(claim)}, root=Ref.of(claim))
     for claim in await pending_claims(obj, view):
         if finding := await _cause(claim, view):
             events = [*map(quoted, (await view.warnings(claim))[:1]), *finding.evidence]
@@ -83,12 +84,12 @@ async def find(obj: Object, view: View) -> Findings:
             )
 
 
-async def _cause(claim: Object, view: View) -> Finding | None:
+async def _cause(claim: Object, view: View) -> Observation | None:
     name = claim["spec"].get("storageClassName") or ""
     found = await view.get(storage.STORAGE_CLASS, name) or {}
     if found.get("provisioner", NO_PROVISIONER) != NO_PROVISIONER and not claim["spec"].get("volumeName"):
         if found.get("volumeBindingMode") != "Immediate" and ANNOTATION_SELECTED_NODE not in annotations_of(claim):
-            return Finding("bypassed") if any(map(node_name, await users_of(claim, view))) else None
+            return Fault("bypassed") if any(map(node_name, await users_of(claim, view))) else None
         return await _explain_provisioner(claim, found, view)
     volumes = await volumes_for(claim, view)
     differences = [_difference(claim, volume) for volume in volumes]
@@ -105,12 +106,12 @@ async def _cause(claim: Object, view: View) -> Finding | None:
             return each
     for volume in await view.all(core.PERSISTENT_VOLUME):
         if volume["spec"].get("storageClassName", "") == name and (holder := volume["spec"].get("claimRef")):
-            return Finding(
+            return Fault(
                 "taken",
                 {"volume": name_of(volume), "holder": f"{holder.get('namespace', '')}/{holder.get('name', '')}"},
             )
     if not name or found:
-        return Finding("no_volume")
+        return Fault("no_volume")
     classes = {name_of(each): each for each in await view.some(storage.STORAGE_CLASS)}
     meant = closest(name, classes) or default_class(classes.values(), OF_STORAGE)
     commands = (
@@ -120,22 +121,22 @@ async def _cause(claim: Object, view: View) -> Finding | None:
     )
     lines = ("{volume} has the class {offered}".format_map(each.parameters) for each in others)
     evidence = [Evidence("free volumes of other classes", listed(lines))] if others else []
-    return Finding("no_class", {"name": name, "classes": listed(classes)}, evidence, commands)
+    return Fault("no_class", {"name": name, "classes": listed(classes)}, evidence, commands)
 
 
-async def _explain_provisioner(claim: Object, storage_class: Object, view: View) -> Finding:
+async def _explain_provisioner(claim: Object, storage_class: Object, view: View) -> Observation:
     about = {"provisioner": storage_class["provisioner"]}
     if await view.warnings(claim):
-        return Finding("provisioner", about, state="broken")
-    state = state_since(claim["metadata"]["creationTimestamp"], view.now_s)
+        return Fault("provisioner", about)
+    period = since(claim["metadata"]["creationTimestamp"])
     # Another distribution's cluster has no class with the built-in provisioner.
     others = {each["provisioner"] for each in await view.some(storage.STORAGE_CLASS)} - {about["provisioner"]}
     if PROVISIONER not in others:
-        return Finding("provisioner", about, state=state)
-    return Finding("other_provisioner", about | {"name": name_of(storage_class), "built_in": PROVISIONER}, state=state)
+        return Fault("provisioner", about, period=period)
+    return Fault("other_provisioner", about | {"name": name_of(storage_class), "built_in": PROVISIONER}, period=period)
 
 
-def _difference(claim: Object, volume: Object) -> Finding | None:
+def _difference(claim: Object, volume: Object) -> Observation | None:
     own, other, about = claim["spec"], volume["spec"], {"volume": name_of(volume)}
     size, capacity = own["resources"]["requests"]["storage"], other["capacity"]["storage"]
     holder = (other.get("claimRef") or {}).get("name", name_of(claim))
@@ -170,5 +171,5 @@ def _difference(claim: Object, volume: Object) -> Finding | None:
         ("a claimRef to", holder, "a free volume", is_released or holder == name_of(claim)),
     ):
         if not fits:
-            return Finding("mismatch", about | {"field": key, "offered": offered, "wanted": wanted})
-    return Finding("released", about) if is_released else None
+            return Fault("mismatch", about | {"field": key, "offered": offered, "wanted": wanted})
+    return Fault("released", about) if is_released else None

@@ -5,12 +5,13 @@ from functools import partial
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object
-from kajitori.why.check import Finding, Findings, Text, check
-from kajitori.why.explanation import Ref, State
+from kajitori.why.check import Text, check
+from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.variables import variables_of
+from kajitori.why.observations import Fault, Observations, as_suspect
 from kajitori.why.view import View
 
 _REFERENCE = re.compile(r"(?<!\$)\$(?:\(([A-Za-z_]\w*)\)|\{([A-Za-z_]\w*)\}|([A-Z_][A-Z0-9_]*))")
@@ -33,7 +34,7 @@ _LITERAL = "container {container} gets the text {text}"
     ),
     undefined=Text("UnexpandedVariable", _LITERAL + ", because it has no such variable", "define {variable} in env"),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     for each in containers(pod):
         if not (failure := await failure_of(each, view)):
             continue
@@ -49,15 +50,15 @@ async def find(pod: Object, view: View) -> Findings:
             about, evidence = {"container": each.name, "text": text, "variable": name}, [failure.evidence]
             is_defined = name in names or name in await variables_of(each, view, with_secrets=True)
             if match[1] and name in names[index + 1 :] and name not in names[:index]:
-                yield Finding("order", about, evidence, await each.edit(view, partial(_move, name, index)))
+                yield Fault("order", about, evidence, await each.edit(view, partial(_move, name, index)))
             elif logged and not is_defined:
-                yield Finding("undefined", about, [log.evidence(logged)])
+                yield Fault("undefined", about, [log.evidence(logged)])
             elif logged and not match[1]:
                 commands = await each.edit(view, partial(_rewrite, text, name, with_words=bool(words)))
-                yield Finding("syntax", about, [log.evidence(logged)], commands)
+                yield Fault("syntax", about, [log.evidence(logged)], commands)
 
 
-async def _find_in_sources(container: Container, view: View) -> Findings:
+async def _find_in_sources(container: Container, view: View) -> Observations:
     log = await log_of(container, view)
     for name, (value, source, _) in (await variables_of(container, view, with_secrets=True)).items():
         for match in _REFERENCE.finditer(value) if source else ():
@@ -65,8 +66,8 @@ async def _find_in_sources(container: Container, view: View) -> Findings:
             logged = log.search(re.compile(re.escape(match[0]), re.IGNORECASE))
             if source and (match[1] or (logged and (match[2] or source["kind"] != "Secret"))):
                 about = {"container": container.name, "text": match[0], "variable": name, "source": Ref.of(source)}
-                state: State = "broken" if logged else "unknown"
-                yield Finding("source", about, [log.evidence(logged)], root=Ref.of(source), state=state)
+                seen = Fault("source", about, [log.evidence(logged)], root=Ref.of(source))
+                yield seen if logged else as_suspect(seen, stands_out=True)
                 break
 
 

@@ -5,11 +5,12 @@ An object that looks healthy is reported if a warning is newer than its last cha
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, condition_is, condition_of, namespace_of, status_of, uid_of
 from kajitori.api.objects.pods import is_terminal, phase
-from kajitori.why.check import Finding, Findings, Rank, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import containers
-from kajitori.why.facts.status import describe_age, event_age_s, is_idle, last_written, quoted, state_since, summary_of
+from kajitori.why.facts.status import describe_age, event_age_s, has_lasted, is_idle, last_written, quoted, summary_of
 from kajitori.why.kinds import is_a, is_custom, workload_kind
+from kajitori.why.observations import UNDER_WAY, Hint, Observations
 from kajitori.why.reader import last_seen
 from kajitori.why.view import View
 
@@ -24,7 +25,6 @@ _VERIFIED = ("BackendUnavailable", "CertificateIgnored", "IngressClassMissing", 
 
 @check(
     "workload",
-    rank=Rank.FALLBACK,
     warning=Text("", "it has a recent warning: {error}", "correct what the event reports"),
     starting=Text("Starting", "it has not started; its latest event is {age} old: {event}", "wait"),
     unsettled=Text(
@@ -33,7 +33,7 @@ _VERIFIED = ("BackendUnavailable", "CertificateIgnored", "IngressClassMissing", 
         "see `kubectl describe`, and the logs of its controller or node",
     ),
 )
-async def find(obj: Object, view: View) -> Findings:
+async def find(obj: Object, view: View) -> Observations:
     is_settled, summary = summary_of(obj)
     is_silent = is_custom(Ref.of(obj).group) and not status_of(obj).get("conditions")
     needs_events = is_silent or not is_settled
@@ -42,17 +42,17 @@ async def find(obj: Object, view: View) -> Findings:
     event = next((each for each in recent if needs_events or _still_holds(each, obj, view)), None)
     if event and (is_settled or not workload_kind(obj)):
         about = {"error": event.get("message") or ""}
-        yield Finding("warning", about, reason=event.get("reason") or "Warning", state="unknown")
+        yield Hint("warning", about, reason=event.get("reason") or "Warning")
     elif is_settled or is_idle(obj) or obj["spec"].get("paused") or obj["spec"].get("suspend"):
         return
-    elif state_since(last_written(obj), view.now_s, _SETTLING_S) == "broken":
+    elif has_lasted(last_written(obj), view.now_s, _SETTLING_S):
         every = containers(obj) if is_a(obj, core.POD) else ()
         messages = [Evidence(f"container {each.name}", " ".join(each.waiting.values())) for each in every]
-        yield Finding("unsettled", {"summary": summary}, [*messages, *map(quoted, recent[:1])], state="unknown")
+        yield Hint("unsettled", {"summary": summary}, [*messages, *map(quoted, recent[:1])])
     elif is_a(obj, core.POD) and phase(obj) == "Pending":
         for latest in (await view.events(obj))[:1]:
             about = {"age": describe_age(event_age_s(latest, view.now_s)), "event": quoted(latest).text}
-            yield Finding("starting", about, state="progressing")
+            yield Hint("starting", about, period=UNDER_WAY)
 
 
 def _still_holds(event: Object, obj: Object, view: View) -> bool:
@@ -61,8 +61,8 @@ def _still_holds(event: Object, obj: Object, view: View) -> bool:
     if event.get("reason") in _VERIFIED or condition_is(obj, "Complete"):
         return False
     if is_a(obj, core.POD):
-        since = (condition_of(obj, "Ready") or {}).get("lastTransitionTime") or ""
-        return is_repeating and not is_terminal(obj) and last_seen(event) > since[:19]
+        ready_at = (condition_of(obj, "Ready") or {}).get("lastTransitionTime") or ""
+        return is_repeating and not is_terminal(obj) and last_seen(event) > ready_at[:19]
     if view.is_scan and not is_repeating:
         return False
     if is_a(obj, networking.INGRESS, networking.NETWORK_POLICY, core.CONFIG_MAP):  # no status shows their repair

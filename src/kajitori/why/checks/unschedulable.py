@@ -1,19 +1,32 @@
 """No node fits a pod. The fix is the smallest change that clears every obstacle on the nearest node."""
 
 import json
+import re
 
 from kajitori.api.kinds import core
 from kajitori.api.kinds.pod_groups import pod_group_of
 from kajitori.api.meta import Object, annotations_of, status_of
 from kajitori.api.objects.pods import containers_of
 from kajitori.api.well_known import ANNOTATION_LIMIT_RANGER
-from kajitori.why.check import Finding, Findings, Rank, Text, check
-from kajitori.why.explanation import Evidence, State
+from kajitori.why.check import Text, check
+from kajitori.why.explanation import Evidence
 from kajitori.why.facts.names import listed, pairs
 from kajitori.why.facts.placement import outranking, placement
+from kajitori.why.facts.preemption import find_preemption, has_preempted
 from kajitori.why.facts.scheduling import ask_scheduler, decision_of, is_unscheduled, rejection_of
-from kajitori.why.facts.status import age_s, quoted, state_since
+from kajitori.why.facts.status import quoted
 from kajitori.why.gate.risks import Risk
+from kajitori.why.observations import (
+    ONGOING,
+    UNDER_WAY,
+    Failure,
+    Observation,
+    Observations,
+    Period,
+    Suspect,
+    Symptom,
+    since,
+)
 from kajitori.why.repairs import edit_pods
 from kajitori.why.view import View
 
@@ -21,6 +34,8 @@ _SCALE_UP_S = 900
 """The time that Cluster Autoscaler and Karpenter give a new node."""
 _DEMANDS = {"nodeSelector": "affinity/selector", "affinity": "affinity", "topologySpreadConstraints": "topology spread"}
 _QUOTED_MAX = 500
+_UNHELPFUL = re.compile(r" no new claims to deallocate,?")
+"""The scheduler says this about every pod, also about one without ResourceClaims."""
 _SCALING = ("TriggeredScaleUp", "Nominated")
 _NOT_SCALING = ("NotTriggerScaleUp", "FailedScaleUp")
 
@@ -28,7 +43,6 @@ _NOT_SCALING = ("NotTriggerScaleUp", "FailedScaleUp")
 @check(
     "scheduling",
     core.POD,
-    rank=Rank.GENERAL,
     gated=Text(
         "SchedulingGated",
         "the pod has scheduling gates: {gates}",
@@ -38,11 +52,21 @@ _NOT_SCALING = ("NotTriggerScaleUp", "FailedScaleUp")
     outranked=Text(
         "Unschedulable",
         "{error} Pods of higher priority take the capacity: {pods}",
-        "add a node, scale those pods down, or raise this pod's priority; or, {change}",
+        "add a node, lower the requests of those pods, or raise this pod's priority; or, {change}",
     ),
     scaling_up=Text("TriggeredScaleUp", "{error} A node autoscaler is adding a node", "wait, or check the autoscaler"),
     not_scaling=Text("NotTriggerScaleUp", "{error} The node autoscaler adds no node", "correct what its event reports"),
     preempting=Text("Preempting", "the pod is waiting for preempted pods to leave {node}"),
+    preempted=Text(
+        "Preempted",
+        "its predecessor {victim} was preempted by {preemptor}, and no node has room for it: {error}",
+        "correct the priorities if the preemptor is not meant to come first, or add a node; or, {change}",
+    ),
+    nominated=Text(
+        "Waiting",
+        "the scheduler has chosen {node}, but has not bound the pod yet",
+        "see `kubectl describe` for the pod",
+    ),
     waiting=Text("Waiting", "{error}"),
     queued=Text("Queued", "the pod is waiting for its turn in the scheduling queue"),
     no_scheduler=Text(
@@ -51,60 +75,65 @@ _NOT_SCALING = ("NotTriggerScaleUp", "FailedScaleUp")
         "check that the scheduler {scheduler} is running, or use another schedulerName",
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
-    spec, state = pod["spec"], state_since(pod["metadata"]["creationTimestamp"], view.now_s)
+async def find(pod: Object, view: View) -> Observations:
+    spec, period = pod["spec"], since(pod["metadata"]["creationTimestamp"])
     if gates := spec.get("schedulingGates"):
-        yield Finding("gated", {"gates": listed(each["name"] for each in gates)}, state=state)
+        yield Failure("gated", {"gates": listed(each["name"] for each in gates)}, period=period)
     if not is_unscheduled(pod):
         return
     if group := pod_group_of(pod):
         view.note(f"the pod belongs to the PodGroup {group.name}; a gang starts only if minCount of its pods fit")
     response, decision = await ask_scheduler(pod, view), await decision_of(pod, view)
-    if node := status_of(pod).get("nominatedNodeName"):
-        yield Finding("preempting", {"node": node}, state=state)
+    # The scheduler also nominates a node for a pod that only waits for its volumes.
+    node = status_of(pod).get("nominatedNodeName")
+    if node and await has_preempted(pod, node, view):
+        yield Failure("preempting", {"node": node}, period=period)
     elif response and (waiting := response["waitingFor"]):
         plugin = f" ({waiting['plugin']})" if waiting["plugin"] else ""
-        yield Finding("waiting", {"error": waiting["message"] + plugin}, state=state)
+        yield Failure("waiting", {"error": waiting["message"] + plugin}, period=period)
+    elif node:
+        yield Symptom("nominated", {"node": node}, period=period)
     elif error := (decision or {}).get("message") or rejection_of(pod):
         is_open = "unbound immediate" in error or bool(response and not decision)
-        yield await _ask_autoscaler(pod, error, view) or await _find_change(
-            pod, error, state if is_open else "broken", view
-        )
+        scaling = await _ask_autoscaler(pod, error, view)
+        yield scaling or await _find_change(pod, error, period if is_open else ONGOING, view)
     elif response:
-        yield Finding("queued", state="progressing")
+        yield Failure("queued", period=UNDER_WAY)
     else:
         name = spec.get("schedulerName")
         commands = await edit_pods(view, pod, lambda each: each.update(schedulerName="default-scheduler"))
-        yield Finding(
-            "no_scheduler",
-            {"scheduler": name},
-            commands=commands,
-            state=state if name == "default-scheduler" else "broken",
-        )
+        period = period if name == "default-scheduler" else ONGOING
+        yield Failure("no_scheduler", {"scheduler": name}, commands=commands, period=period)
 
 
-async def _ask_autoscaler(pod: Object, error: str, view: View) -> Finding | None:
+async def _ask_autoscaler(pod: Object, error: str, view: View) -> Observation | None:
     """The last report of a node autoscaler on the pod."""
     for event in await view.events(pod):
         source = event.get("reportingComponent") or (event.get("source") or {}).get("component") or ""
         if event.get("reason") in _SCALING:
-            state: State = "progressing" if age_s(pod, view.now_s) < _SCALE_UP_S else "unknown"
-            return Finding("scaling_up", {"error": error}, [quoted(event)], state=state)
+            period = since(pod["metadata"]["creationTimestamp"], _SCALE_UP_S)
+            return Suspect("scaling_up", {"error": error}, [quoted(event)], period=period, stands_out=True)
         if event.get("reason") in _NOT_SCALING or (
             source in ("karpenter", "eks-auto-mode/compute") and event.get("type") == "Warning"
         ):
-            return Finding("not_scaling", {"error": error}, [quoted(event)])
+            return Failure("not_scaling", {"error": error}, [quoted(event)])
     return None
 
 
-async def _find_change(pod: Object, error: str, state: State, view: View) -> Finding:
+async def _find_change(pod: Object, error: str, period: Period, view: View) -> Observation:
     decision = await decision_of(pod, view)
     change, commands = await placement(pod, decision, view)
+    error = _UNHELPFUL.sub("", error)
     about = {"error": error, "change": change}
+    if "Insufficient" in error and (preemption := await find_preemption(pod, view)):
+        about |= {"victim": preemption.victim, "preemptor": preemption.preemptor}
+        return Failure("preempted", about, [preemption.evidence], risk=Risk.PLACEMENT)
     if higher := await outranking(pod, decision, view):
-        return Finding("outranked", about | {"pods": listed(higher)}, risk=Risk.PLACEMENT)
+        return Failure("outranked", about | {"pods": listed(higher)}, risk=Risk.PLACEMENT)
     risk = Risk.PLACEMENT if change and not commands else None
-    return Finding("no_fit", about, _quote_demands(pod, error, decision), commands, state=state, risk=risk)
+    evidence = _quote_demands(pod, error, decision)
+    signature = f"{error} {change} {evidence}"
+    return Failure("no_fit", about, evidence, commands, period=period, risk=risk, signature=signature)
 
 
 def _quote_demands(pod: Object, error: str, decision: Object | None) -> list[Evidence]:

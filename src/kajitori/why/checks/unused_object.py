@@ -4,10 +4,11 @@ from kajitori.api.kinds import certificates, core, networking
 from kajitori.api.meta import Object, namespace_of, status_of
 from kajitori.api.selectors import from_label_selector
 from kajitori.api.values import quantity
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.facts.names import listed
 from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a
+from kajitori.why.observations import Fault, Observations
 from kajitori.why.view import View, selected
 
 
@@ -37,16 +38,16 @@ from kajitori.why.view import View, selected
         risk=Risk.DATA,
     ),
 )
-async def find(obj: Object, view: View) -> Findings:
+async def find(obj: Object, view: View) -> Observations:
     status = status_of(obj)
     if is_a(obj, networking.NETWORK_POLICY):
         selector = from_label_selector(obj["spec"].get("podSelector") or {})
         if not selector.empty and not selected(await view.all(core.POD, namespace_of(obj)), selector):
-            yield Finding("no_pods", {"selector": selector})
+            yield Fault("no_pods", {"selector": selector})
     elif is_a(obj, certificates.CERTIFICATE_SIGNING_REQUEST) and not status.get("conditions"):
-        yield Finding("unapproved")
+        yield Fault("unapproved")
     elif status.get("phase") == "Released":
-        yield Finding("released")
+        yield Fault("released")
     else:
         used, hard = status.get("used") or {}, status.get("hard") or {}
         if full := [
@@ -54,4 +55,4 @@ async def find(obj: Object, view: View) -> Findings:
             for name, most in hard.items()
             if quantity.milli(used.get(name, 0)) >= quantity.milli(most) > 0
         ]:
-            yield Finding("exhausted", {"resources": listed(full)})
+            yield Fault("exhausted", {"resources": listed(full)})

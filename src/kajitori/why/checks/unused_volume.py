@@ -5,13 +5,14 @@ import re
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object
 from kajitori.api.objects.pods import containers_of
-from kajitori.why.check import Finding, Findings, Rank, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.mounts import mount_at, mounts_of
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.servers import product_of
 from kajitori.why.facts.settings import find_settings
 from kajitori.why.facts.status import is_healthy
+from kajitori.why.observations import Hint, Observations
 from kajitori.why.view import View
 
 _KINDS = ("persistentVolumeClaim", "configMap", "secret")
@@ -21,7 +22,6 @@ _DIRECTORY = r"^(?:PGDATA=|-D |(?:--)?(?:dir|datadir|dbpath)[ =])[\"']?(/[\w./-]
 @check(
     "volume",
     core.POD,
-    rank=Rank.FALLBACK,
     in_scans=False,
     unmounted=Text(
         "NotMounted", "no container mounts its volume {volume} ({kind})", "add a volumeMount, or remove the volume"
@@ -32,21 +32,21 @@ _DIRECTORY = r"^(?:PGDATA=|-D |(?:--)?(?:dir|datadir|dbpath)[ =])[\"']?(/[\w./-]
         "copy the data first; then mount the claim at that directory, or change the data directory",
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     if not is_healthy(pod):
         return
     uses = (each.get(field) or () for each in containers_of(pod["spec"]) for field in ("volumeMounts", "volumeDevices"))
     used = {one["name"] for each in uses for one in each}
     for volume in (each for each in pod["spec"].get("volumes") or () if each["name"] not in used):
         for kind in volume.keys() & _KINDS:
-            yield Finding("unmounted", {"volume": volume["name"], "kind": kind}, state="unknown")
+            yield Hint("unmounted", {"volume": volume["name"], "kind": kind})
     for each in containers(pod):
         claims = [one for one in mounts_of(each) if one.entry and "persistentVolumeClaim" in one.volume]
         if claims and (path := await _find_data_directory(each, view)):
             own = mount_at(each, path)
             if own is None or "emptyDir" in own.volume:
                 about = {"container": each.name, "path": path, "mounts": listed(one.path for one in claims)}
-                yield Finding("data", about, state="unknown")
+                yield Hint("data", about)
 
 
 async def _find_data_directory(container: Container, view: View) -> str:

@@ -5,11 +5,12 @@ from functools import partial
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.facts.addresses import UNRESOLVABLE
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.logs import NETWORK_ERROR, log_of
+from kajitori.why.observations import Fault, Observations
 from kajitori.why.repairs import edit_pods, put
 from kajitori.why.view import View
 
@@ -31,7 +32,7 @@ _LINK = re.compile(r"tcp://[\d.]+:\d+")
         "set enableServiceLinks to false, or define the variable",
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     namespace = namespace_of(pod)
     for each in [one for one in containers(pod) if one.is_troubled(view.now_s) or await failure_of(one, view)]:
         log, entries = await log_of(each, view), each.spec.get("env") or []
@@ -44,7 +45,7 @@ async def find(pod: Object, view: View) -> Findings:
                 if is_meant and is_misread and all(one["name"] != variable for one in entries):
                     about = {"container": each.name, "variable": variable, "service": name_of(service)}
                     commands = await edit_pods(view, pod, partial(put, path="enableServiceLinks", value=False))
-                    yield Finding("link", about, [log.evidence(match)], commands)
+                    yield Fault("link", about, [log.evidence(match)], commands)
         if not (match := log.search(_LOOPBACK)) or not NETWORK_ERROR.search(match.string):
             continue
         for source in filter(None, (one.get("configMapRef") for one in each.spec.get("envFrom") or ())):
@@ -54,7 +55,7 @@ async def find(pod: Object, view: View) -> Findings:
                     data.get(entry["name"], "localhost")
                 ):
                     about = {"container": each.name, "variable": entry["name"], "source": f"ConfigMap {source['name']}"}
-                    yield Finding(
+                    yield Fault(
                         "shadowed", about, [log.evidence(match)], await each.edit(view, partial(_remove, entry))
                     )
 

@@ -3,17 +3,20 @@
 import base64
 import re
 from collections import defaultdict
+from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object
-from kajitori.why.check import Finding, Findings, Text, check
-from kajitori.why.explanation import Ref, State
+from kajitori.why.check import Text, check
+from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import containers
-from kajitori.why.facts.errors import Failure, failure_of
+from kajitori.why.facts.errors import LoggedError, failure_of
 from kajitori.why.facts.log_text import Log
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.variables import variables_of
+from kajitori.why.observations import Fault, Observation, Observations, Suspect
 from kajitori.why.view import View
 
 _QUOTED = re.compile(r"""(["'])\S+\1| +\S+ *|\S+ +""")
@@ -49,23 +52,23 @@ _REJECTION = re.compile(r"(?i)invalid|pars(e|ing)|format|convert|unknown|unsuppo
         "remove the wrong definition from env",
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     for each in containers(pod):
         if not (failure := await failure_of(each, view)):
             continue
-        state: State = "broken" if failure.known in ("credentials", "connection") else "unknown"
+        # Only with these errors is an odd value likely to be the reason.
+        is_traced = failure.known in ("credentials", "connection")
+        kind: Callable[..., Observation] = Fault if is_traced else partial(Suspect, stands_out=True)
         for name, (value, source, key) in (await variables_of(each, view, with_secrets=True)).items():
             has_newline = value.endswith("\n") and "\n" not in value[:-1]
             is_encoded = failure.known == "credentials" and source and source["kind"] == "Secret" and _is_encoded(value)
             if source and (has_newline or is_encoded):
                 about = {"container": each.name, "variable": name, "key": key, "source": Ref.of(source)}
-                yield Finding(
-                    "newline" if has_newline else "encoded", about, [failure.evidence], root=Ref.of(source), state=state
-                )
+                yield kind("newline" if has_newline else "encoded", about, [failure.evidence], root=Ref.of(source))
             elif _QUOTED.fullmatch(value) and (
                 value in failure.line or (failure.known == "credentials" and "PASS" in name)
             ):
-                yield Finding("quoted", {"container": each.name, "variable": name}, [failure.evidence], state=state)
+                yield kind("quoted", {"container": each.name, "variable": name}, [failure.evidence])
             elif (
                 value
                 and "$" not in value  # unexpanded-variable reports those
@@ -73,17 +76,17 @@ async def find(pod: Object, view: View) -> Findings:
                 and _is_rejected(value, failure, await log_of(each, view))
             ):
                 about = {"container": each.name, "variable": name}
-                yield Finding("rejected", about, [failure.evidence], root=Ref.of(source) if source else None)
+                yield Fault("rejected", about, [failure.evidence], root=Ref.of(source) if source else None)
         values = defaultdict(set)
         for entry in each.spec.get("env") or ():
             # A later definition may extend an earlier one.
             if f"$({entry['name']})" not in entry.get("value", ""):
                 values[entry["name"]].add(str(entry))
         for name in (name for name, found in values.items() if len(found) > 1):
-            yield Finding("duplicate", {"container": each.name, "variable": name}, [failure.evidence], state=state)
+            yield kind("duplicate", {"container": each.name, "variable": name}, [failure.evidence])
 
 
-def _is_rejected(value: str, failure: Failure, log: Log) -> bool:
+def _is_rejected(value: str, failure: LoggedError, log: Log) -> bool:
     """Node.js quotes the text that it cannot parse in a line of its own."""
     is_quoted = any(f"{each}{value}{each}" in failure.line for each in "'\"")
     return bool(is_quoted and _REJECTION.search(failure.line)) or ("JSON" in failure.line and value in log.lines)

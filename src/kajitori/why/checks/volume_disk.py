@@ -5,10 +5,11 @@ from kajitori.api.meta import Object, condition_is, name_of
 from kajitori.api.objects.local_path import is_local_path
 from kajitori.api.objects.pods import node_name, phase
 from kajitori.machines.facts import facts_of
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.facts.claims import claim_names, find_volume
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.setup import setup_failures
+from kajitori.why.observations import Fault, Observations
 from kajitori.why.view import View
 
 
@@ -21,7 +22,7 @@ from kajitori.why.view import View
         "run `kajitori status` on that machine, which prints the fix",
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     if phase(pod) == "Failed" or condition_is(pod, "Ready") or not claim_names(pod):
         return
     if not any(each.is_troubled(view.now_s) for each in containers(pod)) or await setup_failures(pod, view):
@@ -34,7 +35,7 @@ async def find(pod: Object, view: View) -> Findings:
             and node_name(pod) in facts.nodes
             and (claim := await _local_claim(pod, view))
         ):
-            yield Finding("unusable", {"claim": claim, "machine": name_of(node), "problem": facts.volume_problem})
+            yield Fault("unusable", {"claim": claim, "machine": name_of(node), "problem": facts.volume_problem})
 
 
 async def _local_claim(pod: Object, view: View) -> str:

@@ -8,10 +8,11 @@ from kajitori.api.objects.node_fit import matches_affinity, matches_terms
 from kajitori.api.objects.pods import node_name
 from kajitori.api.selectors.label_documents import describe_expression
 from kajitori.machines.model import is_cordoned_by_rolling
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.facts.claims import claims_of, users_of
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.scheduling import rejection_evidence, rejection_of
+from kajitori.why.observations import Fault, Observation, Observations
 from kajitori.why.view import View
 
 
@@ -41,10 +42,10 @@ from kajitori.why.view import View
     exclusive=Text(
         "Unschedulable",
         "PersistentVolumeClaim {claim} is ReadWriteOncePod, and {other} uses it",
-        "run one replica, or give each its own claim with a StatefulSet",
+        "give each pod its own claim, as the volumeClaimTemplates of a StatefulSet do, or use another access mode",
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     error, evidence = rejection_of(pod), [rejection_evidence(pod)]
     for claim in await claims_of(pod, view) if error else ():
         if "ReadWriteOncePod" in error and "ReadWriteOncePod" in claim["spec"]["accessModes"]:
@@ -53,27 +54,27 @@ async def find(pod: Object, view: View) -> Findings:
             top = uid_of((await view.owners(pod))[-1])
             for other in users[:1]:
                 if controller_of(other) == controller_of(pod) or uid_of((await view.owners(other))[-1]) != top:
-                    yield Finding("exclusive", {"claim": name_of(claim), "other": name_of(other)}, evidence)
+                    yield Fault("exclusive", {"claim": name_of(claim), "other": name_of(other)}, evidence)
         elif re.search("volume node affinity|PersistentVolume's node affinity|were unschedulable", error):
             volume = await view.get(core.PERSISTENT_VOLUME, claim["spec"].get("volumeName", ""))
             if volume and (finding := await _locate(pod, volume, view)):
                 yield finding
 
 
-async def _locate(pod: Object, volume: Object, view: View) -> Finding | None:
+async def _locate(pod: Object, volume: Object, view: View) -> Observation | None:
     """The reason why the pod can run on none of the volume's nodes."""
     if not (required := (volume["spec"].get("nodeAffinity") or {}).get("required")):
         return None
     about, evidence, terms = {"volume": name_of(volume)}, [rejection_evidence(pod)], required["nodeSelectorTerms"]
     nodes = [each for each in await view.all(core.NODE) if matches_terms(terms, each)]
     if not nodes:
-        return Finding("no_node", about | {"terms": " or ".join(map(_describe_term, terms))}, evidence)
+        return Fault("no_node", about | {"terms": " or ".join(map(_describe_term, terms))}, evidence)
     allowed = [each for each in nodes if matches_affinity(pod["spec"], each)]
     if not allowed:
-        return Finding("pinned", about | {"nodes": listed(map(name_of, nodes))}, evidence)
+        return Fault("pinned", about | {"nodes": listed(map(name_of, nodes))}, evidence)
     if "were unschedulable" in rejection_of(pod) and all(each["spec"].get("unschedulable") for each in allowed):
         case = "rolling" if is_cordoned_by_rolling(allowed[0]) else "cordoned"
-        return Finding(case, about | {"node": name_of(allowed[0])}, evidence)
+        return Fault(case, about | {"node": name_of(allowed[0])}, evidence)
     return None
 
 

@@ -4,13 +4,14 @@ import re
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, labels_of, namespace_of, status_of
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.addresses import Address, addresses_of
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.services import pods_of, selects
-from kajitori.why.facts.status import is_healthy, state_since
+from kajitori.why.facts.status import is_healthy
+from kajitori.why.observations import Fault, Observations, since
 from kajitori.why.view import View
 
 _LOOPBACK = re.compile(r"(?:localhost|127\.0\.0\.1)\b.{0,30}?\b(\d{2,5})\b")
@@ -35,21 +36,21 @@ _LOOPBACK = re.compile(r"(?:localhost|127\.0\.0\.1)\b.{0,30}?\b(\d{2,5})\b")
         "let one of them become ready without the other",
     ),
 )
-async def find(pod: Object, view: View) -> Findings:
+async def find(pod: Object, view: View) -> Observations:
     if is_healthy(pod):
         return
-    state = state_since(status_of(pod).get("startTime"), view.now_s)
+    period = since(status_of(pod).get("startTime"))
     for each in (each for each in containers(pod) if each.is_init and each.is_troubled(view.now_s)):
         if found := await _find_later_container(each, view):
-            yield Finding("later", {"container": each.name, "port": found[0], "other": found[1]}, found[2], state=state)
+            yield Fault("later", {"container": each.name, "port": found[0], "other": found[1]}, found[2], period=period)
     for address in await _find_awaited(pod, view):
         about = {"container": address.container.name, "host": address.host}
         servers = await pods_of(address.service or {}, view)
         if _leads_to(address, pod):
-            yield Finding("own", about, address.evidence, state=state)
+            yield Fault("own", about, address.evidence, period=period)
         elif servers and (back := [each for each in await _find_awaited(servers[0], view) if _leads_to(each, pod)]):
             about["other"] = str(Ref.of((await view.owners(servers[0]))[-1]))
-            yield Finding("mutual", about, [*address.evidence[:1], *back[0].evidence[:1]], state=state)
+            yield Fault("mutual", about, [*address.evidence[:1], *back[0].evidence[:1]], period=period)
 
 
 async def _find_awaited(pod: Object, view: View) -> list[Address]:

@@ -2,11 +2,12 @@
 
 from kajitori.api.kinds import batch
 from kajitori.api.meta import Object, condition_is, condition_of, status_of
-from kajitori.why.check import Finding, Findings, Rank, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.facts.containers import quote_commands
 from kajitori.why.facts.names import pairs
-from kajitori.why.facts.status import is_idle, last_written, state_since
+from kajitori.why.facts.status import is_idle, last_written
 from kajitori.why.kinds import WORKLOADS, is_a
+from kajitori.why.observations import Failure, Observations, Symptom, since
 from kajitori.why.repairs import template_of
 from kajitori.why.view import View
 
@@ -14,7 +15,6 @@ from kajitori.why.view import View
 @check(
     "workload",
     *WORKLOADS,
-    rank=Rank.GENERAL,
     failed=Text(
         "Failed", "{error}", "find out from its events and pods why they fail; a Job must then be created again"
     ),
@@ -33,21 +33,17 @@ from kajitori.why.view import View
         "NotObserved", "no controller has acted on this {kind}", "check that the controller manager is running"
     ),
 )
-async def find(workload: Object, view: View) -> Findings:
+async def find(workload: Object, view: View) -> Observations:
     for kind, state in (("Progressing", "False"), ("Failed", "True")):
         if condition_is(workload, kind, state) and (condition := condition_of(workload, kind)):
             reason = condition.get("reason") or kind
             case = "deadline" if reason == "DeadlineExceeded" else "failed"
             # The pods of such a Job may be gone.
             evidence = quote_commands(template_of(workload)) if case == "deadline" else []
-            yield Finding(case, {"error": condition.get("message") or ""}, evidence, reason=reason, is_symptom=True)
+            yield Symptom(case, {"error": condition.get("message") or ""}, evidence, reason=reason)
     status = status_of(workload)
     is_behind = (status.get("observedGeneration") or 0) < workload["metadata"].get("generation", 1)
     if is_behind and not is_a(workload, batch.JOB, batch.CRON_JOB):
-        yield Finding(
-            "unobserved",
-            {"kind": workload["kind"]},
-            state=state_since(last_written(workload), view.now_s),
-        )
+        yield Failure("unobserved", {"kind": workload["kind"]}, period=since(last_written(workload)))
     elif is_idle(workload) and not view.is_scan:
-        yield Finding("no_node", {"selector": pairs(template_of(workload)["spec"].get("nodeSelector") or {}) or "none"})
+        yield Failure("no_node", {"selector": pairs(template_of(workload)["spec"].get("nodeSelector") or {}) or "none"})

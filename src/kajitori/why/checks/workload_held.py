@@ -4,11 +4,12 @@ A scan reports only a paused rollout that is incomplete."""
 
 from kajitori.api.kinds import apps
 from kajitori.api.meta import Object, labels_of, status_of
-from kajitori.why.check import Finding, Findings, Text, check
+from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.status import partition_of, summary_of
 from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import WORKLOADS, is_a
+from kajitori.why.observations import UNDER_WAY, Fault, Observation, Observations, Suspect
 from kajitori.why.repairs import is_updated_on_delete
 from kajitori.why.view import View
 
@@ -50,7 +51,7 @@ _QUEUE_LABEL = "kueue.x-k8s.io/queue-name"
         risk=Risk.INTENDED,
     ),
 )
-async def find(workload: Object, view: View) -> Findings:
+async def find(workload: Object, view: View) -> Observations:
     spec, status = workload["spec"], status_of(workload)
     if view.is_scan and (not spec.get("paused") or summary_of(workload)[0]):
         if spec.get("suspend") or (spec.get("replicas") == 0 and not is_a(workload, apps.REPLICA_SET)):
@@ -58,28 +59,28 @@ async def find(workload: Object, view: View) -> Findings:
         return
 
     if spec.get("paused"):
-        yield Finding("paused")
+        yield Fault("paused")
     if spec.get("suspend"):
         yield _suspension(workload)
     is_waiting = status.get("readyReplicas", 0) > status.get("availableReplicas", 0) and not summary_of(workload)[0]
     if is_waiting and spec.get("minReadySeconds") and not is_a(workload, apps.REPLICA_SET):
-        yield Finding("min_ready", {"seconds": spec["minReadySeconds"]}, state="progressing")
+        yield Fault("min_ready", {"seconds": spec["minReadySeconds"]}, period=UNDER_WAY)
     for field in ("replicas", "parallelism"):
         if spec.get(field) == 0 and not is_a(workload, apps.REPLICA_SET):
-            yield Finding("zero", {"field": field}, state="unknown")
+            yield Suspect("zero", {"field": field})
     if is_a(workload, apps.DAEMON_SET):
         count = status.get("currentNumberScheduled", 0) - status.get("updatedNumberScheduled", 0)
     else:
         count = status.get("replicas", 0) - status.get("updatedReplicas", 0) if status.get("updateRevision") else 0
     if count > 0 and is_updated_on_delete(workload):
-        yield Finding("on_delete", {"count": count}, state="unknown")
+        yield Suspect("on_delete", {"count": count})
     elif 0 < count <= partition_of(workload):
         about = {"count": count, "partition": partition_of(workload)}
-        yield Finding("partition", about, state="unknown")
+        yield Suspect("partition", about)
 
 
-def _suspension(workload: Object) -> Finding:
+def _suspension(workload: Object) -> Observation:
     """Return the finding for a suspended workload. Kueue would suspend one of its own again, if a user resumed it."""
     if queue := labels_of(workload).get(_QUEUE_LABEL):
-        return Finding("queued", {"kind": workload["kind"], "queue": queue}, state="progressing")
-    return Finding("suspended", {"kind": workload["kind"]})
+        return Fault("queued", {"kind": workload["kind"], "queue": queue}, period=UNDER_WAY)
+    return Fault("suspended", {"kind": workload["kind"]})

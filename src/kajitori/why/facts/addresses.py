@@ -10,14 +10,14 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, key_of, labels_of, name_of, namespace_of, uid_of
 from kajitori.api.objects.network_failures import FailureType
 from kajitori.why.explanation import Evidence
-from kajitori.why.facts.containers import Container, containers, target_port
+from kajitori.why.facts.containers import Container, containers, has_restarted, target_port
 from kajitori.why.facts.controllers import is_platform
 from kajitori.why.facts.log_text import REPEATED, Log
 from kajitori.why.facts.logs import NETWORK_ERROR, log_of
 from kajitori.why.facts.mounts import mounts_of
 from kajitori.why.facts.names import similar_object
 from kajitori.why.facts.network_log import Failure, with_replicas
-from kajitori.why.facts.services import intended_port, pods_of, port_of, selects
+from kajitori.why.facts.services import intended_port, pods_of, port_of, ready_endpoints, selects
 from kajitori.why.facts.status import is_healthy
 from kajitori.why.facts.variables import variables_of
 from kajitori.why.repairs import Command, patch, restart
@@ -87,6 +87,11 @@ class Address:
         return self.failure.protocol if self.failure and self.failure.port else ""
 
     @property
+    def server(self) -> Object | None:
+        """The Service, or else the pod whose IP a recorded connection was for."""
+        return self.service or (self.failure.target if self.failure else None)
+
+    @property
     def caller(self) -> str:
         """The name of the container. The network log does not tell those of a pod apart."""
         possible = (each for each in containers(self.container.pod) if each.is_init == self.container.is_init)
@@ -149,7 +154,7 @@ async def with_relayed_addresses(pod: Object, view: View) -> list[Address]:
         started = _list_callers(pod, view.now_s)
         return [await _attribute(address, view) for each in started for address in await _of_container(each, view)]
 
-    return await view.once(("addresses", uid_of(pod)), read)
+    return await view.once(("addresses", uid_of(pod), has_restarted(pod, view.now_s)), read)
 
 
 def _list_callers(pod: Object, now_s: float) -> list[Container]:
@@ -177,21 +182,28 @@ async def follow_calls(container: Container, view: View) -> list[Address]:
 
 async def _attribute(address: Address, view: View) -> Address:
     """Servers pass their errors on, so a logged address belongs to the nearest caller that is configured with it."""
-    is_served = address.service and (not address.port or port_of(address.service, address.port))
-    # A container that exits over an address that leads nowhere has probably used it itself.
-    if address.is_logged and address.name and (is_served or not address.container.failure(view.now_s)):
-        with suppress(Unreadable):
-            for each in await follow_calls(address.container, view):
-                if (each.namespace, each.name) == (address.namespace, address.name):
-                    return replace(address, container=each.container)
+    is_only_configured = not address.is_logged
+    is_outside_cluster = not address.name
+    if is_only_configured or is_outside_cluster or _has_exited_over(address, view.now_s):
+        return address
+    with suppress(Unreadable):
+        for each in await follow_calls(address.container, view):
+            if (each.namespace, each.name) == (address.namespace, address.name):
+                return replace(address, container=each.container)
     return address
+
+
+def _has_exited_over(address: Address, now_s: float) -> bool:
+    """Whether its container has exited, and the address leads nowhere. It has then probably used that itself."""
+    is_served = address.service and (not address.port or port_of(address.service, address.port))
+    return not is_served and address.container.failure(now_s) is not None
 
 
 async def with_failures(addresses: list[Address], pod: Object, view: View) -> list[Address]:
     """Attach the failures in the pod's network log to their addresses, and append the others. Raises Unreadable."""
     found = list(addresses)
     for failure in await with_replicas(pod, view):
-        is_ongoing = failure.count >= REPEATED and failure.is_current
+        is_ongoing = failure.is_ongoing(view.now_s)
         is_udp = failure.protocol == "UDP"
         if (place := await _locate(failure, view)) is None or (is_udp and not is_ongoing):  # such as a try of HTTP/3
             continue
@@ -225,7 +237,13 @@ async def _locate(failure: Failure, view: View) -> tuple[str, str, Object | None
     if len(rest) == 1 and not place[0] and await similar_object(view, core.NAMESPACE, rest[0]):
         return rest[0], name, None
     has_domain = failure.host.partition(".svc.")[2] in ("", await view.cluster_domain())
-    return None if not place[0] or name == "localhost" or (place[2] and has_domain) else place
+    if not place[0] or name == "localhost":
+        return None
+    if (service := place[2]) and has_domain:
+        # The name of a headless Service has addresses only while a pod is ready.
+        is_empty = service["spec"].get("clusterIP") == "None" and not await ready_endpoints(service, view)
+        return place if is_empty else None
+    return place
 
 
 async def _find_setting(address: Address, view: View) -> Address | None:

@@ -1,26 +1,28 @@
 """A container with its status, its recent exit and its events."""
 
-import copy
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from kajitori.api.kinds import core
 from kajitori.api.meta import Object, status_of
-from kajitori.api.objects.pods import containers_of, is_sidecar, node_name, phase
+from kajitori.api.objects.pods import containers_of, is_sidecar, phase
 from kajitori.api.times import parse_timestamp
 from kajitori.why.explanation import Evidence
+from kajitori.why.facts.status import has_lasted
 from kajitori.why.repairs import Command, Edit, edit_pods
 from kajitori.why.view import View
 
 RECENT_S = 600
 """A container that has run this long since its last exit counts as stable, as for the kubelet's backoff."""
+NOT_STARTED = ("StartError", "ContainerCannotRun")
+"""The reasons with which a container ends before its program runs."""
 _RESPONSES = ("HTTP response", "statuscode")
 _STOPPED = (0, 1, 2, 130, 137, 143)
 """The exit codes of a process that the kubelet has stopped; npm and others exit with 1 on SIGTERM."""
 _LOST = ("Unknown", "ContainerStatusUnknown")
 """The reasons that containerd and the kubelet give for a container that is gone without an exit code."""
-_WITH_NODE = "endedWithNode"
+WITH_NODE, RECOVERED_FROM = "endedWithNode", "recoveredFrom"
+"""The keys that `recovery.mark_restarts` adds to a terminated state and to a container's status."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,6 +94,13 @@ class Container:
     def is_troubled(self, now_s: float) -> bool:
         """Whether its process has failed, or runs without becoming ready."""
         return bool(self.failure(now_s)) or (self.is_running and not self.status.get("ready"))
+
+    def is_stuck(self, now_s: float) -> bool:
+        """Whether its program exits, or has run for a while without becoming ready."""
+        ended = self.failure(now_s) or {}
+        if self.status.get("ready") or ended.get("reason") in ("OOMKilled", *NOT_STARTED):
+            return False
+        return bool(ended) or (self.is_running and has_lasted(self.started_at, now_s))
 
     def exit_evidence(self, ended: Object) -> Evidence:
         when = f" at {ended['finishedAt']}" if ended.get("finishedAt") else ""
@@ -185,23 +194,7 @@ def is_lost(ended: Object) -> bool:
 
 
 def has_ended_with_node(ended: Object) -> bool:
-    return _WITH_NODE in ended
-
-
-async def mark_node_restarts(pod: Object, view: View) -> Object:
-    """A copy in which an exit is marked if the kubelet has started between it and the next run of the container.
-    After an orderly shutdown, and with Docker after any, such an exit has an ordinary code and reason."""
-    if not has_restarted(pod, view.now_s):
-        return pod
-    events = await view.some(core.EVENT, "default", fields="involvedObject.kind=Node,reason=Starting")
-    own = (each for each in events if each["involvedObject"].get("name") == node_name(pod))
-    starts = [each.get("lastTimestamp") or "" for each in own if "kubelet" in (each.get("message") or "")]
-    marked = copy.deepcopy(pod)
-    for each in containers(marked):
-        ended = each.unexpected_end(view.now_s) if each.is_running else None
-        if ended and any(ended["finishedAt"] <= start <= (each.started_at or "") for start in starts):
-            ended[_WITH_NODE] = True
-    return marked
+    return WITH_NODE in ended
 
 
 def run_time_s(ended: Object) -> float | None:

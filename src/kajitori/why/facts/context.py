@@ -9,7 +9,7 @@ from kajitori.why.explanation import Evidence
 from kajitori.why.facts.access_log import find_failed_request
 from kajitori.why.facts.containers import Container
 from kajitori.why.facts.credentials import mask_for
-from kajitori.why.facts.errors import Failure
+from kajitori.why.facts.errors import LoggedError
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.names import listed
 from kajitori.why.facts.servers import find_servers, has_lasting_data, product_of
@@ -73,7 +73,7 @@ class Context(NamedTuple):
     evidence: list[Evidence]
 
 
-async def context_of(container: Container, failure: Failure, view: View) -> Context:
+async def context_of(container: Container, failure: LoggedError, view: View) -> Context:
     log, topic = await log_of(container, view), _TOPICS.get(failure.known, "")
     code = "\n".join(filter(_SOURCE_LINE.search, log.lines))
     # A value that the error shows as a credential must not be quoted from its variable.

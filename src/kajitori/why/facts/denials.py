@@ -113,3 +113,7 @@ async def _list_ports(pod: Object, view: View) -> set[tuple[str, int | str]]:
 async def _end(pod: Object, view: View) -> End:
     namespace = await view.find(core.NAMESPACE, namespace_of(pod))
     return End(pod, status_of(pod)["podIP"], labels_of(namespace) if namespace else None)
+
+
+def denies_all_egress(policy: Object) -> bool:
+    return "Egress" in (policy["spec"].get("policyTypes") or ()) and not policy["spec"].get("egress")

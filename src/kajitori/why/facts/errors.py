@@ -10,7 +10,7 @@ from kajitori.why.facts.access_log import (
     is_response,
     without_probes,
 )
-from kajitori.why.facts.containers import Container
+from kajitori.why.facts.containers import NOT_STARTED, Container
 from kajitori.why.facts.controllers import is_platform
 from kajitori.why.facts.log_groups import Group
 from kajitori.why.facts.log_text import REPEATED, Log
@@ -250,7 +250,7 @@ KNOWN_ERRORS = {
     "connections": KnownError(
         r"(?i)too many (connections|clients)|remaining connection slots|max number of clients",
         "a server has no free connection",
-        "reduce the replicas or their connection pools, or raise the server's limit",
+        "reduce the connection pools of its replicas, or raise the server's limit",
     ),
     "migration": KnownError(
         r"(?i)dirty database version|(detected|found|contains a) failed migration|acquire change ?log lock",
@@ -425,21 +425,32 @@ KNOWN_ERRORS = {
 }
 """The first that matches a line applies."""
 _PATTERNS = {name: re.compile(each.pattern) for name, each in KNOWN_ERRORS.items()}
-NOT_STARTED = ("StartError", "ContainerCannotRun")
-"""The reasons with which a container ends before its program runs."""
+OF_A_CALL = ("connection", "hangup", "server_error")
+"""The known errors that follow from a fault of a server, or of the way to it."""
 _GROUPS_MAX = 200
 _SHUTDOWN_S = 120
 """A process that goes on logging for longer than this after an error has not exited because of it."""
 _TRANSIENT = ("connection", "api_server", "hangup", "server_error", "peers", "kind")
 _OF_THE_SPEC = ("file", "permission", "read_only", "variable", "syntax", "database_file", "child_killed", "credentials")
 """These errors count also as warnings, with which a program falls back to a default."""
+_TELEMETRY = re.compile(
+    r"(?i)jaeger|zipkin|(?<![a-z])(otel|otlp)|opentelemetry|opencensus|statsd|datadog|fluent[db-]"
+    r"|(export|send|upload|report|flush)\w* (\w+ )?(spans?|traces|metrics)\b|(traces|span|metrics) export"
+)
+_LOGIN = re.compile(r"(?i)\b(log.?in|sign.?in|password|authentication)\b")
+_OF_A_SERVER = re.compile(
+    r"(?i)postgres|psycopg|\bpq:|\bPG::|password authentication failed for|mysql|maria|mongo|redis|valkey|amqp|rabbit"
+    r"|kafka|sasl|ldap|smtp|database|\bdb\b|sql|connect|dial|server|broker|upstream|access denied for user|WRONGPASS"
+    r"|NOAUTH|://|[a-z]:\d{2,5}\b|api.?key|token"
+)
+"""The words by which a failed login is one of the program itself, at its server."""
 _READ_VARIABLE = re.compile(r"""(?:process\.env\.|(?:getenv|environ\.get)\(['"])(\w+)""")
 _PORT = r"(?:[a-z]|\.\d{1,3}):\d{2,5}\b"
 _NOT_VARIABLES = ("ERROR", "FATAL", "WARN", "WARNING", "INFO", "CRITICAL", "PANIC")
 _ABOUT_A_VARIABLE = re.compile(r"(?i)variable|\benv|KeyError|not set|is required|must be set")
 
 
-class Failure(NamedTuple):
+class LoggedError(NamedTuple):
     """`line` is empty if a container has exited without a word. `known` is a key of KNOWN_ERRORS, or empty."""
 
     line: str
@@ -448,14 +459,14 @@ class Failure(NamedTuple):
     variable: str = ""
 
 
-async def failure_of(container: Container, view: View) -> Failure | None:
+async def failure_of(container: Container, view: View) -> LoggedError | None:
     """That of its last exit, or the error that the log of a running container shows."""
     key = ("failure", uid_of(container.pod), container.name, view.is_scan, bool(container.failure(view.now_s)))
     log = await log_of(container, view)
     return await view.once(key, lambda: _find_failure(container, log, view))
 
 
-async def _find_failure(container: Container, log: Log, view: View) -> Failure | None:
+async def _find_failure(container: Container, log: Log, view: View) -> LoggedError | None:
     if ended := container.failure(view.now_s):
         if log.lines:
             return _explain_exit(log.since(max(log.times.values(), default=0) - _SHUTDOWN_S))
@@ -466,8 +477,12 @@ async def _find_failure(container: Container, log: Log, view: View) -> Failure |
     if not (error := _find_current_error(container, log, is_scan=view.is_scan)):
         return None
     failure = recognized(log.source, [log.continued(error)])
+    if container.status.get("ready") and _is_login_of_a_user(failure.line):
+        return None
     if not view.is_scan or not container.status.get("ready"):
         return failure
+    if is_about_telemetry(failure.line) and NETWORK_ERROR.search(failure.line):
+        return None  # it works without its collector
     # Healthy programs log an error now and then, and those of the platform do so all the time.
     # The latter also poll for the kinds of optional add-ons.
     is_dense = len(log.recent_errors()) >= REPEATED
@@ -477,7 +492,17 @@ async def _find_failure(container: Container, log: Log, view: View) -> Failure |
     return failure if failure.known or is_dense or log.lasting_error(Severity.ERROR) else None
 
 
-def has_followed_fix(container: Container, failure: Failure) -> bool:
+def is_about_telemetry(text: str) -> bool:
+    return bool(_TELEMETRY.search(text))
+
+
+def _is_login_of_a_user(line: str) -> bool:
+    """Whether a server has turned away one of its users. That is its job."""
+    is_rejection = _LOGIN.search(line) and (_PATTERNS["credentials"].search(line) or "failed" in line.lower())
+    return bool(is_rejection) and not _OF_A_SERVER.search(line)
+
+
+def has_followed_fix(container: Container, failure: LoggedError) -> bool:
     """Whether the container already has what the fix of its known error advises."""
     match failure.known:
         case "variable":
@@ -511,7 +536,7 @@ def _outlasts_start(group: Group) -> bool:
     return group.severity is Severity.ERROR or (group.severity >= Severity.TROUBLE and known in _OF_THE_SPEC)
 
 
-def _explain_exit(log: Log) -> Failure:
+def _explain_exit(log: Log) -> LoggedError:
     lines = [log.continued(each) for each in log.last_errors() or [log.gist]]
     failure = recognized(log.source, lines)
     if failure.known == "connection" and not re.search(rf"{_PORT}|Unknown ?Host|ENOTFOUND", failure.line):
@@ -538,7 +563,7 @@ def _find_setting(line: str, log: Log) -> str:
     return names.pop() if len(names) == 1 else ""
 
 
-def recognized(source: str, lines: list[str]) -> Failure:
+def recognized(source: str, lines: list[str]) -> LoggedError:
     """The first of the lines that is a known error, or else the first."""
     for line in lines:
         for name, pattern in _PATTERNS.items():
@@ -546,5 +571,5 @@ def recognized(source: str, lines: list[str]) -> Failure:
                 variable = (match[1] or match[2]) if name == "variable" else ""
                 is_variable = "_" in variable or (variable not in _NOT_VARIABLES and _ABOUT_A_VARIABLE.search(line))
                 if is_variable or not variable:
-                    return Failure(line, name, Evidence(source, line), variable)
-    return Failure(lines[0], "", Evidence(source, lines[0]))
+                    return LoggedError(line, name, Evidence(source, line), variable)
+    return LoggedError(lines[0], "", Evidence(source, lines[0]))

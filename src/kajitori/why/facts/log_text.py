@@ -15,6 +15,11 @@ REPEATED = 3
 """From this count on, an error is no single incident."""
 _SAME_REQUEST_S = 5
 _FRAME = re.compile(r"\s+(at |File \"|\.\.\. )")
+_GO_FRAME = re.compile(
+    r"\t\S+\.(go|s):\d+( |$)|created by \S+|goroutine \d+ .*\]:$|\[signal SIG"
+    r"|([\w./@%-]+\.\S+|panic)\((\.\.\.|[{}, ?._]|0x[0-9a-f]+)*\)$"
+)
+"""The lines of a Go stack trace. Its functions are not indented, and often have names such as `Panic` or `Fatal`."""
 _NESTED = re.compile(r"\s+(\[cause\]: |---> )?[\w.]*(Error|Exception)( \S+)?: ")
 """The cause within an error of Node.js or .NET."""
 _FILLER = re.compile(
@@ -65,7 +70,7 @@ class Log:
     @cached_property
     def statements(self) -> list[str]:
         """The lines without stack traces and other continuations."""
-        own = (each for each in self.lines if not each[0].isspace() or _NESTED.match(each))
+        own = (each for each in self.lines if (not each[0].isspace() or _NESTED.match(each)) and not _is_go_frame(each))
         return [each.strip() for each in own if not _FILLER.match(each)] or [each.strip() for each in self.lines]
 
     def search(self, pattern: re.Pattern[str]) -> re.Match[str] | None:
@@ -97,7 +102,7 @@ class Log:
         start = max((at for at, each in enumerate(self.lines) if each.strip() == line), default=len(self.lines))
         is_heading = _HEADING.search(line)
         rest = takewhile(lambda e: (is_heading or e[0].isspace()) and not _FRAME.match(e), self.lines[start + 1 :])
-        texts = (each.strip() for each in rest if not _FILLER.match(each))
+        texts = (each.strip() for each in rest if not _FILLER.match(each) and not _is_go_frame(each))
         return " ".join((line, *islice(texts, _CONTINUED_MAX)))
 
     def recent_errors(self) -> list[str]:
@@ -154,7 +159,8 @@ class Log:
         """The line of a match. Otherwise the last lines, after this `line` or the gist if that is an earlier one."""
         if match:
             return Evidence(self.source, match.string)
-        last = list(dict.fromkeys(reversed(self.lines)))[:_LINES_QUOTED][::-1]
+        lines = [each for each in self.lines if not _is_go_frame(each)]
+        last = list(dict.fromkeys(reversed(lines)))[:_LINES_QUOTED][::-1]
         line = line if line in self._all_statements else self.gist
         earlier = [] if not last or line in map(str.strip, last) else [line, "..."]
         return Evidence(self.source, "\n".join([*earlier, *last]))
@@ -162,6 +168,15 @@ class Log:
 
 def is_success(line: str) -> bool:
     return bool(_SUCCESS.search(line)) and not is_error(line)
+
+
+def without_numbers(line: str) -> str:
+    """Return what stays the same when a line is logged again. Times, IDs and addresses do not."""
+    return re.sub(r"\d[\da-fx]*", "", line)
+
+
+def _is_go_frame(line: str) -> bool:
+    return bool(_GO_FRAME.match(line))
 
 
 def _is_code(line: str) -> bool:

@@ -69,7 +69,7 @@ async def log_of(container: Container, view: View, *, with_finished: bool = Fals
             note = f"of longer logs, a scan reads only the last {extent.lines} lines: name an object to have more read"
         return Log(source, lines[-_END.lines :], lines[: -_END.lines], end.times), "" if is_whole else note
 
-    log, note = await view.once_or_note(("log", uid_of(container.pod), container.name), read) or (Log(source), "")
+    log, note = await view.once_or_note(("log", uid_of(container.pod), source), read) or (Log(source), "")
     if note:
         view.note(note)
     return log

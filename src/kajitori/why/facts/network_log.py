@@ -12,11 +12,14 @@ from kajitori.api.objects.machines import SIMULATED
 from kajitori.api.objects.network_failures import LOG_PART, FailureType, NetworkFailure
 from kajitori.api.objects.pods import is_ready, is_terminal, node_name, phase
 from kajitori.api.objects.services import cluster_ips
+from kajitori.api.times import parse_timestamp
 from kajitori.client.interface import Disconnected
 from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import within
 from kajitori.why.explanation import Cause, Evidence
+from kajitori.why.facts.containers import containers
 from kajitori.why.facts.credentials import mask_for
+from kajitori.why.facts.log_text import REPEATED
 from kajitori.why.view import Unreadable, View, owner_uids
 
 _READS_MAX = 200
@@ -25,6 +28,8 @@ _FAILURES_MAX = 20
 _NOTES_MAX = 3
 _CURRENT_S = 130
 """gRPC and TCP wait for up to two minutes between attempts."""
+CLOCK_ERROR_S = 2
+"""The times of a status and the ages of a record are whole seconds."""
 _TIMEOUT_S = 15.0
 _COUNTED = {
     FailureType.UNRESOLVED: "lookup{s} failed",
@@ -45,11 +50,24 @@ class Failure:
     protocol: str
     count: int
     age_s: int
+    last_s: float
+    """The time of the latest attempt."""
     target: Object | None
 
     @property
     def is_current(self) -> bool:
         return self.age_s < _CURRENT_S
+
+    def is_of_present_run(self, now_s: float) -> bool:
+        """Whether it is current, or from the last run of a container that waits for its restart."""
+        ends = (each.failure(now_s) for each in containers(self.pod) if not each.is_running)
+        starts_s = [parse_timestamp(each["startedAt"]) if each.get("startedAt") else 0 for each in ends if each]
+        return self.is_current or any(self.last_s >= each - CLOCK_ERROR_S for each in starts_s)
+
+    def is_ongoing(self, now_s: float) -> bool:
+        """Whether it is also repeated. A program that exits over it makes only one attempt in each run."""
+        has_crashed = any(each.failure(now_s) for each in containers(self.pod))
+        return self.count >= (2 if has_crashed else REPEATED) and self.is_of_present_run(now_s)
 
     @property
     def address(self) -> str:
@@ -87,12 +105,17 @@ async def note_failures(pod: Object, causes: Sequence[Cause], view: View) -> Non
 async def failures_of(pod: Object, view: View) -> list[Failure] | None:
     """Return the pod's failures of the last ten minutes, the latest first; None if it has no record to read. A note
     says if the record is incomplete."""
-    record = await view.once_or_note(("network log", uid_of(pod)), lambda: _read(pod, view))
-    if not record or not record.get("recorded"):
+    record = await record_of(pod, view)
+    if not record.get("recorded"):
         return None
     for reason in record["incomplete"]:
         view.note(f"the network log of {name_of(pod)} is incomplete: {reason}")
-    return [await _identify(pod, each, view) for each in record["items"] if each["type"] in _COUNTED]
+    return [await _identify(pod, each, record["readAt"], view) for each in record["items"] if each["type"] in _COUNTED]
+
+
+async def record_of(pod: Object, view: View) -> Object:
+    """Return what the pod's node reports; empty if that cannot be read."""
+    return await view.once_or_note(("network log", uid_of(pod)), lambda: _read(pod, view)) or {}
 
 
 async def _read(pod: Object, view: View) -> Object:
@@ -103,7 +126,9 @@ async def _read(pod: Object, view: View) -> Object:
     with suppress(TimeoutError, Disconnected, orjson.JSONDecodeError):
         code, _, body = await within(view.clock, _TIMEOUT_S, view.client.raw("GET", path))
         if code == 200:
-            return dict(orjson.loads(body))
+            record = dict(orjson.loads(body))
+            # Ages count from the response, and the view's time is that of its start.
+            return record | {"readAt": view.clock.now()}
         # Other clusters lack the route, and a missing permission is reported for the pod's log.
         if code in (400, 403, 404):
             return {}
@@ -118,14 +143,15 @@ async def _may_record(name: str, view: View) -> bool:
     return True
 
 
-async def _identify(pod: Object, item: NetworkFailure, view: View) -> Failure:
+async def _identify(pod: Object, item: NetworkFailure, read_s: float, view: View) -> Failure:
     host = item["host"]
     target = await find_by_ip(host, namespace_of(pod), view) if item["port"] else None
     if target is not None:
         is_near = namespace_of(target) == namespace_of(pod)
         host = name_of(target) if is_near else f"{name_of(target)}.{namespace_of(target)}"
     kind = FailureType(item["type"])
-    return Failure(pod, kind, host, item["port"], item["protocol"], item["count"], item["ageSeconds"], target)
+    age_s = item["ageSeconds"]
+    return Failure(pod, kind, host, item["port"], item["protocol"], item["count"], age_s, read_s - age_s, target)
 
 
 async def find_by_ip(ip: str, namespace: str, view: View) -> Object | None:

@@ -8,7 +8,7 @@ from kajitori.api.meta import Object, condition_of, is_deleting, namespace_of, s
 from kajitori.api.objects.pods import amounts, is_active, is_ready, is_terminal, node_name, pod_requests
 from kajitori.api.values.quantity import parse
 from kajitori.why.facts.creation import owned_by
-from kajitori.why.facts.status import state_since
+from kajitori.why.facts.status import has_lasted
 from kajitori.why.kinds import is_a
 from kajitori.why.repairs import template_of
 from kajitori.why.view import Unreadable, View
@@ -73,4 +73,4 @@ async def _fits_a_node(pod: Object, leaving: list[Object], view: View) -> bool:
 
 
 def is_overdue(obj: Object, now_s: float) -> bool:
-    return is_deleting(obj) and state_since(obj["metadata"]["deletionTimestamp"], now_s) == "broken"
+    return is_deleting(obj) and has_lasted(obj["metadata"]["deletionTimestamp"], now_s)

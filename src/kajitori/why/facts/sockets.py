@@ -1,30 +1,32 @@
-"""The ports on which a pod listens, from the kernel's tables or from its log."""
+"""The ports on which a pod listens, from its node, from the kernel's tables in the pod, or from its log."""
 
 import ipaddress
 import re
+from collections.abc import Sequence
 from dataclasses import dataclass
 from urllib.parse import urlencode
 
 from kajitori.api.errors import Forbidden, StatusError, TooManyRequests
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
+from kajitori.api.objects.listeners import Listener, parse_listeners
 from kajitori.client.interface import Disconnected
+from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import within
 from kajitori.why.exec_stream import output_of
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.containers import containers, declared_ports
 from kajitori.why.facts.log_text import Log
 from kajitori.why.facts.logs import TIMEOUT_S, report_failure
+from kajitori.why.facts.network_log import record_of
 from kajitori.why.facts.services import AUXILIARY_PORT
 from kajitori.why.view import Unreadable, View
 
 _PODS_MAX = 50
 _TABLES = ("/proc/net/tcp", "/proc/net/tcp6", "/proc/net/udp", "/proc/net/udp6")
-_LISTENING = re.compile(r"^ *\d+: ([0-9A-F]{8}|[0-9A-F]{32}):([0-9A-F]{4}) [0-9A-F:]+ 0A ", re.MULTILINE)
-_BOUND_UDP = re.compile(r"^ *\d+: [0-9A-F]+:([0-9A-F]{4}) [0-9A-F:]+ 07 ", re.MULTILINE)
 _COMPLETE_BYTES_MAX = 60 << 10
 _ANNOUNCED = re.compile(
-    r"(?i)\b(?:listening|(?:running|started|serving) (?:on|at))\b.{0,30}?"
+    r"(?i)\b(?:listening|(?:running|start(?:ed|ing)|serving)(?: \w{0,6} ?server)? (?:on|at))\b.{0,30}?"
     r"(?:(?P<host>127\.0\.0\.1|localhost|0\.0\.0\.0|\[::\]| ):|\bport(?:\(s\))?\W{1,2})(?P<port>\d{2,5})\b"
 )
 
@@ -43,16 +45,15 @@ def parse_sockets(tables: str, pod: str) -> Sockets | None:
     """None unless the text is a complete table."""
     if "local_address" not in tables or len(tables) > _COMPLETE_BYTES_MAX:
         return None
-    found = set()
-    for digits, port in _LISTENING.findall(tables):
-        raw = bytes.fromhex(digits)
-        ip = ipaddress.ip_address(b"".join(raw[at : at + 4][::-1] for at in range(0, len(raw), 4)))
-        ip = getattr(ip, "ipv4_mapped", None) or ip
-        found.add((int(port, 16), f"[{ip}]" if ip.version == 6 else str(ip), ip.is_loopback))
-    reachable = frozenset(port for port, _, is_local in found if not is_local)
-    text = ", ".join(f"{ip}:{port}" for port, ip, _ in sorted(found)) or "none"
-    local = frozenset(port for port, _, _ in found) - reachable
-    udp = frozenset(int(port, 16) for port in _BOUND_UDP.findall(tables))
+    return _summarize(parse_listeners(tables.splitlines()), pod)
+
+
+def _summarize(listeners: Sequence[Listener], pod: str) -> Sockets:
+    tcp = sorted((each["port"], each["host"]) for each in listeners if each["protocol"] == "TCP")
+    reachable = frozenset(port for port, host in tcp if not ipaddress.ip_address(host).is_loopback)
+    local = frozenset(port for port, _ in tcp) - reachable
+    udp = frozenset(each["port"] for each in listeners if each["protocol"] == "UDP")
+    text = ", ".join(with_port(host, port) for port, host in tcp) or "none"
     return Sockets(reachable, local, Evidence(f"listening TCP sockets of {pod}", text), udp)
 
 
@@ -71,7 +72,18 @@ def infer_sockets(log: Log) -> Sockets | None:
 
 
 async def sockets_of(pod: Object, view: View) -> Sockets | None:
-    """Runs `cat` in a container. None if that is not possible, or if the sockets are those of the node."""
+    """Return the sockets of a running pod. None if they cannot be read, or if they are those of the node."""
+    return await reported_sockets(pod, view) or await _read_with_cat(pod, view)
+
+
+async def reported_sockets(pod: Object, view: View) -> Sockets | None:
+    """Return the sockets that a node of Kajitori reports beside the network log, while a container runs."""
+    is_running = any(each.is_running for each in containers(pod))
+    listeners = (await record_of(pod, view)).get("listening") if is_running else None
+    return None if listeners is None else _summarize(listeners, name_of(pod))
+
+
+async def _read_with_cat(pod: Object, view: View) -> Sockets | None:
     running, upgrade = [each.name for each in containers(pod) if each.is_running], view.upgrade
     if upgrade is None or not running or pod["spec"].get("hostNetwork"):
         return None

@@ -7,7 +7,7 @@ from kajitori.api.resource import Resource
 from kajitori.api.services import load_balancer_addresses
 from kajitori.api.times import parse_timestamp
 from kajitori.api.values.durations import human_duration
-from kajitori.why.explanation import Evidence, State
+from kajitori.why.explanation import Evidence
 from kajitori.why.kinds import is_a, workload_kind
 from kajitori.why.reader import last_seen
 
@@ -19,9 +19,9 @@ def age_s(obj: Object, now_s: float) -> float:
     return now_s - parse_timestamp(obj["metadata"]["creationTimestamp"])
 
 
-def state_since(time: str | None, now_s: float, grace_s: float = GRACE_S) -> State:
-    """The state of a step that began at this time and has not ended."""
-    return "progressing" if time and now_s - parse_timestamp(time) < grace_s else "broken"
+def has_lasted(time: str | None, now_s: float, least_s: float = GRACE_S) -> bool:
+    """Whether a step that began at this time has taken that long. One without a time counts as old."""
+    return not time or now_s - parse_timestamp(time) >= least_s
 
 
 def listed_conditions(obj: Object) -> list[Object]:

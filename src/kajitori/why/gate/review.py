@@ -29,16 +29,16 @@ class Proposal:
 
 
 @dataclass(frozen=True, slots=True)
-class Verdict:
+class Advice:
     command: str = ""
     risk: str = ""
     owner: str = ""
 
 
-async def review_fix(proposal: Proposal, mask: Mask, view: View) -> Verdict:
+async def review_fix(proposal: Proposal, mask: Mask, view: View) -> Advice:
     owner = _describe_owner(proposal)
     if proposal.risk or not proposal.commands:
-        return Verdict(risk=str(proposal.risk or ""), owner=owner)
+        return Advice(risk=str(proposal.risk or ""), owner=owner)
     try:
         risk = await _judge_nature(proposal, mask, view) or (Risk.MANAGED if owner else None)
         if not risk and not view.is_offline:
@@ -46,8 +46,8 @@ async def review_fix(proposal: Proposal, mask: Mask, view: View) -> Verdict:
     except Unreadable:
         risk = Risk.UNVERIFIED
     if risk or view.is_offline:
-        return Verdict(risk=str(risk or ""), owner=owner)
-    return Verdict(command_line(proposal.commands, view.kubectl))
+        return Advice(risk=str(risk or ""), owner=owner)
+    return Advice(command_line(proposal.commands, view.kubectl))
 
 
 async def _judge_nature(proposal: Proposal, mask: Mask, view: View) -> Risk | None:

@@ -10,6 +10,7 @@ from kajitori.api.meta import name_of, namespace_of
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock
 from kajitori.why.check import checks_for
+from kajitori.why.decision import Scope
 from kajitori.why.examination import Examination
 from kajitori.why.explanation import WhyError
 from kajitori.why.facts.names import listed
@@ -49,7 +50,7 @@ async def rehearse(
     view = View(stage.client, stage.clock, kubectl=())
     view.is_offline = True
     view.has_programs = False
-    examination, found = Examination(view), [explain_rejection(each) for each in applier.rejected]
+    examination, found = Examination(view, Scope.ALL_SETTINGS), [explain_rejection(each) for each in applier.rejected]
     judge = Judge([each.obj for each in manifests], applier, stage.was_read)
     for ref in applier.applied:
         resource = await view.kind(ref.group, ref.kind)

@@ -1,0 +1,438 @@
+"""Turns observations into findings. Pure. No other module decides what is a cause.
+
+docs/reference/why-rules.md states the rules for users, and its numbers are used here. `decide` gives each observation
+a verdict, and `merge` makes one finding of the verdicts that have the same origin.
+"""
+
+import math
+from collections import defaultdict
+from collections.abc import Hashable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from enum import Enum, IntEnum, auto
+
+from kajitori.why.explanation import Cause, Group, Origin, Ref, State
+from kajitori.why.observations import (
+    Blocker,
+    Call,
+    Failure,
+    Fault,
+    Flaw,
+    Hint,
+    Observation,
+    Period,
+    Suspect,
+    Symptom,
+    Wait,
+)
+
+_MARGIN_S = 10
+"""By this much, a container must outlast twice its previous run."""
+
+
+class Scope(Enum):
+    """What the user has asked about, which says something about what is needed."""
+
+    SCAN = auto()
+    """Only what is seen to fail matters."""
+    OBJECT = auto()
+    """The user has named the objects, so these are needed."""
+    ALL_SETTINGS = auto()
+    """Every setting counts as used: those of a manifest that has not run yet, or those on the path of a request."""
+
+
+class Standing(IntEnum):
+    """From the weakest to the strongest."""
+
+    OMITTED = auto()
+    HISTORY = auto()
+    NOTE = auto()
+    IN_PROGRESS = auto()
+    POSSIBLE = auto()
+    CAUSE = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class Verdict:
+    """The standing of one observation."""
+
+    observation: Observation
+    standing: Standing
+    follows: bool = False
+    """It is only the effect of another finding, so its own fix would not help."""
+    is_unexplained: bool = False
+    """It is the failure of a container for which no setting or server was found."""
+
+    @property
+    def state(self) -> State:
+        if self.standing is Standing.CAUSE:
+            return "broken"
+        return "unknown" if self.standing is Standing.POSSIBLE else "progressing"
+
+    @property
+    def is_shown(self) -> bool:
+        return self.standing >= Standing.IN_PROGRESS
+
+    @property
+    def is_symptom(self) -> bool:
+        return self.follows or isinstance(self.observation, Symptom)
+
+    @property
+    def lacks_cause(self) -> bool:
+        """Whether only the failure is certain."""
+        return self.standing is Standing.CAUSE and self.is_unexplained and isinstance(self.observation, Symptom)
+
+    @property
+    def allows_command(self) -> bool:
+        """Rule 5: of two settings that disagree, no command may choose one."""
+        has_rival = isinstance(self.observation, Fault) and self.observation.rival is not None
+        return self.standing is Standing.CAUSE and not self.lacks_cause and not has_rival
+
+
+@dataclass(eq=False, slots=True)
+class Subject:
+    """All that was observed about one object. `dependencies` have no cycle."""
+
+    ref: Ref
+    observations: Sequence[Observation] = ()
+    dependencies: Sequence["Subject"] = ()
+    is_settled: bool = True
+    """By its own status, it has what it wants."""
+    ready: frozenset[str] = frozenset()
+    failing: frozenset[str] = frozenset()
+    """The containers that crash, or have run for a while without serving. One of them may be `ready` for a moment."""
+    calls: Sequence[Call] = ()
+    workload: Ref | None = None
+    reaches: frozenset[Ref] = frozenset()
+    """The Services and workloads behind its configured addresses, also those behind their addresses."""
+
+
+@dataclass(frozen=True, slots=True)
+class Restart:
+    """A container that runs again after an exit."""
+
+    is_ready: bool
+    count: int
+    up_s: float
+    previous_run_s: float | None
+    has_lost_trigger: bool = False
+    """The probe or the connections that failed in its previous run have not failed in this one."""
+
+
+def has_recovered(restart: Restart) -> bool:
+    """Rule 1: a crash loop between two crashes has not recovered. It takes longer to show that, the more often the
+    container has crashed."""
+    if not restart.is_ready:
+        return False
+    if restart.has_lost_trigger:
+        return True
+    if restart.previous_run_s is None:
+        return False
+    return restart.up_s > (2 * restart.previous_run_s + _MARGIN_S) * max(1, restart.count - 1)
+
+
+def decide(tops: Sequence[Subject], scope: Scope, now_s: float) -> dict[Subject, list[Verdict]]:
+    """Return one verdict for each observation of these subjects and of their dependencies, in the same order."""
+    subjects = _list_dependencies_first(tops)
+    needs = _Needs.of(subjects, tops, scope)
+    verdicts: dict[Subject, list[Verdict]] = {}
+    worst: dict[Subject, Standing] = {}
+    for subject in subjects:
+        own = [Verdict(each, _weigh(each, subject, needs, now_s)) for each in subject.observations]
+        verdicts[subject] = _follow_to_origin(own, subject, worst) if own else []
+        standings = [each.standing for each in verdicts[subject]] + [worst[each] for each in subject.dependencies]
+        worst[subject] = max([*standings, Standing.OMITTED if subject.is_settled else Standing.IN_PROGRESS])
+    return verdicts
+
+
+def _list_dependencies_first(tops: Iterable[Subject]) -> list[Subject]:
+    found: dict[Subject, None] = {}
+
+    def visit(subject: Subject) -> None:
+        if subject not in found:
+            for each in subject.dependencies:
+                visit(each)
+            found[subject] = None
+
+    for top in tops:
+        visit(top)
+    return list(found)
+
+
+# --- Rules 1 to 3: does it fail now?
+
+
+@dataclass(slots=True)
+class _Needs:
+    """What the cluster and the question show about the use of servers."""
+
+    scope: Scope
+    missed: defaultdict[Ref | None, list[Call]] = field(default_factory=lambda: defaultdict(list))
+    """By their servers, the failing calls whose callers suffer from them."""
+    tried: defaultdict[Ref | None, list[Call]] = field(default_factory=lambda: defaultdict(list))
+    """The same for callers that look healthy."""
+    tolerated: set[tuple[str, str]] = field(default_factory=set)
+    """The namespaces and hosts of failing calls that a healthy container does without."""
+    behind_errors: set[Ref] = field(default_factory=set)
+    """The Services and workloads that a client with symptoms depends on."""
+    asked: set[Subject] = field(default_factory=set)
+    """The objects that the user has named, and what these consist of."""
+
+    @classmethod
+    def of(cls, subjects: Sequence[Subject], tops: Sequence[Subject], scope: Scope) -> "_Needs":
+        needs = cls(scope)
+        for subject in subjects:
+            if any(isinstance(each, Symptom) and each.period.until_s is None for each in subject.observations):
+                needs.behind_errors |= subject.reaches
+            for call in subject.calls:
+                needs._add_call(call, subject)
+        waiting = [] if scope is Scope.SCAN else list(tops)
+        while waiting:
+            if (subject := waiting.pop()) not in needs.asked:
+                needs.asked.add(subject)
+                # A pod only has the addresses of its dependencies. It need not use them.
+                waiting += [] if subject.ref.kind == "Pod" else subject.dependencies
+        return needs
+
+    def _add_call(self, call: Call, subject: Subject) -> None:
+        if _is_missed(call, subject):
+            self.missed[call.server].append(call)
+            return
+        if not call.is_optional:
+            self.tried[call.server].append(call)
+        if subject.is_settled and not subject.failing:
+            self.tolerated.add((subject.ref.namespace, call.host))
+
+
+def _is_missed(call: Call, subject: Subject) -> bool:
+    """Whether the caller suffers. A failing container needs no line in its log for that."""
+    is_failing = call.container in subject.failing
+    if call.is_optional:
+        return is_failing and call.is_logged
+    return is_failing or call.is_logged
+
+
+def _weigh(seen: Observation, subject: Subject, needs: _Needs, now_s: float) -> Standing:
+    if seen.period.until_s is not None:
+        return Standing.HISTORY
+    standing = _weigh_effect(seen, subject, needs)
+    is_early = standing >= Standing.POSSIBLE and _may_end_by_itself(seen.period, now_s)
+    return Standing.IN_PROGRESS if is_early else standing
+
+
+def _may_end_by_itself(period: Period, now_s: float) -> bool:
+    if period.since_s is None:
+        return period.usual_s == math.inf
+    return now_s - period.since_s < period.usual_s
+
+
+def _weigh_effect(seen: Observation, subject: Subject, needs: _Needs) -> Standing:
+    if isinstance(seen, Hint):
+        return Standing.POSSIBLE
+    if isinstance(seen, Suspect):
+        is_relevant = seen.stands_out or seen.container in subject.failing or needs.scope is not Scope.SCAN
+        return Standing.POSSIBLE if is_relevant else Standing.OMITTED
+    if seen.call and isinstance(seen, Flaw | Symptom):
+        return _weigh_call(seen, seen.call, subject, needs)
+    if seen.call and not _is_missed(seen.call, subject) and seen.call.is_optional:
+        return Standing.POSSIBLE  # its address is wrong, and the program works
+    if seen.call and _has_other_reason(seen.call, subject):
+        return Standing.POSSIBLE
+    if isinstance(seen, Flaw):
+        return _weigh_flaw(seen, subject, needs)
+    if isinstance(seen, Failure | Symptom) and seen.container in subject.ready - subject.failing:
+        return Standing.POSSIBLE  # healthy programs log errors too
+    return Standing.CAUSE
+
+
+def _weigh_call(seen: Observation, call: Call, subject: Subject, needs: _Needs) -> Standing:
+    """Rule 2 for a call that cannot succeed: it is a cause if its caller needs it."""
+    is_tolerated = (subject.ref.namespace, call.host) in needs.tolerated
+    if _is_missed(call, subject):
+        is_dispensable = is_tolerated and not call.server and not call.is_logged
+        return Standing.POSSIBLE if is_dispensable or _has_other_reason(call, subject) else Standing.CAUSE
+    if call.is_optional:
+        return Standing.POSSIBLE if call.container in subject.failing and not is_tolerated else Standing.NOTE
+    logs_errors = any(isinstance(each, Failure | Symptom) and not each.call for each in subject.observations)
+    is_suspected = subject.failing or logs_errors or subject.workload in needs.behind_errors
+    # A Service that exists is meant to serve. A denial by a policy may be just as intended.
+    return Standing.POSSIBLE if is_suspected or isinstance(seen, Symptom) else Standing.NOTE
+
+
+def _has_other_reason(call: Call, subject: Subject) -> bool:
+    """Whether a program gives a reason of its own for its failure, and only its node has seen the call fail."""
+    own = (each for each in subject.observations if each.container == call.container and each.period.until_s is None)
+    return not call.is_logged and any(isinstance(each, Failure) and each.has_reason for each in own)
+
+
+def _weigh_flaw(flaw: Flaw, subject: Subject, needs: _Needs) -> Standing:
+    """Rule 2 for what a server lacks: it is a cause if a call to that port and protocol fails."""
+    if needs.scope is Scope.ALL_SETTINGS or any(_hits(each, flaw) for each in needs.missed.get(subject.ref, ())):
+        return Standing.CAUSE
+    if subject in needs.asked:
+        return Standing.POSSIBLE if flaw.port else Standing.CAUSE
+    if any(_hits(each, flaw) for each in needs.tried.get(subject.ref, ())):
+        return Standing.POSSIBLE
+    return Standing.POSSIBLE if needs.scope is Scope.OBJECT and not flaw.port else Standing.NOTE
+
+
+def _hits(call: Call, flaw: Flaw) -> bool:
+    return flaw.port is None or flaw.port == (call.protocol or flaw.port[0], call.port)
+
+
+# --- Rule 4: what follows from what?
+
+
+def _follow_to_origin(own: list[Verdict], subject: Subject, worst: dict[Subject, Standing]) -> list[Verdict]:
+    """`worst` has the strongest standing in or below each dependency."""
+    shown = [each for each in own if each.is_shown]
+    if any(isinstance(each.observation, Wait) for each in shown):
+        return [each if isinstance(each.observation, Wait) else _omit(each) for each in own]
+    below = max((worst[each] for each in subject.dependencies), default=Standing.OMITTED)
+    is_blocked = any(isinstance(each.observation, Blocker) for each in shown)
+    found = []
+    for verdict in own:
+        seen, others = verdict.observation, [each for each in shown if each is not verdict]
+        servers = _judge_servers(seen.container, subject, worst)
+        if not verdict.is_shown:
+            found.append(verdict)
+        elif isinstance(seen, Hint):
+            # Only the first hint is shown, and only if nothing else is.
+            is_alone = verdict is shown[0] and all(isinstance(each.observation, Hint) for each in others)
+            found.append(verdict if is_alone and below < Standing.IN_PROGRESS else _omit(verdict))
+        elif _is_weak(verdict) and (any(_explains(each, seen) for each in others) or _is_moot(verdict, servers)):
+            found.append(_omit(verdict))
+        elif is_blocked and not isinstance(seen, Blocker):
+            found.append(replace(verdict, follows=True))
+        elif isinstance(seen, Symptom | Failure):
+            found.append(_trace_failure(verdict, others, servers, below))
+        else:
+            found.append(verdict)
+    return found
+
+
+def _omit(verdict: Verdict) -> Verdict:
+    return replace(verdict, standing=Standing.OMITTED)
+
+
+def _judge_servers(container: str, subject: Subject, worst: dict[Subject, Standing]) -> Standing:
+    """Return the strongest standing among the servers that a container misses."""
+    missed = {each.server for each in subject.calls if each.container == container and _is_missed(each, subject)}
+    return max((worst[each] for each in subject.dependencies if each.ref in missed), default=Standing.OMITTED)
+
+
+def _is_weak(verdict: Verdict) -> bool:
+    """Whether it adds nothing once a setting explains the same failure."""
+    seen = verdict.observation
+    if isinstance(seen, Suspect):
+        return not seen.stands_out
+    return isinstance(seen, Failure | Symptom) or (isinstance(seen, Flaw) and verdict.standing is Standing.POSSIBLE)
+
+
+def _is_moot(verdict: Verdict, servers: Standing) -> bool:
+    """Whether it is only a guess about a container whose server is known to be down."""
+    return isinstance(verdict.observation, Suspect | Flaw) and servers is Standing.CAUSE
+
+
+def _explains(verdict: Verdict, other: Observation) -> bool:
+    """Whether a certain setting accounts for another observation of the same object."""
+    seen = verdict.observation
+    return verdict.standing is Standing.CAUSE and isinstance(seen, Fault | Flaw) and _overlap(seen, other)
+
+
+def _overlap(one: Observation, other: Observation) -> bool:
+    return one.container == other.container or "" in (one.container, other.container)
+
+
+def _trace_failure(verdict: Verdict, others: list[Verdict], servers: Standing, below: Standing) -> Verdict:
+    """`servers` is the standing of those that its container misses, and `below` that of all dependencies."""
+    seen = verdict.observation
+    causes = [e.observation for e in others if e.standing is Standing.CAUSE and _overlap(e.observation, seen)]
+    if isinstance(seen, Failure):
+        if seen.has_reason:
+            return replace(verdict, is_unexplained=bool(seen.container))
+        follows = servers is Standing.CAUSE or any(each.call for each in causes)
+    else:
+        # A failed call is nearer to the origin than an exit without a reason, and further than any other report.
+        failures = [each for each in causes if isinstance(each, Failure) and (each.has_reason or not seen.call)]
+        has_failed_call = not seen.call and any(each.call for each in causes)
+        follows = below >= Standing.POSSIBLE or bool(failures) or has_failed_call
+    if follows and (servers is not Standing.IN_PROGRESS or below >= Standing.POSSIBLE):
+        return replace(verdict, follows=True)
+    if servers is Standing.IN_PROGRESS:  # a client that starts before its server is no failure
+        return replace(verdict, standing=Standing.IN_PROGRESS)
+    return replace(verdict, is_unexplained=bool(seen.container) and not seen.call)
+
+
+def origin_of(verdict: Verdict, subject: Subject) -> Origin:
+    """Return what `merge` needs to know about the cause that is made of a verdict."""
+    seen = verdict.observation
+    if isinstance(seen, Symptom | Hint):
+        return Origin(2, seen.call is not None, seen.signature, subject.reaches)
+    return Origin(1 if isinstance(seen, Failure) else 0, seen.call is not None, seen.signature)
+
+
+def is_established(cause: Cause) -> bool:
+    """Whether a cause is certain and no effect of another. Doubts about other dependencies would then distract."""
+    return cause.state == "broken" and not cause.is_symptom
+
+
+# --- Rule 7: one finding for one origin
+
+
+def key_of_finding(cause: Cause) -> Hashable:
+    """Causes with the same key are the same finding, seen from several objects."""
+    if cause.origin.signature and cause.root and not cause.command:
+        return cause.check, cause.case, cause.state, cause.location, cause.root.namespace, cause.origin.signature
+    return cause.check, cause.case, cause.state, cause.location, cause.root, cause.fix
+
+
+def merge(groups: Iterable[Group]) -> list[Group]:
+    """Return one group for each origin, in the order in which a reader should try them."""
+    by_strength = sorted(groups, key=lambda each: (*_strength(each), not each.cause.origin.is_of_client, _name(each)))
+    kept = list(_merge_relayed(list(_merge_both_ends(by_strength))))
+    return sorted(kept, key=lambda each: (*_strength(each), -len(each.affected), _name(each)))
+
+
+def _strength(group: Group) -> tuple[bool, int]:
+    """Certain findings come first. Then a setting comes before a failure, and that before a symptom."""
+    return group.cause.state != "broken", group.cause.origin.distance
+
+
+def _name(group: Group) -> str:
+    return str(group.cause.root)
+
+
+def _merge_both_ends(groups: Sequence[Group]) -> Iterator[Group]:
+    """Both an object and the clients whose calls fail show its fault. The strongest finding stands for all."""
+    first: dict[Ref | None, Group] = {}
+    for group in groups:
+        cause = group.cause
+        is_shared = cause.root is not None and cause.root.kind in ("Service", "NetworkPolicy")
+        main = first.setdefault(cause.root, group) if is_shared else group
+        is_same_end = main.cause.origin.is_of_client == cause.origin.is_of_client
+        if main is group or (is_same_end and not cause.is_symptom and cause.fix != main.cause.fix):
+            yield group
+        else:
+            _absorb(main, group)
+            main.cause = replace(main.cause, evidence=list(dict.fromkeys([*main.cause.evidence, *cause.evidence])))
+
+
+def _merge_relayed(groups: Sequence[Group]) -> Iterator[Group]:
+    """Servers pass their errors on. So the symptoms of a client belong to a finding behind its addresses, if that is
+    at least as certain. The clients that are furthest from the origin come last."""
+    by_affected: dict[str, Group] = {}
+    for group in sorted(groups, key=lambda each: (*_strength(each), len(each.cause.origin.reaches))):
+        names = sorted(str(each) for each in group.cause.origin.reaches)
+        behind = [by_affected[each] for each in names if each in by_affected and each not in group.affected]
+        main = min(behind, key=_strength, default=group)
+        if main is group:
+            yield group
+        else:
+            _absorb(main, group)
+        for name in group.affected if main.cause.state != "progressing" else ():
+            by_affected.setdefault(name, main)
+
+
+def _absorb(main: Group, other: Group) -> None:
+    main.affected |= other.affected
+    main.pods |= other.pods

@@ -1,0 +1,77 @@
+"""Marks the exits of a pod that are no present failure: those with its node, and those that it has recovered from."""
+
+import copy
+
+from kajitori.api.kinds import core
+from kajitori.api.meta import Object, uid_of
+from kajitori.api.objects.pods import node_name
+from kajitori.api.times import parse_timestamp
+from kajitori.why.decision import Restart, has_recovered
+from kajitori.why.facts.containers import RECOVERED_FROM, WITH_NODE, Container, containers, has_restarted, run_time_s
+from kajitori.why.facts.network_log import CLOCK_ERROR_S, failures_of
+from kajitori.why.facts.status import event_age_s
+from kajitori.why.view import View
+
+_FIRST_CALLS_S = 5
+"""The time that a program gets to make its first calls."""
+_EVENTS_KEPT = 20
+"""Beyond about this many events of a pod, the kubelet's rate limit drops some."""
+
+
+async def mark_restarts(pod: Object, view: View) -> Object:
+    """Return the pod as the checks should see it. A container that has recovered has no `lastState` there, so that
+    they judge its present run."""
+
+    async def mark() -> Object:
+        marked = copy.deepcopy(pod)
+        kubelet_starts = await _list_kubelet_starts(pod, view)
+        for each in containers(marked):
+            ended = each.unexpected_end(view.now_s) if each.is_running else None
+            if ended is None:
+                continue
+            # After an orderly shutdown, and with Docker after any, such an exit has an ordinary code and reason.
+            if any(ended["finishedAt"] <= start <= (each.started_at or "") for start in kubelet_starts):
+                ended[WITH_NODE] = True
+            elif each.failure(view.now_s) and has_recovered(await _describe_restart(each, ended, view)):
+                each.status[RECOVERED_FROM] = each.status.pop("lastState")["terminated"]
+        return marked
+
+    return await view.once(("restarts", uid_of(pod)), mark) if has_restarted(pod, view.now_s) else pod
+
+
+async def _list_kubelet_starts(pod: Object, view: View) -> list[str]:
+    events = await view.some(core.EVENT, "default", fields="involvedObject.kind=Node,reason=Starting")
+    own = (each for each in events if each["involvedObject"].get("name") == node_name(pod))
+    return [each.get("lastTimestamp") or "" for each in own if "kubelet" in (each.get("message") or "")]
+
+
+async def _describe_restart(container: Container, ended: Object, view: View) -> Restart:
+    up_s = view.now_s - parse_timestamp(container.started_at) if container.started_at else 0
+    if killing := await container.killing_probe(view):
+        has_lost_trigger = await _passes_probe(container, *killing, up_s, view)
+    else:
+        has_lost_trigger = ended.get("reason") != "OOMKilled" and await _reaches_servers(container, ended, up_s, view)
+    is_ready = bool(container.status.get("ready"))
+    return Restart(is_ready, container.restarts, up_s, run_time_s(ended), has_lost_trigger)
+
+
+async def _passes_probe(container: Container, field: str, event: Object, up_s: float, view: View) -> bool:
+    """Whether the probe that ended the previous run has had several turns in this one, and has stopped failing."""
+    if field == "startupProbe":
+        return bool(container.status.get("started"))
+    probe, warnings = container.spec[field], await view.warnings(container.pod)
+    if sum(each.get("count") or 1 for each in warnings) >= _EVENTS_KEPT:
+        return False
+    failures = [event, *(each for each in warnings if (each.get("message") or "").startswith("Liveness"))]
+    quiet_s = min(up_s - probe.get("initialDelaySeconds", 0), *(event_age_s(each, view.now_s) for each in failures))
+    return bool(quiet_s > 2 * probe.get("periodSeconds", 10) + probe.get("timeoutSeconds", 1))
+
+
+async def _reaches_servers(container: Container, ended: Object, up_s: float, view: View) -> bool:
+    """Whether calls failed in the previous run, none has since, and the container has outlasted that run."""
+    previous_s = run_time_s(ended)
+    if previous_s is None or up_s < previous_s + _FIRST_CALLS_S:
+        return False
+    began_s, ended_s = parse_timestamp(ended["startedAt"]), parse_timestamp(ended["finishedAt"])
+    failures = await failures_of(container.pod, view) or ()
+    return any(began_s - CLOCK_ERROR_S <= each.last_s <= ended_s + CLOCK_ERROR_S for each in failures)

@@ -1,0 +1,198 @@
+"""Collects what the checks observe about an object, and about the objects on which it depends."""
+
+from collections import defaultdict
+from collections.abc import Hashable
+from contextlib import suppress
+from dataclasses import dataclass, field
+
+from kajitori.api.kinds import core
+from kajitori.api.meta import (
+    Object,
+    condition_is,
+    controller_uid_of,
+    is_deleting,
+    labels_of,
+    name_of,
+    namespace_of,
+    status_of,
+    uid_of,
+)
+from kajitori.api.objects.components import is_component_pod
+from kajitori.api.objects.pods import node_name, phase
+from kajitori.api.well_known import LABEL_CONTROLLER_REVISION_HASH
+from kajitori.why.check import Check, checks_for
+from kajitori.why.decision import Subject
+from kajitori.why.explanation import Ref
+from kajitori.why.facts.calls import find_failing_containers, find_reach, list_failing_calls
+from kajitori.why.facts.claims import claim_names
+from kajitori.why.facts.containers import containers, has_restarted
+from kajitori.why.facts.recovery import mark_restarts
+from kajitori.why.facts.scheduling import rejection_of
+from kajitori.why.facts.status import is_healthy, summary_of
+from kajitori.why.kinds import is_a, workload_kind
+from kajitori.why.observations import Call, Hint, Observation, Symptom
+from kajitori.why.related import dependencies, is_operator_of, parts_of
+from kajitori.why.view import Unreadable, View
+
+_CHILDREN_MAX, _SCANNED_CHILDREN_MAX, _DEPTH_MAX = 5, 100, 12
+MALFORMED = (LookupError, TypeError, AttributeError, ValueError)
+"""What code raises for an object of an unexpected form. No server has validated a dump, or any status."""
+
+
+@dataclass(eq=False, slots=True)
+class Record:
+    """One inspected object. `checks` has the check of each observation of its `subject`."""
+
+    obj: Object
+    subject: Subject
+    checks: list[Check] = field(default_factory=list)
+    children: list[tuple["Record", int]] = field(default_factory=list)
+    """Its dependencies, each with the number of further pods in the same state."""
+    notes: list[str] = field(default_factory=list)
+    has_gaps: bool = False
+    is_malformed: bool = False
+    is_notable: bool = False
+    """Something was observed in or below it, or it lacks what it wants."""
+
+
+class Inspection:
+    """Inspects each object once."""
+
+    def __init__(self, view: View) -> None:
+        self._view = view
+        self._done: dict[str, Record] = {}
+        self._path: list[str] = []
+
+    async def inspect(self, obj: Object) -> Record:
+        view, uid = self._view, uid_of(obj)
+        if uid not in self._done:
+            outer = view.notes, view.has_gaps
+            view.notes, view.has_gaps = [], False
+            self._path.append(uid)
+            try:
+                record = await self._inspect(obj)
+            except MALFORMED as error:
+                view.note(f"{Ref.of(obj)} could not be interpreted: {error!r}")
+                record = Record(obj, Subject(Ref.of(obj)), is_malformed=True, is_notable=True)
+            record.notes, record.has_gaps = view.notes, view.has_gaps
+            self._done[uid] = record
+            self._path.pop()
+            view.notes, view.has_gaps = outer
+        return self._done[uid]
+
+    async def _inspect(self, obj: Object) -> Record:
+        view = self._view
+        obj = await mark_restarts(obj, view) if is_a(obj, core.POD) else obj
+        subject = Subject(Ref.of(obj), is_settled=summary_of(obj)[0])
+        seen = await self._observe(obj)
+        record = Record(obj, subject, [check for check, _ in seen])
+        subject.observations = [observation for _, observation in seen]
+        record.children = await view.or_gap(self._inspect_dependencies(record)) or []
+        subject.dependencies = [child.subject for child, _ in record.children]
+        if is_a(obj, core.POD):
+            await self._describe_containers(obj, subject)
+        elif workload_kind(obj):  # it depends on a Service only if that is a webhook which fails its pods
+            services = (each.ref for each in subject.dependencies if each.ref.kind == "Service")
+            subject.calls = [Call("", each, is_logged=True) for each in services]
+        else:
+            subject.calls = [each.call for each in subject.observations if each.call]
+        is_below = any(child.is_notable for child, _ in record.children)
+        record.is_notable = bool(seen) or is_below or not subject.is_settled
+        return record
+
+    async def _observe(self, obj: Object) -> list[tuple[Check, Observation]]:
+        view, found = self._view, list[tuple[Check, Observation]]()
+        for check in self._select_checks(obj):
+            try:
+                async for observation in check.rule(obj, view):
+                    found.append((check, observation))  # those before an error count too
+            except Unreadable as error:
+                view.note_gap(error)
+            except NotImplementedError as error:
+                view.note(f"the check {check.id} did not run: {error}")
+                view.has_gaps = True
+            except MALFORMED as error:
+                view.note(f"the check {check.id} could not interpret the object: {error!r}")
+                view.has_gaps = True
+        return found
+
+    def _select_checks(self, obj: Object) -> list[Check]:
+        ref = Ref.of(obj)
+        checks = [each for each in checks_for(ref.group, ref.kind) if each.in_scans or not self._view.is_scan]
+        if is_deleting(obj):
+            checks = [each for each in checks if each.in_deletion]
+        if is_a(obj, core.POD) and is_component_pod(obj):
+            checks = [each for each in checks if each.for_components]
+        return checks
+
+    async def _describe_containers(self, pod: Object, subject: Subject) -> None:
+        view = self._view
+        subject.workload = Ref.of((await view.owners(pod))[-1])
+        subject.ready = frozenset(each.name for each in containers(pod) if each.status.get("ready"))
+        if is_deleting(pod) or is_component_pod(pod):
+            return
+        subject.failing = await find_failing_containers(pod, view)
+        with suppress(Unreadable):  # the checks have noted it
+            subject.calls = await list_failing_calls(pod, view)
+            if any(isinstance(each, Symptom) for each in subject.observations):
+                subject.reaches = await find_reach(pod, view)
+
+    async def _inspect_dependencies(self, record: Record) -> list[tuple[Record, int]]:
+        """One pod stands for all in the same state, the largest group first."""
+        view, obj, observations = self._view, record.obj, record.subject.observations
+        related = await dependencies(
+            obj,
+            view,
+            is_settled=record.subject.is_settled,
+            is_part=controller_uid_of(obj) in self._path,
+            has_symptoms=any(isinstance(each, Symptom) for each in observations),
+        )
+        # An object that works may keep failed parts, such as its earlier revisions.
+        if not all(isinstance(each, Hint) for each in observations):
+            related = [*related, *await parts_of(obj, view)]
+        warned = await view.warned(namespace_of(obj)) if related else {}
+        groups: defaultdict[Hashable, list[Object]] = defaultdict(list)
+        for each in related:
+            if (uid := uid_of(each)) not in self._path:
+                groups[(await self._describe_state(each), uid in warned) if is_a(each, core.POD) else uid].append(each)
+        if groups and len(self._path) >= _DEPTH_MAX:
+            raise Unreadable(f"dependencies were followed only through {_DEPTH_MAX} objects")
+        found: list[tuple[Record, int]] = []
+        room, left_out = _SCANNED_CHILDREN_MAX if view.is_scan else _CHILDREN_MAX, 0
+        for group in sorted(groups.values(), key=len, reverse=True):
+            # An operator comes last, and its failure may be the reason why so many other objects fail.
+            if room <= 0 and not is_operator_of(group[0], obj):
+                left_out += len(group)
+                continue
+            child = await self.inspect(min(group, key=name_of))
+            found.append((child, len(group) - 1 if is_a(child.obj, core.POD) else 0))
+            room -= child.is_notable
+        if left_out:
+            view.note(f"{left_out} more objects were not examined")
+        return found
+
+    async def _describe_state(self, pod: Object) -> Hashable:
+        view, status = self._view, status_of(pod)
+        owner = controller_uid_of(pod) or uid_of(pod)
+        conditions = [(each["type"], each.get("status"), each.get("reason")) for each in status.get("conditions") or ()]
+        if is_healthy(pod) and not has_restarted(pod, view.now_s):
+            return owner, is_deleting(pod), *conditions
+        states = [
+            (*each.state, each.waiting.get("reason"), (each.unexpected_end(view.now_s) or {}).get("exitCode"))
+            for each in containers(pod)
+        ]
+        lost_node = ""
+        with suppress(Unreadable):
+            node = await view.get(core.NODE, node_name(pod))
+            lost_node = "" if node and condition_is(node, "Ready") else node_name(pod)
+        place = lost_node, rejection_of(pod).startswith("pod group"), labels_of(pod).get(LABEL_CONTROLLER_REVISION_HASH)
+        return (
+            owner,
+            phase(pod),
+            status.get("reason"),
+            is_deleting(pod),
+            *place,
+            *claim_names(pod),
+            *conditions,
+            *states,
+        )
