@@ -73,6 +73,9 @@ def test_failures_of_a_silent_client_are_recorded_and_explained(new_cluster):
             ("Unresolved", "catalgo", 0),
         }
 
+        of_server = json.loads(cluster.kubectl("get", "--raw", path.replace("checkout", "vault")))
+        assert (record["listening"], of_server["listening"]) == ([], [{"protocol": "TCP", "host": "::", "port": 50051}])
+
         assert "pods/log" in space.fails("get", "--raw", path, "--as=reader")
         space.kubectl("create", "role", "logs", "--verb=get", "--resource=pods/log", "--resource-name=checkout")
         space.kubectl("create", "rolebinding", "logs", "--role=logs", "--user=reader")

@@ -40,3 +40,5 @@ def test_the_first_finding_names_the_mistake(cluster, bench, seed):
 
         findings = eventually(request_and_scan, f"a finding for {mistake}")
         assert str(grade_findings(findings, mistake)) == "named", (str(mistake), findings)
+        bench.repair(namespace, mistake)
+        eventually(lambda: bench.is_working(namespace) and not bench.scan("kajitori why", namespace), "the repair")

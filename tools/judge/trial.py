@@ -9,10 +9,15 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, name_of
+from tools.judge.mistakes import Mistake
 
 _COMMAND_S = 300
 _PAUSE_S = 5
+_WITHOUT_SERVICES_S = 25
+"""Long enough for a client to crash twice."""
+_SETTLING_S = 15
+"""A container that has just been restarted cannot be told from one that is about to crash again."""
 
 
 class TrialError(Exception):
@@ -36,15 +41,47 @@ class Bench:
     def deploy(self, objects: Sequence[Object]) -> Iterator[str]:
         """Yields the new namespace, and deletes it afterwards. Raises TrialError."""
         namespace = f"judge-{secrets.token_hex(3)}"
-        # Workloads come last, so that no pod starts before its policies and its configuration exist.
-        ordered = sorted(objects, key=lambda each: "template" in each.get("spec", {}))
-        items = [each | {"metadata": each["metadata"] | {"namespace": namespace}} for each in ordered]
         self._kubectl(namespace, f"create namespace {namespace}")
         try:
-            self._kubectl(namespace, "create --validate=false -f -", "\n".join(map(json.dumps, items)))
+            # Workloads come last, so that no pod starts before its policies and its configuration exist.
+            self._send(namespace, "create", sorted(objects, key=lambda each: "template" in each.get("spec", {})))
             yield namespace
         finally:
             self._kubectl(namespace, f"delete namespace {namespace} --wait=false")
+
+    @contextmanager
+    def start_cold(self, objects: Sequence[Object]) -> Iterator[str]:
+        """Like `deploy`, but clients start before they can reach their servers, as they do after a power cut."""
+        with self.deploy([each for each in objects if each["kind"] != "Service"]) as namespace:
+            time.sleep(_WITHOUT_SERVICES_S)
+            self._send(namespace, "create", [each for each in objects if each["kind"] == "Service"])
+            yield namespace
+
+    def repair(self, namespace: str, mistake: Mistake) -> None:
+        """Puts the original object back, as a user would."""
+        original, changed = mistake.original, mistake.changed
+        if name_of(changed) != name_of(original):
+            self._send(namespace, "delete", [changed])
+            self._send(namespace, "create", [original])
+        else:
+            try:
+                self._send(namespace, "replace", [original])
+            except Rejected:  # the field is immutable
+                self._send(namespace, "replace --force", [original])
+        if original["kind"] in ("ConfigMap", "Secret"):  # running containers keep their variables
+            self.roll_out(namespace)
+
+    def roll_out(self, namespace: str) -> None:
+        """Starts a rolling update of all Deployments."""
+        self._kubectl(namespace, "rollout restart deployments")
+
+    def wait_until_settled(self, namespace: str) -> bool:
+        """Returns whether the check passes, all Deployments are rolled out, and the check still passes then."""
+        if not self.wait_until_working(namespace):
+            return False
+        done = self._run(["kubectl", "-n", namespace, "rollout", "status", "deployments", "--timeout=240s"], namespace)
+        time.sleep(_SETTLING_S)
+        return done.returncode == 0 and self.wait_until_working(namespace)
 
     def wait_until_working(self, namespace: str) -> bool:
         """Returns whether the check passes in time. Its requests are also the application's traffic."""
@@ -88,6 +125,12 @@ class Bench:
         pods = json.loads(self._kubectl(namespace, "get pods -o json"))["items"]
         statuses = (each for pod in pods for each in pod["status"].get("containerStatuses", ()))
         return sum(bool(each.get("containerID")) + each["ready"] for each in statuses)
+
+    def _send(self, namespace: str, verb: str, objects: Sequence[Object]) -> None:
+        items = [each | {"metadata": each["metadata"] | {"namespace": namespace}} for each in objects]
+        options = "" if verb == "delete" else " --validate=false"
+        if items:
+            self._kubectl(namespace, f"{verb}{options} -f -", "\n".join(map(json.dumps, items)))
 
     def _kubectl(self, namespace: str, arguments: str, stdin: str = "") -> str:
         done = self._run(["kubectl", "-n", namespace, *arguments.split()], namespace, stdin)

@@ -30,7 +30,9 @@ _EXITED = "container {container} (restarts: {restarts}) exited with code {code}"
 _LOG = "read its log: `kubectl logs -n {namespace} {pod} -c {container}{previous}`"
 _NODE = "if nobody restarted the node or the cluster, check the logs of node {node} and of its container runtime"
 _CODES = {0: "finished", 126: "not_run", 127: "not_run", 132: "instruction", 137: "killed", 139: "segfault"}
-_BUG = re.compile(r"runtime error: |NullPointerException|\b(Type|Key|Index|Attribute|Name|ZeroDivision)Error\b")
+_BUG = re.compile(
+    r"runtime error: |index out of|NullPointerException|\b(Type|Key|Index|Attribute|Name|ZeroDivision)Error\b"
+)
 """The errors with which a language's runtime reports a mistake in the program."""
 _KNOWN = {name: Text("", f"{_EXITED}, because {each.cause}{{gist}}", each.fix) for name, each in KNOWN_ERRORS.items()}
 

@@ -51,7 +51,7 @@ _ERRORS = {"volume": _VOLUME_ERRORS, "attach": _VOLUME_ERRORS, "sandbox": _SANDB
     multi_attach=Text(
         "",
         "{error}",
-        "ReadWriteOnce serves one node: keep its pods on one node and update them with the strategy Recreate, or use ReadWriteMany",
+        "ReadWriteOnce serves one node: keep the pods on one node, with the strategy Recreate, or use ReadWriteMany",
         "volume",
     ),
     device=Text("", "{error}", "check the device's driver or plugin on the node", "device"),
