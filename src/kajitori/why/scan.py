@@ -10,7 +10,7 @@ from kajitori.api.objects.pods import is_ready, is_terminal
 from kajitori.why.changes import add_changes
 from kajitori.why.decision import key_of_finding, merge
 from kajitori.why.examination import Examination
-from kajitori.why.explanation import STATES, Explanation, Group, Ref, State, WhyError
+from kajitori.why.explanation import STATES, Cause, Explanation, Group, Ref, State, WhyError
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.controllers import is_platform
 from kajitori.why.facts.logs import log_of
@@ -100,13 +100,19 @@ def group_findings(found: list[Explanation], view: View, namespace: str, selecti
                 is_kept = all(selecting.match(cause, objects)) and not any(ignoring.match(cause, objects))
                 group = (groups if is_kept else left_out).setdefault(key_of_finding(cause), Group(cause))
                 group.affected[str(Ref("", top.kind, top.namespace, top.name))] = None
-                group.pods |= {(each.namespace, each.name): each.similar + 1} if each.kind == "Pod" else {}
+                group.pods |= _count_pods(top, cause)
     ordered = merge(groups.values())
     findings = [each for each in ordered if each.cause.state != "progressing"]
     progressing = [each for each in ordered if each.cause.state == "progressing"]
     ignored = [each for key, each in left_out.items() if key not in groups and each.cause.state != "progressing"]
     notes = [each for each in view.notes if each not in view.failures]
     return Scan(namespace, findings, progressing, notes, is_complete, ignored, view.failures)
+
+
+def _count_pods(found: Explanation, cause: Cause) -> dict[tuple[str, str], int]:
+    """Count the pods that have a cause, and those that fail because they depend on one of these."""
+    pods = (each for each in found.walk() if each.kind == "Pod" and each.causes)
+    return {(each.namespace, each.name): each.similar + 1 for each in pods if cause in each.root_causes()}
 
 
 async def examine_all(view: View, namespace: str) -> list[Explanation]:
