@@ -93,11 +93,17 @@ def test_a_mirror_gets_its_share_and_a_missing_one_is_only_reported(share, milli
 
 
 @pytest.mark.parametrize(
-    ("timeouts", "expected"), [({}, ("0s", None)), ({"request": "1m", "backendRequest": "1500ms"}, ("60s", "1.5s"))]
+    ("timeouts", "retry", "expected"),
+    [
+        ({}, None, ("0s", None)),
+        ({"request": "1m"}, None, ("60s", None)),
+        ({"request": "1m", "backendRequest": "1500ms"}, None, ("1.5s", None)),
+        ({"request": "1m", "backendRequest": "1500ms"}, {}, ("60s", "1.5s")),
+    ],
 )
-def test_only_given_timeouts_apply(timeouts, expected):
-    route = action(timeouts=timeouts).resource["route"]
-    assert (route["timeout"], route["retry_policy"].get("per_try_timeout")) == expected
+def test_only_given_timeouts_apply(timeouts, retry, expected):
+    route = action(timeouts=timeouts, retry=retry).resource["route"]
+    assert (route["timeout"], route.get("retry_policy", {}).get("per_try_timeout")) == expected
 
 
 @pytest.mark.parametrize("way", ["request", "response"])

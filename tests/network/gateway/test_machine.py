@@ -6,7 +6,9 @@ import pytest
 
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.network.envoy.resources.listeners import ListenConfig
-from kajitori.network.gateway.machine import Shared, _closest, share_ports
+from kajitori.network.envoy.resources.misdirected import NOT_ON_SHARED_TLS
+from kajitori.network.gateway.machine import Shared, share_ports
+from kajitori.network.gateway.misdirected import closest_name
 from tests.support.network.gateways import compiled, gateway, listener, route, world
 from tests.support.network.ingresses import compiled as ingresses
 from tests.support.network.ingresses import ingress, of_rules
@@ -19,8 +21,9 @@ def shared(*gateways: Object, others: Any = (), **routes: Any) -> Shared:
 
 
 def sources(found: Shared) -> dict[str, int]:
-    """The number of Envoy routes by host."""
-    return {host["name"]: len(of_rules(host["routes"])) for host in found.resources.routes["virtual_hosts"]}
+    """The number of Envoy routes for plain HTTP by host."""
+    hosts = found.resources.routes["virtual_hosts"]
+    return {host["name"]: sum(one != NOT_ON_SHARED_TLS for one in of_rules(host["routes"])) for host in hosts}
 
 
 def test_sole_gateway_serves_all_its_hosts_on_the_machines_ports() -> None:
@@ -34,7 +37,7 @@ def test_an_ingress_and_an_older_gateway_keep_their_hosts() -> None:
     newer["metadata"]["creationTimestamp"] = "2026-01-01T00:00:00Z"
     routes = [route("web", hostnames=["shop.test", "b.test"])]
     found = shared(older, newer, others=[ingress("shop", "/", "/a", host="shop.test")], http=routes)
-    assert sources(found) == {"*": 1, "b.test": 2, "shop.test": 4}
+    assert sources(found) == {"*": 1, "b.test": 2, "shop.test": 2}
     assert found.whole == {ObjectKey("shop", "a")}
 
 
@@ -73,7 +76,13 @@ def test_without_gateways_nothing_changes() -> None:
 
 @pytest.mark.parametrize(
     ("host", "name"),
-    [("a.b.test", "a.b.test"), ("c.b.test", "*.b.test"), ("*.b.test", "*.b.test"), ("b.test", "*.test"), ("other", "")],
+    [
+        ("a.b.test", "a.b.test"),
+        ("c.b.test", "*.b.test"),
+        ("*.b.test", "*.b.test"),
+        ("b.test", "*.test"),
+        ("other", "*"),
+    ],
 )
 def test_an_exact_name_counts_before_the_longest_wildcard(host: str, name: str) -> None:
-    assert _closest(host, {"a.b.test", "*.b.test", "*.test"}) == name
+    assert closest_name(host, {"a.b.test", "*.b.test", "*.test"}) == name

@@ -7,7 +7,6 @@ import pytest
 from kajitori.api.meta import Object
 from kajitori.network.envoy.resources.model import EnvoyResources
 from kajitori.network.envoy.resources.parts import Parts
-from kajitori.network.gateway.ignored_fields import IgnoredFields
 from kajitori.network.gateway.machine import share_ports
 from kajitori.network.ingress.compiler import compile_ingress
 from tests.support.network.gateways import TO_WEB, compiled, gateway, listener, match, route, world
@@ -75,14 +74,6 @@ def test_the_share_of_a_backend_that_cannot_be_used_gets_500(served: Served, bad
     serve(served, {"backendRefs": [{**TO_WEB[0], "weight": 1}, {**bad, "weight": 1}]})
     responses = [served.ask() for _ in range(40)]
     assert {(one.status, one.seen.get("port")) for one in responses} == {(200, *served.ports["web"]), (500, None)}
-
-
-def test_fields_of_the_experimental_channel_close_the_rule_or_are_reported(served: Served) -> None:
-    serve(served, {"filters": [EXTERNAL_AUTH], "backendRefs": TO_WEB})
-    assert served.ask().status == 500
-    seen = world(gateway(listener("http", "HTTP", 80)), http=[route("web", {"retry": {}, "backendRefs": TO_WEB})])
-    (notice,) = IgnoredFields().notices(seen, compiled(seen))
-    assert notice.message == "spec.rules.retry is ignored: it is not in the standard channel of the Gateway API"
 
 
 def test_a_host_with_many_rules_is_split_by_path(envoy_of_module: Served) -> None:

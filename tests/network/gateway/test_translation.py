@@ -7,7 +7,7 @@ import pytest
 
 from kajitori.api.meta import ObjectKey
 from kajitori.network.envoy.resources.clusters import Upstream
-from kajitori.network.gateway.actions import Action, Place, action_of
+from kajitori.network.gateway.actions import Place, action_of
 from kajitori.network.gateway.addresses import Allocation, Pool, give
 from kajitori.network.gateway.client_certificates import read_own
 from kajitori.network.gateway.grants import Grants
@@ -59,7 +59,7 @@ def test_the_share_of_an_unusable_backend_gets_500(backend, problem, unsupported
 
 def test_a_missing_mirror_is_reported_and_the_request_is_served():
     found = act(filters=[{"type": "RequestMirror", "requestMirror": {"backendRef": {"name": "b"}}}])
-    assert found == Action(act().resource, MISSING)
+    assert (found.resource, found.problem, found.unsupported) == (act().resource, MISSING, [])
 
 
 @pytest.mark.parametrize(

@@ -22,7 +22,7 @@ async def test_the_class_is_retried_and_addresses_are_restored_after_a_kernel_ev
     )
     seen = world(gateway(listener("a", "HTTP", 80), listener("b", "UDP", 53)))
     objects = {kinds.GATEWAY: seen.gateways, kinds.GATEWAY_CLASS: seen.classes}
-    cache = Mock(informer=lambda kind, **_: Mock(synced=AsyncMock(), list=lambda: objects.get(kind, [])))
+    cache = Mock(informer=lambda kind, **_: Mock(synced=AsyncMock(), list=lambda: objects.get(kind, []), get={}.get))
     client = Mock(
         create=AsyncMock(side_effect=[Disconnected("away")] * 2 + [None]),
         update=AsyncMock(side_effect=Conflict("newer")),

@@ -25,6 +25,18 @@ BACKEND_TLS_POLICY = _kind("BackendTLSPolicy", "backendtlspolicies")
 ROUTES = (HTTP_ROUTE, GRPC_ROUTE, TLS_ROUTE, TCP_ROUTE, UDP_ROUTE)
 WITH_STATUS = (GATEWAY_CLASS, GATEWAY, LISTENER_SET, *ROUTES, BACKEND_TLS_POLICY)
 EVERY = (*WITH_STATUS, REFERENCE_GRANT)
+EXPERIMENTAL_GROUP = "gateway.networking.x-k8s.io"
+UNSUPPORTED = (
+    Resource(
+        group=EXPERIMENTAL_GROUP,
+        version="v1alpha1",
+        kind="XBackendTrafficPolicy",
+        plural="xbackendtrafficpolicies",
+        namespaced=True,
+    ),
+    Resource(group=EXPERIMENTAL_GROUP, version="v1alpha1", kind="XMesh", plural="xmeshes", namespaced=False),
+)
+"""Kinds of the experimental channel that no route refers to, so that only an event can say that they have no effect."""
 _EARLIER = {
     GRPC_ROUTE: "v1alpha2",
     TLS_ROUTE: "v1alpha2",

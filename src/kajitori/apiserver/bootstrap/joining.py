@@ -57,7 +57,7 @@ ROLES: Table = {
     "kube-system/system:kajitori:cluster": {"rules": [f"get core configmaps {CLUSTER}"]},
     "kube-system/system:kajitori:node": {
         "rules": [
-            "get,list,watch core configmaps coredns,coredns-custom,kube-dns,tcp-services,udp-services",
+            "get,list,watch core configmaps coredns,coredns-custom,kube-dns,tcp-services,udp-services,trusted-proxies",
             # The admission plugin NodeRestriction leaves a node only its own slice of kube-dns.
             "create,get,patch discovery.k8s.io endpointslices",
             # These name the API servers.

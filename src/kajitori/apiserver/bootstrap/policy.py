@@ -36,6 +36,8 @@ _OWN_ROLES = {
         f"get,list,watch {gateway.GROUP} {_listed(kind.plural for kind in gateway.EVERY)}",
         f"get,patch,update {gateway.GROUP} {_listed(f'{kind.plural}/status' for kind in gateway.WITH_STATUS)}",
         f"create {gateway.GROUP} gatewayclasses",
+        f"list,watch {gateway.EXPERIMENTAL_GROUP} {_listed(kind.plural for kind in gateway.UNSUPPORTED)}",
+        "list,watch apiextensions.k8s.io customresourcedefinitions",  # the channel of the Gateway API
         "list,watch core namespaces,nodes",
         "get,list,watch core configmaps",  # CAs of BackendTLSPolicies
         "get,list,watch core services",  # `authz/ingress.py` allows Secrets that Ingresses name
@@ -94,7 +96,7 @@ _OWN_NAMESPACED_ROLES = {
     ),
     "kube-system/system:kajitori:ingress": (
         "system:kajitori:ingress",
-        ("get,list,watch core configmaps tcp-services,udp-services",),
+        ("get,list,watch core configmaps tcp-services,udp-services,trusted-proxies",),
     ),
     "kube-node-lease/system:kajitori:simulator": (
         "system:kajitori:simulator",

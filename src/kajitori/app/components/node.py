@@ -421,7 +421,7 @@ class _Node:
         config = ingress_config(self._layout, self._record, self._name)
         gateways = Gateways(gateway_config(self._record, self._name), client, cache, self._clock, self._kernel)
         controller = IngressController(config, client, cache, self._clock, self._kernel, gateways)
-        metrics = EnvoyMetrics(controller.envoy.admin, self._clock)
+        metrics = EnvoyMetrics(controller.envoy.admin, self._clock, controller.served, self._name)
         self._waited.append(self._components.settled("the Ingress", controller.ready))
         forwarding = [partial(self._forwarded.of_envoy, controller, gateways)] if self._forwarded else []
         return [

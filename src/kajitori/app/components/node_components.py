@@ -5,6 +5,7 @@ import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -29,6 +30,7 @@ from kajitori.kit.inotify import DirectoryWatch
 from kajitori.kit.toggle import Toggle
 from kajitori.kubelet.pods.component_pods import ComponentPods, MirroredComponent, Run
 from kajitori.machines.facts import annotations_for
+from kajitori.network.envoy.process.metrics_port import ENVOY_METRICS_PORT
 from kajitori.network.kernel.monitor import KernelChanges
 
 logger = logging.getLogger(__name__)
@@ -129,7 +131,10 @@ class NodeComponents:
 
         for name, services in self._services.items():
             queries = [layout.node(self._node).root / QUERY_LOG] if name == "kube-dns" else []
-            yield component(name, self._node, partial(self._observe_tasks, services), "|".join(_LOGGERS[name]), queries)
+            found = component(
+                name, self._node, partial(self._observe_tasks, services), "|".join(_LOGGERS[name]), queries
+            )
+            yield replace(found, metrics_port=ENVOY_METRICS_PORT) if name == "kajitori-ingress" else found
         for process in (each.name for each in components_of(self._record)):
             if self._is_first and process in _PROCESSES:
                 workers = [layout.log(each) for each in workers_of(self._record) if process == "apiserver"]

@@ -68,6 +68,8 @@ class MirroredComponent:
     process: str
     observe: Callable[[], Run]
     read_log: Callable[[LogQuery], AsyncGenerator[list[LogEntry], None]]
+    metrics_port: int = 0
+    """The port at which Prometheus is asked to scrape the node; 0 for none."""
 
     def log_query(self, tail_lines: int | None, *, follow: bool, previous: bool) -> LogQuery:
         """Return the query for `kubectl logs`. Raises ValueError for `previous` if the component has never restarted.
@@ -89,14 +91,16 @@ def _image(component: MirroredComponent) -> str:
 
 def mirror_pod(component: MirroredComponent, node: Object) -> Object:
     """Build the mirror pod that represents a component on this node."""
-    # Another image or a new Node object changes the hash, so that the mirror pod is replaced.
-    digest = sha256(f"{_image(component)} {uid_of(node)}".encode()).hexdigest()[:32]
+    # Another image or port, or a new Node object changes the hash, so that the mirror pod is replaced.
+    port = str(component.metrics_port or "")
+    digest = sha256(f"{_image(component)} {uid_of(node)}{port}".encode()).hexdigest()[:32]
+    scraping = {"prometheus.io/scrape": "true", "prometheus.io/port": port} if port else {}
     metadata = {
         "name": f"{component.name}-{name_of(node)}",
         "namespace": NAMESPACE,
         "uid": digest,
         "labels": component_labels(component.name),
-        "annotations": {HASH: digest, SOURCE: "kajitori", PROCESS: component.process},
+        "annotations": {HASH: digest, SOURCE: "kajitori", PROCESS: component.process, **scraping},
     }
     # Without explicit zeros, the scheduler's scores would assume a default request.
     resources = {"requests": {"cpu": "0", "memory": "0"}}

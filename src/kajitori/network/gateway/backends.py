@@ -11,7 +11,7 @@ from kajitori.network.envoy.resources.clusters import Backend, Upstream, cluster
 from kajitori.network.envoy.resources.settings import Settings
 from kajitori.network.gateway.grants import Grants
 from kajitori.network.gateway.model import TCP, UDP, Condition, GatewayObjects
-from kajitori.network.gateway.policies import Policies
+from kajitori.network.gateway.policies import Policies, Policy
 
 Resource = dict[str, Any]
 
@@ -28,6 +28,8 @@ class Backends:
         """Services that were looked up, whether found or not."""
         self._world = world
         self._grants = grants
+        self._tls: dict[str, tuple[Policy, Certificate | None]] = {}
+        """The policy and our own certificate for each `Upstream.tls_policy`."""
 
     def find(
         self, reference: Object, kind: str, namespace: str, shown: Certificate | None = None
@@ -64,27 +66,27 @@ class Backends:
             self.clusters[name] = cluster(self.upstreams[name])
         return name
 
-    def _added(self, upstream: Upstream, service: ObjectKey, shown: Certificate | None) -> Upstream | Condition:
-        policy = None
-        if upstream.protocol not in (TCP, UDP):
-            policy = self.policies.find(service, upstream.port_name)
-        if policy is not None:
-            if not policy.is_usable:
-                return (
-                    "False",
-                    "BackendNotFound",
-                    f"Service {service} has a BackendTLSPolicy without a valid CA certificate",
-                )
-            upstream = replace(upstream, name=f"{upstream.name}/{policy.document['metadata']['name']}.tls")
+    def add(self, upstream: Upstream) -> None:
+        """Make the cluster for a result of `find`, or for a variant of one."""
+        if upstream.name in self.clusters:
+            return
+        resource = cluster(upstream)
+        if upstream.tls_policy:
+            policy, shown = self._tls[upstream.tls_policy]
+            context = policy.context(http2=upstream.protocol.startswith("GRPC"))
             if shown is not None:
-                upstream = replace(upstream, name=f"{upstream.name}/{shown.resource['name']}")
-        if upstream.name not in self.clusters:
-            resource = cluster(upstream)
-            if policy is not None:
-                context = policy.context(http2=upstream.protocol.startswith("GRPC"))
-                if shown is not None:
-                    context["common_tls_context"]["tls_certificates"] = [shown.resource["tls_certificate"]]
-                resource["transport_socket"] = {"name": "tls", "typed_config": context}
-            self.clusters[upstream.name] = resource
-            self.upstreams[upstream.name] = upstream
+                context["common_tls_context"]["tls_certificates"] = [shown.resource["tls_certificate"]]
+            resource["transport_socket"] = {"name": "tls", "typed_config": context}
+        self.clusters[upstream.name] = resource
+        self.upstreams[upstream.name] = upstream
+
+    def _added(self, upstream: Upstream, service: ObjectKey, shown: Certificate | None) -> Upstream | Condition:
+        if upstream.protocol not in (TCP, UDP) and (policy := self.policies.find(service, upstream.port_name)):
+            if not policy.is_usable:
+                said = f"Service {service} has a BackendTLSPolicy without a valid CA certificate"
+                return "False", "BackendNotFound", said
+            suffix = f"{policy.document['metadata']['name']}.tls" + (f"/{shown.resource['name']}" if shown else "")
+            upstream = replace(upstream, name=f"{upstream.name}/{suffix}", tls_policy=f"{service.namespace}/{suffix}")
+            self._tls[upstream.tls_policy] = policy, shown
+        self.add(upstream)
         return upstream

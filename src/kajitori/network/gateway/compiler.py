@@ -51,10 +51,12 @@ class Compiler:
         self._secrets = self._config_maps = Lookups(lambda _: None)
         self._known: dict[Named, tuple[object, Outcome]] = {}
         """The outcome of each route, with the state of the route that it belongs to."""
+        self._sites: dict[int, Site] = {}
+        """The site of each listener, by its `id`."""
 
     def forget(self) -> None:
         self._entrances = self._backends = None
-        self._known = {}
+        self._known, self._sites = {}, {}
 
     def compile(self, world: GatewayObjects, addresses: Mapping[ObjectKey, Allocation]) -> Compiled:
         if self._entrances is None or self._backends is None:
@@ -68,7 +70,9 @@ class Compiler:
                 entrance.gateway = gateway  # its status may be newer
         routes = self._routes(world, entrances, backends)
         found = Compiled(entrances, routes, list(backends.policies.statuses()))
-        _add_listeners(found, addresses)
+        listeners = (one for entrance in entrances.values() for one in entrance.all_listeners)
+        self._sites = {id(one): self._sites.get(id(one), Site(one)).emptied() for one in listeners}
+        _add_listeners(found, addresses, self._sites)
         used = set[str]().union(*(outcome.clusters for outcome in routes.values()))
         found.clusters = {name: backends.clusters[name] for name in sorted(used)}
         found.upstreams = {name: backends.upstreams[name] for name in sorted(used)}
@@ -96,11 +100,10 @@ class Compiler:
         return {name: outcome for name, (_, outcome) in self._known.items() if outcome.parents}
 
 
-def _add_listeners(found: Compiled, addresses: Mapping[ObjectKey, Allocation]) -> None:
-    every = [one for entrance in found.entrances.values() for one in entrance.all_listeners]
-    sites, streams = {id(one): Site(one) for one in every}, Streams()
-    for one in every:
-        one.attached = 0
+def _add_listeners(found: Compiled, addresses: Mapping[ObjectKey, Allocation], sites: Mapping[int, Site]) -> None:
+    streams = Streams()
+    for site in sites.values():
+        site.listener.attached = 0
     for outcome in found.routes.values():
         for one in outcome.attached:
             one.attached += 1

@@ -30,10 +30,12 @@ from kajitori.network.envoy.resources.table import merged
 from kajitori.network.gateway.addresses import Allocation, Pool, give, given_elsewhere
 from kajitori.network.gateway.compiler import Compiled, Compiler, compile_gateways
 from kajitori.network.gateway.envoy_listeners import LISTENER_PREFIX
+from kajitori.network.gateway.experimental import ExperimentalChannel
 from kajitori.network.gateway.ignored_fields import IgnoredFields
 from kajitori.network.gateway.link import Link
 from kajitori.network.gateway.listeners import our_gateways
 from kajitori.network.gateway.machine import share_ports
+from kajitori.network.gateway.misdirected import HostGuards
 from kajitori.network.gateway.model import TCP, UDP, GatewayObjects, Named, age
 from kajitori.network.gateway.statuses import GatewayAddresses, StatusUpdate, statuses
 from kajitori.network.kernel.monitor import KernelChanges
@@ -88,12 +90,15 @@ class Gateways:
         """Those with CAs."""
         self._tellings = Changes(clock, config.interval_s)
         self._writes = Writes[Named](clock, self._tellings)
+        self._experimental = ExperimentalChannel(cache, self._compile_later)
         owners = {resource.kind: (resource, informer.get) for resource, informer in self._informers.items()}
+        owners |= {each.kind: (each, partial(self._experimental.find, each)) for each in kinds.UNSUPPORTED}
         self._notice_events = NoticeEvents(
             owners, EventRecorder(client, clock, "kajitori-gateway", config.node_name), clock
         )
         self._ignored = IgnoredFields()
         self._compiler = Compiler()
+        self._guards = HostGuards()
         self._compiled: Compiled | None = None
         """None while something may have changed."""
         self._served: Compiled | None = None
@@ -129,6 +134,7 @@ class Gateways:
     async def run(self) -> None:
         """Runs until cancelled. The kinds may be missing for a while, or permanently if somebody deletes them."""
         if self._others is not None:
+            self._experimental.follow()
             await self._make_class()
         await self._synced()
         endings = [
@@ -188,7 +194,7 @@ class Gateways:
         self._take_changes()
         if self._served is None:
             return resources
-        shared = share_ports(_merged(resources, self._served), self._served, self._config.listen)
+        shared = share_ports(_merged(resources, self._served), self._served, self._config.listen, self._guards)
         if shared.whole != self._whole:
             self._whole = shared.whole
             self._tellings.mark()
@@ -272,6 +278,7 @@ class Gateways:
             secret=self._secrets.get,
             config_map=self._config_maps.get,
             rejected={name: reason for name, (_, reason) in self._rejected.items()},
+            has_retries=self._experimental.has_retries,
         )
 
     async def _write_statuses(self) -> None:
@@ -284,7 +291,8 @@ class Gateways:
         for link in self._links:
             await link.keep(wanted)
         machines = (*await self._others.own(), *await self._others.find())
-        if (again_s := self._notice_events.report(self._ignored.notices(world, compiled))) is not None:
+        notices = [*self._ignored.notices(world, compiled), *self._experimental.notices(compiled)]
+        if (again_s := self._notice_events.report(notices)) is not None:
             self._tellings.mark_in(again_s)
         now = timestamp(self._clock.now())
         changed = statuses(world, compiled, GatewayAddresses(given, machines, whole), now)

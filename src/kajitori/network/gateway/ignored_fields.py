@@ -1,7 +1,7 @@
 """Events for the fields of the Gateway API that have no effect here.
 
-The fields are a few of the standard channel, and all those that only other CRDs have, such as the experimental
-channel's `retry` and `sessionPersistence`.
+The fields are a few of the standard channel, and all that only other CRDs have, except the experimental channel's
+`retry`, `sessionPersistence` and `externalAuth`.
 """
 
 from collections.abc import Iterator
@@ -9,8 +9,10 @@ from typing import Any
 
 from kajitori.api.gateway import kinds
 from kajitori.api.gateway.definitions import SHAPES
+from kajitori.api.gateway.references import BACKEND
 from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.api.objects.exposure import INTERNAL_MARKS
+from kajitori.api.shapes import listing, number, struct, text
 from kajitori.network.envoy.resources.notices import Notice
 from kajitori.network.gateway.compiler import Compiled
 from kajitori.network.gateway.model import GatewayObjects
@@ -22,7 +24,22 @@ WITHOUT_EFFECT = {
     "spec.listeners.tls.options": "no TLS options are defined",
     "spec.options": "no TLS options are defined",
 }
-_UNKNOWN = "it is not in the standard channel of the Gateway API"
+_UNKNOWN = "it is not in the standard channel of the Gateway API, and is not supported"
+_NAMES = listing(text())
+_EXPERIMENTAL = {
+    "spec.rules.retry": struct(attempts=number(1), backoff=text(), codes=listing(number(400))),
+    "spec.rules.sessionPersistence": struct(
+        sessionName=text(), absoluteTimeout=text(), type=text(), cookieConfig=struct(lifetimeType=text())
+    ),
+    "spec.rules.filters.externalAuth": struct(
+        protocol=text(),
+        backendRef=BACKEND,
+        grpc=struct(allowedHeaders=_NAMES),
+        http=struct(path=text(), allowedHeaders=_NAMES, allowedResponseHeaders=_NAMES),
+        forwardBody=struct(maxSize=number(0)),
+    ),
+}
+"""The fields of the experimental channel that are implemented."""
 _SPECS = {resource.kind: shape["properties"]["spec"] for resource, shape in SHAPES.items()}
 
 
@@ -44,15 +61,26 @@ class IgnoredFields:
                     [Notice(key, FIELD_IGNORED, f"{at} is ignored: {why}", kind) for at, why in found.items()],
                 )
             self._known[kind, key] = known
-        return [notice for _, notices in self._known.values() for notice in notices]
+        return [
+            *(notice for _, notices in self._known.values() for notice in notices),
+            *(
+                Notice(key, FIELD_IGNORED, message, kind)
+                for (kind, key), outcome in compiled.routes.items()
+                for message in outcome.ignored
+            ),
+        ]
 
 
 def _served(world: GatewayObjects, compiled: Compiled) -> Iterator[tuple[str, Object]]:
     for entrance in compiled.entrances.values():
         yield kinds.GATEWAY.kind, entrance.gateway
         yield from ((kinds.LISTENER_SET.kind, found) for found, _ in entrance.sets.values())
+    has_default = any(each.gateway["spec"].get("defaultScope") == "All" for each in compiled.entrances.values())
     for kind, routes in world.routes.items():
-        yield from ((kind, route) for route in routes if (kind, key_of(route)) in compiled.routes)
+        for route in routes:
+            wants_default = has_default and route["spec"].get("useDefaultGateways") == "All"
+            if wants_default or (kind, key_of(route)) in compiled.routes:
+                yield kind, route
     yield from ((kinds.BACKEND_TLS_POLICY.kind, policy) for policy, gateways in compiled.policies if gateways)
 
 
@@ -67,7 +95,7 @@ def ignored_in(value: Any, shape: Object, path: str = "spec") -> Iterator[tuple[
             yield from ignored_in(item, shape["items"], path)
     elif isinstance(value, dict) and "properties" in shape:
         for name, inner in value.items():
-            if name in shape["properties"]:
-                yield from ignored_in(inner, shape["properties"][name], f"{path}.{name}")
+            if known := shape["properties"].get(name) or _EXPERIMENTAL.get(f"{path}.{name}"):
+                yield from ignored_in(inner, known, f"{path}.{name}")
             else:
                 yield f"{path}.{name}", _UNKNOWN

@@ -5,24 +5,25 @@ before a Gateway, and an older Gateway before a newer one. An internal Gateway i
 """
 
 from bisect import bisect_left, insort
-from collections import defaultdict
-from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from collections import ChainMap, defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from itertools import takewhile
 from operator import itemgetter
 from typing import Any
 
 from kajitori.api.meta import ObjectKey
-from kajitori.network.envoy.resources.listeners import ListenConfig
+from kajitori.network.envoy.resources.listeners import ListenConfig, http_settings, on_shared_tls_port
 from kajitori.network.envoy.resources.model import EnvoyResources
-from kajitori.network.envoy.resources.routes import NOT_FOUND
+from kajitori.network.envoy.resources.routes import NOT_FOUND, ROUTES
 from kajitori.network.gateway.compiler import Compiled
 from kajitori.network.gateway.envoy_listeners import safe_name
+from kajitori.network.gateway.misdirected import EVERY_HOST, HostGuards, closest_name
 from kajitori.network.gateway.model import HTTP, TLS
-from kajitori.network.gateway.virtual_hosts import MISDIRECTED
+from kajitori.network.gateway.virtual_hosts import NO_ROUTES, has_rules
 
 Resource = dict[str, Any]
 
-_EVERY = "*"
 _NAME = itemgetter("name")
 
 
@@ -56,22 +57,39 @@ class _SharedPort:
         return is_whole
 
 
-def share_ports(resources: EnvoyResources, found: Compiled, listen: ListenConfig) -> Shared:
+def share_ports(
+    resources: EnvoyResources, found: Compiled, listen: ListenConfig, guards: HostGuards | None = None
+) -> Shared:
+    """`guards` are those of the last call, if there was one."""
+    guards = guards or HostGuards()
+    guards.begin_round()
     if not found.listeners:
         return Shared(resources)
     last, *named = resources.routes["virtual_hosts"]
     http, https = (next(each for each in resources.listeners if each["name"] == name) for name in ("http", "https"))
-    chains = {name: chain for chain in https["filter_chains"] for name in chain["filter_chain_match"]["server_names"]}
-    plain, secure = _SharedPort(named, set() if _is_empty(last) else {_EVERY}), _SharedPort(named, set(chains))
+    own = {name: chain for chain in https["filter_chains"] for name in chain["filter_chain_match"]["server_names"]}
+    taken = set() if _is_empty(last) else {EVERY_HOST}
+    plain, secure = _SharedPort(named, taken), _SharedPort(named, taken | set(own))
     whole = _let_in(found, {(HTTP, listen.http_port): plain, (TLS, listen.https_port): secure})
-    hosts = named.copy()
-    for host in {_EVERY: last, **plain.added}.values():
-        insort(hosts, host, key=_NAME)
+    own[EVERY_HOST] = https["default_filter_chain"]
+    _add_route_hosts(found, listen.https_port, secure, own)
+    added = {host: _chain_for(chain, host) for host, chain in secure.added.items()}
+    kept = list(_kept(map(_NAME, named), own, added))
+    chains = own | added | {name: chain for chain in kept for name in chain["filter_chain_match"]["server_names"]}
+    default = added.pop(EVERY_HOST, own[EVERY_HOST])
+    shared = {
+        **https,
+        "filter_chains": [*https["filter_chains"], *added.values(), *kept],
+        "default_filter_chain": default,
+    }
+    hosts = _hosts_of_ingresses(named, last, plain.added, chains, guards)
     routes = {**resources.routes, "virtual_hosts": hosts, "validate_clusters": False}
-    kept = _kept(map(_NAME, named), chains, https["default_filter_chain"], secure.added)
-    shared = {**https, "filter_chains": [*https["filter_chains"], *secure.added.values(), *kept]}
+    more_routes = resources.more_routes | {
+        name: _guarded_configuration(found.route_configurations[name], chains, guards)
+        for name in sorted({_routes_name(chain) for chain in secure.added.values()} - {""})
+    }
     others = [each for each in resources.listeners if each not in (http, https)]
-    return Shared(replace(resources, routes=routes, listeners=[http, shared, *others]), whole)
+    return Shared(replace(resources, routes=routes, more_routes=more_routes, listeners=[http, shared, *others]), whole)
 
 
 def _let_in(found: Compiled, doors: Mapping[tuple[str, int], _SharedPort]) -> set[ObjectKey]:
@@ -90,19 +108,56 @@ def _let_in(found: Compiled, doors: Mapping[tuple[str, int], _SharedPort]) -> se
 
 
 def _offered(found: Compiled, name: str) -> Iterator[tuple[str, Resource]]:
-    """The hosts of a Gateway's port, each with its routes, or with its filter chain for TLS."""
+    """The hosts of a Gateway's port, each with its routes, or with its filter chain for TLS. A chain for every host is
+    offered for those that have routes."""
     if name in found.route_configurations:
         for host in found.route_configurations[name]["virtual_hosts"]:
             yield host["name"], host
         return
-    for host_name, chain in _chains(found, found.listeners[name]):
-        match = {"server_names": [host_name]}
-        yield host_name, {**chain, "name": f"{name} {host_name}", "filter_chain_match": match}
+    listener = found.listeners[name]
+    for chain in listener["filter_chains"]:
+        yield chain["filter_chain_match"]["server_names"][0], chain
+    if default := listener.get("default_filter_chain"):
+        yield from ((host, default) for host in _hosts_with_routes(found, default))
 
 
-def _kept(
-    hosts: Iterable[str], chains: Mapping[str, Resource], default: Resource, added: Mapping[str, Resource]
-) -> Iterator[Resource]:
+def _hosts_with_routes(found: Compiled, chain: Resource) -> list[str]:
+    name = _routes_name(chain)
+    hosts = found.route_configurations[name]["virtual_hosts"] if name else ()
+    return [host["name"] for host in hosts if has_rules(host)]
+
+
+def _routes_name(chain: Resource) -> str:
+    """The route configuration of a filter chain; "" for one that passes connections on."""
+    settings = http_settings(chain)
+    if settings is None:
+        return ""
+    return str(settings["rds"]["route_config_name"]) if "rds" in settings else ROUTES
+
+
+def _add_route_hosts(found: Compiled, port: int, secure: _SharedPort, of_ingresses: Mapping[str, Resource]) -> None:
+    """Give a route's host the chain of its wildcard listener, where the wildcard of another owner would take it."""
+    # A wildcard rule of an Ingress counts like a chain. Such names sort first.
+    wildcards = {host["name"]: host for host in takewhile(lambda host: host["name"][0] == "*", secure.of_ingresses)}
+    chains = ChainMap(secure.added, dict(of_ingresses), wildcards)
+    for key, entrance in found.entrances.items():
+        if entrance.is_internal or (TLS, port) not in entrance.served():
+            continue
+        for chain in found.listeners.get(safe_name(*key, port), {}).get("filter_chains", ()):
+            for host in _hosts_with_routes(found, chain):
+                if chains[closest_name(host, chains)] is chain:
+                    secure.taken.add(host)
+                else:
+                    secure.share([(host, chain)])
+
+
+def _chain_for(chain: Resource, host: str) -> Resource:
+    """A Gateway's filter chain on the shared port."""
+    match = {} if host == EVERY_HOST else {"filter_chain_match": {"server_names": [host]}}
+    return {**on_shared_tls_port(chain), "name": f"gateway {host}", **match}
+
+
+def _kept(hosts: Iterable[str], chains: Mapping[str, Resource], added: Mapping[str, Resource]) -> Iterator[Resource]:
     """The filter chains of hosts of Ingresses that a wildcard of a Gateway would take otherwise: a server name alone
     decides there, and most Ingresses have no chain for each of their hosts."""
     if not any(name.startswith("*") for name in added):
@@ -110,36 +165,55 @@ def _kept(
     every = {**chains, **added}
     lost: dict[str, list[str]] = defaultdict(list)
     for host in sorted(hosts):
-        if _closest(host, every) != (before := _closest(host, chains)):
-            lost[before].append(host)
+        if closest_name(host, every) in added:
+            lost[closest_name(host, chains)].append(host)
     for before, names in lost.items():
-        chain = chains.get(before, default)
+        chain = chains[before]
         yield {**chain, "name": f"{chain['name']} {names[0]}", "filter_chain_match": {"server_names": names}}
 
 
-def _closest(host: str, names: Container[str]) -> str:
-    """The name that counts for a host; "" without one."""
-    if host in names:
-        return host
-    rest = host.removeprefix("*.").partition(".")[2]
-    while rest:
-        if f"*.{rest}" in names:
-            return f"*.{rest}"
-        rest = rest.partition(".")[2]
-    return ""
+def _owner_of(host: str, chains: Mapping[str, Resource]) -> str:
+    """The route configuration that serves a host over TLS."""
+    return _routes_name(chains[closest_name(host, chains)])
+
+
+def _hosts_of_ingresses(
+    named: Sequence[Resource],
+    last: Resource,
+    plain: Mapping[str, Resource],
+    chains: Mapping[str, Resource],
+    guards: HostGuards,
+) -> list[Resource]:
+    """The virtual hosts of the HTTP port, which the TLS connections of Ingresses use too. `named` and `last` are those
+    of Ingresses, and `plain` those of Gateways, which are never served over TLS."""
+    more = {EVERY_HOST: last, **plain}
+    guarded = {*plain, *([EVERY_HOST] if _owner_of(EVERY_HOST, chains) != ROUTES else ())}
+    hosts = [guards.guard(host) if name in guarded else host for name, host in more.items()]
+    if any(_routes_name(chain) != ROUTES for chain in chains.values()):
+        every = {host["name"]: host for host in named} | more
+        hosts += guards.exceptions(
+            every, guarded, chains, lambda name, source: source in plain or _owner_of(name, chains) != ROUTES
+        )
+    found = list(named)
+    for host in hosts:
+        insort(found, host, key=_NAME)
+    return found
+
+
+def _guarded_configuration(configuration: Resource, chains: Mapping[str, Resource], guards: HostGuards) -> Resource:
+    """The routes of a Gateway's HTTPS listener, without the hosts of others on the shared port."""
+
+    def is_foreign(name: str, _source: str = "") -> bool:
+        return bool(_owner_of(name, chains) != configuration["name"])
+
+    every = {EVERY_HOST: NO_ROUTES} | {host["name"]: host for host in configuration["virtual_hosts"]}
+    guarded = set(filter(is_foreign, every))
+    hosts = [guards.guard(host) if name in guarded else host for name, host in every.items()]
+    if any(name.startswith("*") for name in every.keys() - guarded):
+        hosts += guards.exceptions(every, guarded, chains, is_foreign)
+    return {**configuration, "virtual_hosts": hosts}
 
 
 def _is_empty(host: Resource) -> bool:
     """Whether Ingresses have nothing for hosts that none of them names."""
     return [r.get("direct_response", {}).get("body") for r in host["routes"]] == [{"inline_string": NOT_FOUND}]
-
-
-def _chains(found: Compiled, listener: Resource) -> Iterator[tuple[str, Resource]]:
-    """The filter chains of a TLS port by host. One for every host is taken for those that its routes name."""
-    for chain in listener["filter_chains"]:
-        yield chain["filter_chain_match"]["server_names"][0], chain
-    default = listener.get("default_filter_chain")
-    if default is not None and "rds" in (settings := default["filters"][-1]["typed_config"]):
-        for host in found.route_configurations[settings["rds"]["route_config_name"]]["virtual_hosts"]:
-            if host["name"] != _EVERY and host["routes"][0].get("direct_response") != MISDIRECTED:
-                yield host["name"], default

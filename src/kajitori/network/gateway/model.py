@@ -45,6 +45,8 @@ class GatewayObjects:
     config_map: Callable[[ObjectKey], Object | None]
     rejected: Mapping[Named, str] = field(default_factory=dict)
     """Routes and Gateways that Envoy does not take, with its reason."""
+    has_retries: bool = False
+    """Whether the installed CRD of HTTPRoutes has the field `retry`."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -35,6 +35,7 @@ FEATURES = (
     "HTTPRouteBackendRequestHeaderModification",
     "HTTPRouteBackendTimeout",
     "HTTPRouteCORS",
+    "HTTPRouteDestinationPortMatching",
     "HTTPRouteHostRewrite",
     "HTTPRouteMethodMatching",
     "HTTPRouteNamedRouteRule",
@@ -58,6 +59,8 @@ FEATURES = (
     "UDPRoute",
 )
 """The parts of the specification that are served, by the names that its conformance tests give them."""
+RETRY_FEATURES = ("HTTPRouteRetry", "HTTPRouteRetryBackendTimeout", "HTTPRouteRetryConnectionError")
+"""These are served too while the installed CRDs have their field."""
 ADDRESSES_MAX, ANCESTORS_MAX = 16, 16
 """The most addresses in the status of a Gateway, and Gateways in that of a policy; the API rejects a status with
 more."""
@@ -114,7 +117,8 @@ def _of_classes(world: GatewayObjects, now: str) -> Iterator[StatusUpdate]:
             if parameters:
                 accepted = "False", "InvalidParameters", f"parameters of kind {parameters['kind']} are not supported"
             status = _set(status_of(found), {"Accepted": accepted}, found, now)
-            status["supportedFeatures"] = [{"name": name} for name in FEATURES]
+            features = sorted((*FEATURES, *(RETRY_FEATURES if world.has_retries else ())))
+            status["supportedFeatures"] = [{"name": name} for name in features]
             yield StatusUpdate(kinds.GATEWAY_CLASS, found, status)
 
 

@@ -5,15 +5,17 @@ to the routes that name it most closely.
 """
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from itertools import product
 from typing import Any
 
 from kajitori.network.envoy.resources import routes as envoy_routes
 from kajitori.network.envoy.resources.filters import UNDERSCORES
-from kajitori.network.envoy.resources.paths import normalizing_routes
+from kajitori.network.envoy.resources.forwarded import FORWARDED
+from kajitori.network.envoy.resources.paths import NO_HIDDEN_SLASH, normalizing_routes
 from kajitori.network.envoy.resources.scripts import DISABLED, SCRIPTS, sources
+from kajitori.network.gateway.authentication import guard_of
 from kajitori.network.gateway.hosts import covers, specificity
 from kajitori.network.gateway.matches import Rank
 from kajitori.network.gateway.model import Listener
@@ -28,7 +30,7 @@ _EVERYTHING = {"prefix": "/"}
 _FILTERS = envoy_routes.OFF_FOR_HOSTS | {UNDERSCORES: DISABLED}
 _LOOKALIKES = [
     "".join(map(str.__add__, name.split("-"), (*marks, "")))
-    for name in (*envoy_routes.FORWARDED, "x-forwarded-proto")
+    for name in (*dict(FORWARDED), "x-forwarded-proto")
     for marks in product("-_", repeat=name.count("-"))
     if "_" in marks
 ]
@@ -41,6 +43,19 @@ class Site:
 
     listener: Listener
     routes: dict[str, list[tuple[Order, Resource]]] = field(default_factory=lambda: defaultdict(list))
+    known: dict[str, tuple[list[tuple[Order, Resource]], Resource]] = field(default_factory=dict)
+    """The virtual hosts of the last compilation, with their routes. An unchanged one is not encoded again."""
+
+    def virtual_host(self, host: str) -> Resource:
+        routes, known = self.routes.get(host, []), self.known.get(host)
+        if known is None or known[0] != routes:
+            ordered = [route for _, route in sorted(routes, key=first_to_last)]
+            known = self.known[host] = routes, _virtual_host(host, ordered)
+        return known[1]
+
+    def emptied(self) -> "Site":
+        """The site for the next compilation."""
+        return Site(self.listener, known={host: self.known[host] for host in self.routes if host in self.known})
 
 
 def owner_of(host: str, listeners: Iterable[Listener]) -> Listener:
@@ -53,10 +68,9 @@ def route_configuration(name: str, sites: Sequence[Site], others: Iterable[Liste
     listeners = [site.listener for site in sites]
     hosts: dict[str, Resource] = {}
     for site in sites:
-        by_host: Mapping[str, list[tuple[Order, Resource]]] = {site.listener.host: [], **site.routes}
-        for host, routes in by_host.items():
+        for host in (site.listener.host, *site.routes):
             if owner_of(host, listeners) is site.listener:
-                hosts[host] = _virtual_host(host, [route for _, route in sorted(routes, key=first_to_last)])
+                hosts[host] = site.virtual_host(host)
     for other in others:
         if other.host not in hosts:
             response = {"match": _EVERYTHING, "direct_response": MISDIRECTED}
@@ -76,10 +90,20 @@ def first_to_last(entry: tuple[Order, Resource]) -> Order:
 
 def _virtual_host(host: str, routes: list[Resource]) -> Resource:
     last = {"match": _EVERYTHING, "direct_response": _NOT_FOUND}
+    first = [NO_HIDDEN_SLASH] if len(set(map(guard_of, routes))) > 1 else []
     return {
         "name": host or "*",
         "domains": [host or "*"],
-        "routes": [*normalizing_routes(routes, decodes=False), *routes, last],
+        "routes": [*first, *normalizing_routes(routes, decodes=False), *routes, last],
         "request_headers_to_remove": _LOOKALIKES,
         "typed_per_filter_config": _FILTERS,
     }
+
+
+NO_ROUTES = _virtual_host("", [])
+"""Responds with 404 for every host."""
+
+
+def has_rules(host: Resource) -> bool:
+    """Whether a virtual host has more than its final 404 or 421."""
+    return len(host["routes"]) > 1

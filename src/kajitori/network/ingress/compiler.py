@@ -124,7 +124,7 @@ class Compiler:
         _put(self._clients, name, after.client)
         self._needs.replace(name, before.needs, after.needs, lookup)
         self._are_ports_stale |= (before.passed, before.client) != (after.passed, after.client)
-        return before.rules != after.rules
+        return (before.rules, before.passed) != (after.rules, after.passed)
 
     def _plan_by_path(self, name: str, lookup: Lookup) -> Host | None:
         """None for a host that is small, or whose paths depend on each other."""
@@ -167,7 +167,8 @@ class Compiler:
         for name in sorted(hosts):
             own = self._rules(name) if name else ()
             if own or not name:
-                self._routes.put(name, [*own, *common], has_certificate=covers(ports.secure_hosts, name))
+                is_secure = covers(ports.secure_hosts, name)
+                self._routes.put(name, [*own, *common], has_certificate=is_secure, passes_tls=name in self._passed)
             else:
                 self._routes.remove(name)
 

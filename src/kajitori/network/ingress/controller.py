@@ -4,7 +4,7 @@ import asyncio
 import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -32,6 +32,7 @@ from kajitori.network.envoy.resources.clusters import moved_endpoints, outside
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import EnvoyResources, Lookup
 from kajitori.network.envoy.resources.notices import REJECTED, Notice
+from kajitori.network.envoy.resources.proxies import ProxiedListeners
 from kajitori.network.envoy.xds.feed import Feed
 from kajitori.network.envoy.xds.server import serving
 from kajitori.network.envoy.xds.stream import LISTENERS
@@ -46,6 +47,7 @@ from kajitori.network.ingress.spec_hashes import SpecHashes
 from kajitori.network.ingress.status_controller import IngressStatusController
 from kajitori.network.ingress.stream_ports import RETRY_S, StreamPorts
 from kajitori.network.ingress.streams import CONFIG_MAPS, Streams
+from kajitori.network.ingress.trusted_proxies import TRUSTED_PROXIES, read_trusted_proxies
 from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.sync.changes import Changes
 from kajitori.network.sync.rejections import Rejections
@@ -110,6 +112,8 @@ class IngressController:
         self._slices = ServiceSlices(cache)
         self._resolver = Resolver(clock, self._note_name, prefers_ipv6=":" in config.listen.addresses[0])
         self._streams = StreamPorts(cache, clock, config.listen, config.reserved)
+        self._trusted = SingleObjects(cache, CONFIG_MAP, self._note)
+        self._proxied = ProxiedListeners()
         self._feed = Feed(clock)
         self._compiler = Compiler(config.listen)
         self.envoy = Envoy(
@@ -127,7 +131,7 @@ class IngressController:
         owners: dict[str, tuple[Resource, Callable[[ObjectKey], Object | None]]] = {
             INGRESS.kind: (INGRESS, self._own.ingresses.get),
             INGRESS_CLASS.kind: (INGRESS_CLASS, self._own.classes.get),
-            CONFIG_MAP.kind: (CONFIG_MAP, self._streams.config_map),
+            CONFIG_MAP.kind: (CONFIG_MAP, lambda key: self._streams.config_map(key) or self._trusted.get(key)),
             SECRET.kind: (SECRET, self._secrets.get),
         }
         events = EventRecorder(client, clock, "kajitori-ingress", config.node_name)
@@ -149,6 +153,10 @@ class IngressController:
         self.on_written: Callable[[], None] = lambda: None
         """Called when Envoy's listeners may have changed."""
 
+    def served(self) -> EnvoyResources | None:
+        """The resources that Envoy was given last."""
+        return self._resources
+
     def stream_ports(self) -> Iterator[tuple[Object, str, int]]:
         """The open TCP and UDP ports, each with its ConfigMap and protocol."""
         for stream in self._served_streams.opened:
@@ -157,9 +165,13 @@ class IngressController:
 
     async def run(self) -> None:
         """Raises AddressTaken at the start when a port is not free."""
+        self._trusted.want([TRUSTED_PROXIES])
         written = self._streams.informers.values()
         for informer in (*written, self._services, *self._secrets.common, self._slices.informer):
             await informer.synced()
+        # The API server of an earlier release does not let nodes read this ConfigMap. Nobody is trusted until it does.
+        with suppress(TimeoutError):
+            await within(self._clock, _SECRETS_S, self._trusted.synced())
         unsubscribe = [informer.subscribe(self._note) for informer in written]
         unsubscribe.append(await self._own.follow(self._note, with_status=False))
         unsubscribe += [informer.subscribe(self._note_named) for informer in (self._services, *self._secrets.common)]
@@ -293,6 +305,8 @@ class IngressController:
         self._resolver.want([*compiler.external, *streams.upstreams.values()])
         if self._gateways is not None:
             resources = self._gateways.added_to(resources)
+        proxies, about_proxies = read_trusted_proxies(self._trusted.get(TRUSTED_PROXIES))
+        resources = replace(self._proxied.apply(resources, proxies), notices=[*resources.notices, *about_proxies])
         self._resources, self._compiler, self._served_streams = resources, compiler, streams
         for key in self._certificates.keys() - resources.secrets:
             del self._certificates[key]

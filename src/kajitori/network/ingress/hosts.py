@@ -4,11 +4,13 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
 from kajitori.api.meta import ObjectKey
+from kajitori.network.envoy.resources.canary import canary_clusters
 from kajitori.network.envoy.resources.clusters import Upstream, why_unreachable
 from kajitori.network.envoy.resources.model import Lookup
 from kajitori.network.envoy.resources.notices import CLOSED, NO_BACKEND, Notice
 from kajitori.network.envoy.resources.rules import PassthroughHost, Reading, Rule
 from kajitori.network.envoy.resources.settings import BasicAuth, ClientAuth
+from kajitori.network.ingress.canaries import with_inheriting_canary
 from kajitori.network.ingress.ingress_rules import route
 from kajitori.network.ingress.needs import Needs
 from kajitori.network.ingress.passwords import read_users
@@ -38,8 +40,9 @@ def plan_host(
     notices += routing.notices
     notices += [Notice(rule.owner, NO_BACKEND, f"{rule.host}{rule.path} {_LONELY}") for rule in routing.lonely]
     clients = [one for rule in routing.rules if (one := rule.settings.client_auth) and one.ca]
-    needs = needs_of(routing.rules, lookup, notices, [host.upstream for host in passed])
-    return Host(routing.rules, needs, passed[0] if passed else None, clients[-1] if clients and not passed else None)
+    rules = tuple(with_inheriting_canary(rule, lookup, notices) for rule in routing.rules)
+    needs = needs_of(rules, lookup, notices, [host.upstream for host in passed])
+    return Host(rules, needs, passed[0] if passed else None, clients[-1] if clients and not passed else None)
 
 
 def needs_of(
@@ -49,9 +52,11 @@ def needs_of(
     served = [*rules, *(rule.canary for rule in rules if rule.canary)]
     passwords = {rule.owner: auth for rule in served if (auth := rule.settings.auth) and not rule.settings.canary}
     locked = [Notice(owner, CLOSED, why) for owner, auth in passwords.items() if (why := _locked(owner, auth, lookup))]
+    targets = [rule.target for rule in served if isinstance(rule.target, Upstream)]
+    targets += [one for rule in rules if rule.canary for one in canary_clusters(rule) or ()]
     return Needs(
         secrets=tuple(ObjectKey(owner.namespace, auth.secret) for owner, auth in passwords.items()),
-        upstreams=(*(rule.target for rule in served if isinstance(rule.target, Upstream)), *upstreams),
+        upstreams=(*targets, *upstreams),
         notices=(*notices, *_missing(served, lookup), *locked),
         passwords=tuple(passwords.items()),
         limits=tuple({rule.owner: limit for rule in rules if (limit := rule.settings.rate_limit)}.items()),

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from kajitori.api.meta import ObjectKey
-from kajitori.network.envoy.resources.clusters import Upstream, assignment, cluster
+from kajitori.network.envoy.resources.clusters import Upstream, cluster, endpoints_of
 from kajitori.network.envoy.resources.model import Lookup
 from kajitori.network.envoy.resources.notices import Notice
 from kajitori.network.envoy.resources.settings import BasicAuth, RateLimit
@@ -80,20 +80,20 @@ class AllNeeds:
     ) -> None:
         self._external.replace(owner, *([one.key for one in each if one.external] for each in (before, after)))
         for lost in self._upstreams.replace(owner, (one.name for one in before), (one.name for one in after)):
-            self._clusters.replace(lost, [self.upstreams.pop(lost).key], ())
+            self._clusters.replace(lost, self.upstreams.pop(lost).keys, ())
             self.external.pop(lost, None)
             del self.clusters[lost], self.endpoints[lost]
         for one in after:
             if (known := self.upstreams.get(one.name)) != one:
-                self._clusters.replace(one.name, [known.key] if known else (), [one.key])
+                self._clusters.replace(one.name, known.keys if known else (), one.keys)
                 self.upstreams[one.name], self.clusters[one.name] = one, cluster(one)
-                self.endpoints[one.name] = assignment(one, lookup.slices(one.key))
+                self.endpoints[one.name] = endpoints_of(one, lookup.slices)
                 self.external.pop(one.name, None)
                 if one.external:
                     self.external[one.name] = one
 
     def move(self, services: Iterable[ObjectKey], lookup: Lookup) -> dict[str, Resource]:
         upstreams = (self.upstreams[name] for name in self._clusters.of(services))
-        found = {one.name: assignment(one, lookup.slices(one.key)) for one in upstreams}
+        found = {one.name: endpoints_of(one, lookup.slices) for one in upstreams}
         self.endpoints.update(found)
         return found

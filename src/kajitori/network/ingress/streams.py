@@ -24,7 +24,7 @@ from kajitori.network.envoy.resources.clusters import (
     find_upstream,
     why_unreachable,
 )
-from kajitori.network.envoy.resources.listeners import extension, listener, tcp_proxy, udp_proxy
+from kajitori.network.envoy.resources.listeners import listener, proxy_protocol_reader, tcp_proxy, udp_proxy
 from kajitori.network.envoy.resources.model import EnvoyResources
 from kajitori.network.envoy.resources.notices import PORT, Notice
 from kajitori.network.envoy.resources.settings import Settings
@@ -156,6 +156,5 @@ def _listener(stream: Stream, upstream: Upstream, addresses: Sequence[str]) -> R
     proxy = tcp_proxy(stream.name, _IDLE_TIMEOUT, cluster=upstream.name, max_connect_attempts=_CONNECT_ATTEMPTS)
     rest = {"default_filter_chain": {"filters": [proxy]}}
     if stream.accepts_proxy:
-        kind = "filters.listener.proxy_protocol.v3.ProxyProtocol"
-        rest["listener_filters"] = [extension("envoy.filters.listener.proxy_protocol", kind)]
+        rest["listener_filters"] = [proxy_protocol_reader()]
     return listener(stream.name, addresses, stream.port, rest)

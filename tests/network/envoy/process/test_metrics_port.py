@@ -15,11 +15,13 @@ from kajitori.network.envoy.process.pid_record import runs, without_directory
 
 
 async def test_no_other_page_of_the_admin_interface_is_served():
-    port = EnvoyMetrics(Mock(metrics=AsyncMock(side_effect=["up 1", OSError("down")])), VirtualClock())
+    port = EnvoyMetrics(
+        Mock(metrics=AsyncMock(side_effect=["up 1", OSError("down")])), VirtualClock(), lambda: None, "a"
+    )
     good, bad, other = [
         await port.respond(Request("GET", path, {}, ())) for path in ("/metrics", "/metrics", "/config_dump")
     ]
-    assert (good, bad.status, other.status) == (Response(b"up 1", TEXT), 503, 404) and b"down" in bad.body
+    assert (good, bad.status, other.status) == (Response(b"up 1\n", TEXT), 503, 404) and b"down" in bad.body
 
 
 @pytest.mark.parametrize("word", ["--disable-hot-restart", "another program"])

@@ -69,7 +69,7 @@ def fetch(monkeypatch):
 )
 async def test_requests_follow_envoys_reference(fetch, tmp_path, ask, method, paths, result):
     assert await ask(Admin(tmp_path, VirtualClock())) == result
-    assert fetch.call_args_list == [call("connection", method, "admin", path, 2**24) for path in paths]
+    assert fetch.call_args_list == [call("connection", method, "admin", path, 2**26) for path in paths]
 
 
 @pytest.mark.parametrize(

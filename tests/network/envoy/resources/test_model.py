@@ -72,16 +72,6 @@ def test_a_service_port_becomes_a_cluster_with_its_ready_endpoints(port: dict[st
     ]
 
 
-def test_idempotent_requests_are_retried_on_reset_and_others_only_on_connect_failure() -> None:
-    repeatable, other, fallback = virtual_host(compiled(), "shop.test")["routes"]
-    assert repeatable["match"]["headers"][0]["string_match"]["safe_regex"]["regex"] == "GET|HEAD|OPTIONS|PUT|DELETE"
-    (header,) = repeatable["request_headers_to_add"]
-    assert header["header"] == {"key": "x-envoy-retry-on", "value": "reset"}
-    assert other["match"] == {"path_separated_prefix": "/api"}
-    assert "request_headers_to_add" not in other
-    assert fallback["direct_response"]["status"] == 404
-
-
 def test_missing_service_or_port_is_named_in_the_response_and_reported() -> None:
     resources = compiled(port={"number": 81})
     route = virtual_host(resources, "shop.test")["routes"][0]
@@ -93,7 +83,7 @@ def test_missing_service_or_port_is_named_in_the_response_and_reported() -> None
 def test_a_wildcard_host_covers_one_label() -> None:
     host = virtual_host(compiled(host="*.shop.test"), "*.shop.test")
     assert host["domains"] == ["*.shop.test"]
-    pattern = host["routes"][1]["match"]["headers"][0]["string_match"]["safe_regex"]["regex"]
+    pattern = host["routes"][0]["match"]["headers"][0]["string_match"]["safe_regex"]["regex"]
     assert pattern == r"(?i)[^.]+\.shop\.test(:\d*)?"
 
 

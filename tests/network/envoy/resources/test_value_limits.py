@@ -202,7 +202,7 @@ def test_a_required_client_certificate_redirects_to_the_https_port(port, suffix)
     first = routes_of(rule(client_auth=ClientAuth("s"), strips_trailing_slash=True), port)[0]
     assert instructions(first)["redirect"] == {
         "code": "308",
-        "to": "https://${host}" + suffix + "${request_uri}",
+        "https_port": suffix,
         "strips_slash": True,
     }
 

@@ -10,7 +10,7 @@ from kajitori.kit.system.sockets import short_path
 from kajitori.network.errors import NetworkError
 
 ADMIN_SOCKET, OLD_ADMIN_SOCKET = "admin.sock", "admin-before.sock"
-_RESPONSE_BYTES_MAX = 1 << 24
+_RESPONSE_BYTES_MAX = 1 << 26
 _TIMEOUT_S = 30.0
 """Envoy does not respond while it reads a change, and needs a second for each thousand Services."""
 

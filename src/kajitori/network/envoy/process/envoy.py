@@ -97,7 +97,10 @@ def bootstrap(config: EnvoyConfig) -> dict[str, Any]:
             "actions": [_when_heap("shrink_heap", 0.95), _when_heap("stop_accepting_requests", 0.98)],
         },
         "layered_runtime": runtime(),
-        "stats_flush_interval": "60s",
+        # Histograms change only at a flush, and a query over 30 seconds needs several values.
+        "stats_flush_interval": "10s",
+        # Frees the request metrics of routes that have had no request for this long, such as deleted ones.
+        "stats_eviction_interval": "3600s",
         "stats_config": {"stats_matcher": {"exclusion_list": {"patterns": of_parts}}},
     }
 

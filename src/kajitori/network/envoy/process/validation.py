@@ -55,8 +55,8 @@ def _with_routes(listener: Resource, routes: dict[str, Resource]) -> Resource:
             continue
         settings["route_config"] = routes.pop(name, {"name": name})
         for log in settings["access_log"]:
-            # Envoy opens the log file even for a trial.
-            log["typed_config"]["path"] = os.devnull
+            if "path" in log["typed_config"]:  # Envoy opens the log file even for a trial.
+                log["typed_config"]["path"] = os.devnull
     return listener
 
 

@@ -1,19 +1,23 @@
-"""Service ports as Envoy clusters, with their ready endpoints."""
+"""Service ports as Envoy clusters, with their endpoints. Ingresses and Gateways share these rules."""
 
 import hashlib
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Set
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Any
 
 from kajitori.api.meta import Object, ObjectKey, spec_of
 from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.network.addresses import is_port
+from kajitori.network.envoy.resources.retries import Retry, retry_policy
+from kajitori.network.envoy.resources.scripts import STATE
 from kajitori.network.envoy.resources.settings import BackendTls, Settings
 
 Resource = dict[str, Any]
 ServiceAt = Callable[[ObjectKey], Object | None]
+SlicesOf = Callable[[ObjectKey], Iterable[Object]]
+Address = tuple[str, int]
 
 FROM_AGENT: Resource = {"ads": {}, "resource_api_version": "V3"}
 """The source of a resource that the node agent serves to Envoy."""
@@ -37,21 +41,8 @@ _ALIASES_MAX = 5
 _WEIGHTS_SUM = 1 << 31
 """Envoy allows less than 2^32."""
 _TYPE = "type.googleapis.com/envoy."
-SAFE_RETRIES = "connect-failure,refused-stream,reset-before-request"
-RETRIES: Resource = {
-    "retry_on": SAFE_RETRIES,
-    "num_retries": 4,
-    "retry_back_off": {"base_interval": "0.025s", "max_interval": "0.25s"},
-    "retry_host_predicate": [
-        {
-            "name": "previous_hosts",
-            "typed_config": {"@type": f"{_TYPE}extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate"},
-        }
-    ],
-    "host_selection_retry_max_attempts": 5,
-}
-"""For requests that no pod has seen. They stand in the cluster, because Envoy reads many routes again when one
-changes."""
+BORROWED_FROM = "backend"
+"""The key in the metadata of an endpoint that belongs to another Service port than its cluster; the value names it."""
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -86,15 +77,28 @@ class Upstream:
     hashes: bool = False
     """Whether the route's hash key chooses the pod."""
     tls: BackendTls | None = None
+    tls_policy: str = ""
+    """Identifies the TLS settings that a BackendTLSPolicy gives the cluster."""
     names_host: bool = False
     """Whether the request's host is the TLS server name."""
     may_be_local: bool = False
     """Whether loopback addresses are allowed, because the port is the Ingress's own."""
+    retry: Retry | None = None
+    session_peers: tuple["Upstream", ...] = ()
+    """The other backends of a rule with session affinity. Their pods get only the requests of their own sessions."""
+    fallback: "Upstream | None" = None
+    """Gets the requests while this Service port has no endpoints."""
 
     @property
     def keys(self) -> frozenset[ObjectKey]:
         """The Services whose pods are asked."""
-        return frozenset(one.key for one, _ in self.shares) or frozenset((self.key,))
+        others = (*(one for one, _ in self.shares), *self.session_peers, self.fallback)
+        return frozenset((self.key, *(one.key for one in others if one)))
+
+    def variant(self, **changes: Any) -> "Upstream":
+        """Another cluster for the same Service port. Its name follows from the changes."""
+        digest = hashlib.sha256(repr(sorted(changes.items())).encode()).hexdigest()[:16]
+        return replace(self, name=f"{self.name}/{digest}", **changes)
 
 
 def find_upstream(
@@ -250,7 +254,7 @@ def _common(upstream: Upstream) -> Resource:
         "@type": f"{_TYPE}extensions.upstreams.http.v3.HttpProtocolOptions",
         "common_http_protocol_options": {"idle_timeout": _IDLE_TIMEOUT, "max_headers_count": HEADERS_MAX},
         "explicit_http_config": protocol,
-        "retry_policy": RETRIES,
+        "retry_policy": retry_policy(upstream.retry),
     }
     if upstream.names_host:
         options["upstream_http_protocol_options"] = {"auto_sni": True}
@@ -266,6 +270,8 @@ def _common(upstream: Upstream) -> Resource:
             f"{_TYPE.partition('/')[2]}extensions.upstreams.http.v3.HttpProtocolOptions": options
         },
     }
+    if upstream.session_peers:
+        resource["common_lb_config"]["override_host_status"] = {"statuses": ["UNKNOWN", "DRAINING"]}
     if upstream.protocol in ("HTTPS", "GRPCS"):
         resource["transport_socket"] = {"name": "tls", "typed_config": _tls(upstream, http2=http2)}
     if upstream.sends_proxy:
@@ -281,9 +287,25 @@ def _proxy_socket() -> Resource:
 
 
 def assignment(upstream: Upstream, slices: Iterable[Object]) -> Resource:
-    """The ready endpoints (envoy.config.endpoint.v3.ClusterLoadAssignment)."""
-    addresses = sorted(set(ready_addresses(upstream, slices)))
-    endpoints = [_endpoint(ip, port) for ip, port in addresses]
+    """The endpoints of one Service port (envoy.config.endpoint.v3.ClusterLoadAssignment)."""
+    return _assignment(upstream, [_endpoint(*address) for address in served_addresses(upstream, slices)])
+
+
+def endpoints_of(upstream: Upstream, slices_of: SlicesOf) -> Resource:
+    """The same for any cluster, including those with the endpoints of several Service ports."""
+    if upstream.shares:
+        return _assignment(upstream, _weighted_endpoints(upstream, slices_of))
+    endpoints = {address: _endpoint(*address) for address in served_addresses(upstream, slices_of(upstream.key))}
+    if upstream.fallback and not endpoints:
+        endpoints = _borrowed_endpoints(upstream.fallback, slices_of)
+    for peer in upstream.session_peers:
+        for address, endpoint in _borrowed_endpoints(peer, slices_of).items():
+            # The load balancer never chooses a draining endpoint, but a session can name it.
+            endpoints.setdefault(address, endpoint | {"health_status": "DRAINING"})
+    return _assignment(upstream, list(endpoints.values()))
+
+
+def _assignment(upstream: Upstream, endpoints: list[Resource]) -> Resource:
     return {
         "@type": f"{_TYPE}config.endpoint.v3.ClusterLoadAssignment",
         "cluster_name": upstream.name,
@@ -291,32 +313,50 @@ def assignment(upstream: Upstream, slices: Iterable[Object]) -> Resource:
     }
 
 
-def endpoints_of(upstream: Upstream, slices_of: Callable[[ObjectKey], Iterable[Object]]) -> Resource:
-    """The same, also for Service ports that share datagrams: each pod gets its part of its Service's weight."""
-    if not upstream.shares:
-        return assignment(upstream, slices_of(upstream.key))
+def _weighted_endpoints(upstream: Upstream, slices_of: SlicesOf) -> list[Resource]:
+    """Each pod gets its part of its Service's weight."""
     unit = _WEIGHTS_SUM // sum(weight for _, weight in upstream.shares)
-    weights: dict[tuple[str, int], int] = defaultdict(int)
+    weights: dict[Address, int] = defaultdict(int)
     for one, weight in upstream.shares:
-        addresses = set(ready_addresses(one, slices_of(one.key)))
+        addresses = served_addresses(one, slices_of(one.key))
         for address in addresses:
             weights[address] += max(weight * unit // len(addresses), 1)
-    endpoints = [_endpoint(*address) | {"load_balancing_weight": weight} for address, weight in sorted(weights.items())]
-    return {**assignment(upstream, ()), "endpoints": [{"lb_endpoints": endpoints}] if endpoints else []}
+    return [_endpoint(*address) | {"load_balancing_weight": weight} for address, weight in sorted(weights.items())]
+
+
+def _borrowed_endpoints(owner: Upstream, slices_of: SlicesOf) -> dict[Address, Resource]:
+    origin = {"metadata": {"filter_metadata": {STATE: {BORROWED_FROM: owner.name}}}}
+    return {address: _endpoint(*address) | origin for address in served_addresses(owner, slices_of(owner.key))}
 
 
 def moved_endpoints(
-    upstreams: Mapping[str, Upstream], moved: Set[ObjectKey], slices_of: Callable[[ObjectKey], Iterable[Object]]
+    upstreams: Mapping[str, Upstream], moved: Set[ObjectKey], slices_of: SlicesOf
 ) -> dict[str, Resource]:
     """The endpoints of the clusters that lead to the `moved` Services, by name."""
     return {
         name: endpoints_of(upstream, slices_of)
         for name, upstream in (upstreams.items() if moved else ())
-        if upstream.key in moved or (upstream.shares and not upstream.keys.isdisjoint(moved))
+        if not upstream.keys.isdisjoint(moved)
     }
 
 
-def ready_addresses(upstream: Upstream, slices: Iterable[Object]) -> Iterable[tuple[str, int]]:
+def served_addresses(upstream: Upstream, slices: Iterable[Object]) -> list[Address]:
+    """The ready endpoints, sorted. Without any, those that are terminating but still serve, as in kube-proxy."""
+    slices = list(slices)
+    return sorted(
+        set(ready_addresses(upstream, slices)) or set(_addresses(upstream, slices, _serves_while_terminating))
+    )
+
+
+def ready_addresses(upstream: Upstream, slices: Iterable[Object]) -> Iterable[Address]:
+    return _addresses(upstream, slices, lambda conditions: conditions.get("ready") is not False)
+
+
+def _serves_while_terminating(conditions: Object) -> bool:
+    return bool(conditions.get("terminating")) and conditions.get("serving") is not False
+
+
+def _addresses(upstream: Upstream, slices: Iterable[Object], is_usable: Callable[[Object], bool]) -> Iterable[Address]:
     if upstream.external:
         found = [ip for piece in slices for entry in piece["endpoints"] for ip in entry["addresses"]]
         if literal := address_in(upstream.external):
@@ -327,10 +367,8 @@ def ready_addresses(upstream: Upstream, slices: Iterable[Object]) -> Iterable[tu
         if piece.get("addressType", "IPv4") == "FQDN":
             continue
         ports = [upstream.fixed_port] if upstream.fixed_port else _ports(piece, upstream.port_name)
-        ready = [
-            each for each in piece.get("endpoints") or () if (each.get("conditions") or {}).get("ready") is not False
-        ]
-        yield from [(ip, port) for entry in ready for ip in entry.get("addresses") or () for port in ports]
+        usable = [each for each in piece.get("endpoints") or () if is_usable(each.get("conditions") or {})]
+        yield from [(ip, port) for entry in usable for ip in entry.get("addresses") or () for port in ports]
 
 
 def _is_permitted(ip: str, upstream: Upstream) -> bool:

@@ -6,7 +6,8 @@ from ipaddress import ip_network
 from typing import Any
 
 from kajitori.network.envoy.resources.scripts import ENABLED, LOCATION, PATHS, STATE, script_filter
-from kajitori.network.envoy.resources.settings import SessionAffinity, Settings
+from kajitori.network.envoy.resources.sessions import session_filter
+from kajitori.network.envoy.resources.settings import Settings
 
 Resource = dict[str, Any]
 
@@ -16,6 +17,7 @@ _FILTER_STATE = f"{_HTTP}set_filter_state.v3."
 """Kept apart from the type's name, and so out of `types.json`: the package xds-protos lacks `clear_route_cache`."""
 CORS, ACCESS, SESSIONS = (f"envoy.filters.http.{name}" for name in ("cors", "rbac", "stateful_session"))
 UNDERSCORES, EXTRACTS, EXEMPT, LIMITS, GATE, BODIES = "underscores", "extracts", "exempt", "limits", "gate", "bodies"
+GRPC_AUTH = "grpc-auth"
 NAMES_PART, CHOOSES_AGAIN, CHOOSES_NOW = PART_FILTERS = ("names-part", "chooses-again", "chooses-now")
 SCOPE = "x-kajitori-routes"
 """Names the route configuration of a request. The listener overwrites the client's value."""
@@ -46,6 +48,7 @@ def filter_chain() -> list[Resource]:
         _optional(ACCESS, f"{_HTTP}rbac.v3.RBAC"),
         script_filter(LOCATION),
         _optional(GATE, f"{_HTTP}rbac.v3.RBAC"),
+        _optional(GRPC_AUTH, f"{_HTTP}composite.v3.Composite"),
         _optional(SESSIONS, f"{_HTTP}stateful_session.v3.StatefulSession"),
         _optional(BODIES, f"{_HTTP}composite.v3.Composite"),
         _filter("envoy.filters.http.router", f"{_HTTP}router.v3.Router", suppress_envoy_headers=True),
@@ -95,7 +98,7 @@ def route_filters(settings: Settings) -> Resource:
     if limit := settings.rate_limit:
         found[LIMITS] = ENABLED
         if limit.exempt:
-            others = _policy("limited", [{"not_id": _from_any(limit.exempt)}])
+            others = _policy("limited", [{"not_id": from_any(limit.exempt)}])
             found[EXEMPT] = _rbac(shadow_rules=others, shadow_rules_stat_prefix="exempt_")
     if not (settings.satisfy_any and authenticates):
         if settings.allowed or settings.denied:
@@ -103,12 +106,12 @@ def route_filters(settings: Settings) -> Resource:
     elif settings.allowed:
         found[ACCESS] = _rbac(shadow_rules=_access(settings), shadow_rules_stat_prefix="ranges_")
     if authenticates or settings.client_auth:
-        found[GATE] = _rbac(rules=_gate(settings))
+        found[GATE] = admitted_only(settings.client_auth.subject_pattern if settings.client_auth else "")
     if settings.stickiness:
-        state = {"session_state": _session(settings.stickiness)}
-        found[SESSIONS] = {"@type": f"{_HTTP}stateful_session.v3.StatefulSessionPerRoute", "stateful_session": state}
+        found[SESSIONS] = session_filter(settings.stickiness)
     if settings.body_bytes_max:
-        found[BODIES] = _body_limit(settings.body_bytes_max)
+        kind = f"{_HTTP}body_size_limit.v3.BodySizeLimit"
+        found[BODIES] = for_one_route("body_size_limit", kind, max_request_bytes=settings.body_bytes_max)
     return found
 
 
@@ -133,15 +136,18 @@ def connection_filters(settings: Settings) -> list[Resource]:
     """Filters for connections that are passed through encrypted, so that Envoy cannot read their requests."""
     if not (settings.allowed or settings.denied):
         return []
-    rules = _policy("addresses", _ranges(settings))
+    return [connection_gate("ingress_passed", _ranges(settings))]
+
+
+def connection_gate(stat_prefix: str, conditions: list[Resource]) -> Resource:
+    """A filter that closes a connection unless it meets all conditions."""
     kind = f"{_EXTENSIONS}filters.network.rbac.v3.RBAC"
-    return [_filter("envoy.filters.network.rbac", kind, rules=rules, stat_prefix="ingress_passed")]
+    return _filter("envoy.filters.network.rbac", kind, rules=_policy("addresses", conditions), stat_prefix=stat_prefix)
 
 
-def _body_limit(bytes_max: int) -> Resource:
-    """The filter for this has no configuration per route, but the composite filter can run one."""
-    size = _filter("body_size_limit", f"{_HTTP}body_size_limit.v3.BodySizeLimit", max_request_bytes=bytes_max)
-    action = _filter("limit", f"{_HTTP}composite.v3.ExecuteFilterAction", typed_config=size)
+def for_one_route(name: str, kind: str, **settings: Any) -> Resource:
+    """Has a composite filter run a filter that has no configuration per route."""
+    action = _filter(name, f"{_HTTP}composite.v3.ExecuteFilterAction", typed_config=_filter(name, kind, **settings))
     return {"@type": f"{_HTTP}composite.v3.CompositePerRoute", "matcher": {"on_no_match": {"action": action}}}
 
 
@@ -156,35 +162,31 @@ def _policy(name: str, conditions: list[Resource]) -> Resource:
 
 def _ranges(settings: Settings) -> list[Resource]:
     """The client's address must be in an allowed range, if there are any, and in no denied one."""
-    found = [_from_any(settings.allowed)] if settings.allowed else []
-    return [*found, {"not_id": _from_any(settings.denied)}] if settings.denied else found
+    found = [from_any(settings.allowed)] if settings.allowed else []
+    return [*found, {"not_id": from_any(settings.denied)}] if settings.denied else found
 
 
 def _access(settings: Settings) -> Resource:
     """A request that Envoy sends to itself for an `auth-url` does not count as one from this machine."""
-    own = {"not_id": {"and_ids": {"ids": [_SUBREQUEST, _from_any(_LOOPBACK)]}}}
+    own = {"not_id": {"and_ids": {"ids": [_SUBREQUEST, from_any(_LOOPBACK, "direct_remote_ip")]}}}
     return _policy("addresses", [*_ranges(settings), *([own] if settings.allowed else ())])
 
 
-def _gate(settings: Settings) -> Resource:
-    """Envoy continues to process a request whose script fails, so access depends on the mark that the script sets
-    last."""
+def admitted_only(subject_pattern: str = "") -> Resource:
+    """The configuration of `GATE`. Envoy continues to process a request whose script fails, so access depends on the
+    mark that the script sets last."""
     conditions: list[Resource] = [{"sourced_metadata": {"metadata_matcher": _ADMITTED}}]
-    if settings.client_auth and (pattern := settings.client_auth.subject_pattern):
-        subject = {"name": "ssl-client-subject-dn", "string_match": {"safe_regex": {"regex": f".*(?:{pattern}).*"}}}
+    if subject_pattern:
+        pattern = f".*(?:{subject_pattern}).*"
+        subject = {"name": "ssl-client-subject-dn", "string_match": {"safe_regex": {"regex": pattern}}}
         conditions.append({"header": subject})
-    return _policy("admitted", conditions)
+    return _rbac(rules=_policy("admitted", conditions))
 
 
-def _from_any(cidrs: Iterable[str]) -> Resource:
-    networks = map(ip_network, cidrs)
-    ids = [{"remote_ip": {"address_prefix": str(one.network_address), "prefix_len": one.prefixlen}} for one in networks]
-    return {"or_ids": {"ids": ids}}
+def from_any(cidrs: Iterable[str], address: str = "remote_ip") -> Resource:
+    """A condition on the client's address, or with `direct_remote_ip` on that of the connection's peer."""
+    return {"or_ids": {"ids": [{address: one} for one in cidr_ranges(cidrs)]}}
 
 
-def _session(stickiness: SessionAffinity) -> Resource:
-    cookie: Resource = {"name": stickiness.cookie, "path": stickiness.path or "/", "ttl": f"{stickiness.lifetime_s}s"}
-    if stickiness.attributes:
-        cookie["attributes"] = [{"name": name, "value": value} for name, value in stickiness.attributes]
-    state = {"@type": f"{_EXTENSIONS}http.stateful_session.cookie.v3.CookieBasedSessionState", "cookie": cookie}
-    return {"name": "envoy.http.stateful_session.cookie", "typed_config": state}
+def cidr_ranges(cidrs: Iterable[str]) -> list[Resource]:
+    return [{"address_prefix": str(one.network_address), "prefix_len": one.prefixlen} for one in map(ip_network, cidrs)]

@@ -7,7 +7,10 @@ from typing import Any
 from kajitori.network.envoy.resources.access_log import access_log
 from kajitori.network.envoy.resources.clusters import BUFFER_BYTES, FROM_AGENT, HEADERS_MAX
 from kajitori.network.envoy.resources.filters import SCOPE, connection_filters, filter_chain, part_filters
+from kajitori.network.envoy.resources.forwarded import PROXY_HOST, PROXY_PORT
 from kajitori.network.envoy.resources.location import set_header
+from kajitori.network.envoy.resources.misdirected import SHARED_TLS
+from kajitori.network.envoy.resources.request_metrics import request_counters
 from kajitori.network.envoy.resources.routes import ROUTES, UPGRADE
 from kajitori.network.envoy.resources.rules import PassthroughHost
 from kajitori.network.envoy.resources.settings import ClientAuth
@@ -21,6 +24,7 @@ STAT_PREFIX, TLS_STAT_PREFIX = "ingress_http", "ingress_https"
 MORE_PREFIX = "gateway"
 """The prefix of Envoy's metrics for listeners with route configurations of their own."""
 _EXTENSIONS = "type.googleapis.com/envoy.extensions."
+_HTTP_MANAGER = "envoy.filters.network.http_connection_manager"
 _STREAM_IDLE_TIMEOUT = "3600s"
 _CONNECTION_IDLE_TIMEOUT = "600s"
 _HEADERS_TIMEOUT = "15s"
@@ -116,7 +120,29 @@ def _tls_chain(certificate: ServerCertificate) -> Resource:
     }
     if certificate.hosts:
         chain["filter_chain_match"] = {"server_names": list(certificate.hosts)}
-    return chain
+    return on_shared_tls_port(chain)
+
+
+def on_shared_tls_port(chain: Resource) -> Resource:
+    """The filter chain as the HTTPS port of the Ingresses needs it (see `misdirected.py`)."""
+    return with_http_settings(chain, [{"append": set_header(SHARED_TLS, "1")}])
+
+
+def http_settings(chain: Resource) -> Resource | None:
+    """The settings that `http_manager` gave a filter chain; None for a chain that passes connections on."""
+    last = chain["filters"][-1]
+    return last["typed_config"] if last["name"] == _HTTP_MANAGER else None
+
+
+def with_http_settings(chain: Resource, header_changes: Sequence[Resource], **more: Any) -> Resource:
+    """The filter chain with `more` settings, and with further changes to a request's headers before it is routed."""
+    settings = http_settings(chain)
+    if settings is None:
+        return chain
+    (early,) = settings["early_header_mutation_extensions"]
+    early = _early_mutation([*early["typed_config"]["mutations"], *header_changes])
+    manager = {"name": _HTTP_MANAGER, "typed_config": {**settings, "early_header_mutation_extensions": [early], **more}}
+    return {**chain, "filters": [*chain["filters"][:-1], manager]}
 
 
 def _validation(client: ClientAuth) -> Resource:
@@ -157,7 +183,7 @@ def http_manager(stat_prefix: str, routes_name: str, trust: str = "") -> Resourc
     has_parts = routes_name == ROUTES
     rds = {"route_config_name": routes_name, "config_source": FROM_AGENT}
     return extension(
-        "envoy.filters.network.http_connection_manager",
+        _HTTP_MANAGER,
         "filters.network.http_connection_manager.v3.HttpConnectionManager",
         stat_prefix=stat_prefix,
         **({"scoped_routes": _SCOPED_ROUTES} if has_parts else {"rds": rds}),
@@ -178,7 +204,7 @@ def http_manager(stat_prefix: str, routes_name: str, trust: str = "") -> Resourc
         stream_idle_timeout=_STREAM_IDLE_TIMEOUT,
         request_headers_timeout=_HEADERS_TIMEOUT,
         http_filters=[*(part_filters() if has_parts else ()), *filter_chain()],
-        access_log=[access_log()],
+        access_log=[access_log(), *request_counters()],
         local_reply_config={"mappers": [_unavailable()]},
     )
 
@@ -187,12 +213,16 @@ def _early_changes(trust: str, *, has_parts: bool) -> Resource:
     """Envoy rejects an upgrade to a protocol that it has no name for. So every one is called `any` until the route
     restores the header."""
     changes: list[Resource] = [
-        {"remove": UPGRADE},
+        *({"remove": name} for name in (UPGRADE, SHARED_TLS, PROXY_HOST, PROXY_PORT)),
         {"append": set_header(UPGRADE, "%REQ(UPGRADE)%")},
         {"append": set_header("upgrade", "any") | {"append_action": "OVERWRITE_IF_EXISTS"}},
         {"append": set_header(_TRUST, trust)} if trust else {"remove": _TRUST},
         *([{"append": set_header(SCOPE, ROUTES)}] if has_parts else ()),
     ]
+    return _early_mutation(changes)
+
+
+def _early_mutation(changes: Sequence[Resource]) -> Resource:
     return extension("early", "http.early_header_mutation.header_mutation.v3.HeaderMutation", mutations=changes)
 
 
@@ -209,6 +239,12 @@ def _unavailable() -> Resource:
         "filter": {"and_filter": {"filters": conditions}},
         "body_format_override": {"text_format_source": {"inline_string": _UNAVAILABLE}},
     }
+
+
+def proxy_protocol_reader(**settings: Any) -> Resource:
+    """The listener filter that takes a connection's addresses from its PROXY protocol header."""
+    kind = "filters.listener.proxy_protocol.v3.ProxyProtocol"
+    return extension("envoy.filters.listener.proxy_protocol", kind, **settings)
 
 
 def tcp_proxy(stat_prefix: str, idle_timeout: str, **more: Any) -> Resource:

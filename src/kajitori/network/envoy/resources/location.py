@@ -5,6 +5,7 @@ from typing import Any
 
 from kajitori.api.meta import ObjectKey
 from kajitori.network.envoy.resources import cors
+from kajitori.network.envoy.resources.external_auth import CLIENT_HEADERS, http_auth_service
 from kajitori.network.envoy.resources.filters import AUTH_CLUSTER, EXTRACTS, extracts, route_filters
 from kajitori.network.envoy.resources.paths import REWRITES
 from kajitori.network.envoy.resources.patterns import group_list, is_plain_target, rewrite
@@ -24,8 +25,7 @@ _TO_AUTH_SERVICE = {
     "x-original-url": "${scheme}://${http_host}${request_uri}",
     "x-original-method": "${request_method}",
     "x-sent-from": "nginx-ingress-controller",
-    "x-real-ip": "${remote_addr}",
-    "x-forwarded-for": "${remote_addr}",
+    **CLIENT_HEADERS,
     "x-auth-request-redirect": "${request_uri}",
 }
 
@@ -149,12 +149,9 @@ class Location:
         headers |= auth.headers
         host = literal(f"[{auth.host}]" if ":" in auth.host else auth.host) or "${host}"
         headers |= {":method": auth.method or "GET", ":path": auth.path, ":authority": headers.pop("host", "") or host}
-        found = {
-            "cluster": auth.cluster,
-            "timeout_ms": str(1000 * min(self._rule.settings.silence_s or _AUTH_TIMEOUT_S, 3600)),
-            "headers": [[name, self.text(text)] for name, text in headers.items()],
-            "response_headers": auth.response_headers,
-        }
+        timeout_ms = 1000 * min(self._rule.settings.silence_s or _AUTH_TIMEOUT_S, 3600)
+        templates = {name: self.text(text) for name, text in headers.items()}
+        found = http_auth_service(auth.cluster, timeout_ms, templates, auth.response_headers)
         return found | ({"signin": self.text(auth.signin)} if auth.signin else {})
 
     def _named(self, template: str) -> str:

@@ -15,6 +15,7 @@ REJECTED = "IngressRefused"
 NO_CLASS = "IngressClassMissing"
 PARAMETERS = "ParametersIgnored"
 PORT = "PortIgnored"
+PROXY = "ProxyIgnored"
 
 GRACE_S = 3.0
 """Objects are often created one after another: a problem that is solved within this time is not reported."""

@@ -19,8 +19,8 @@ from kajitori.network.envoy.resources.part_index import (
     switched,
 )
 from kajitori.network.envoy.resources.path_ranges import END, PathRange, PathRanges, before
-from kajitori.network.envoy.resources.paths import normalizes
-from kajitori.network.envoy.resources.routes import EVERYTHING, NO_HIDDEN_SLASH
+from kajitori.network.envoy.resources.paths import NO_HIDDEN_SLASH, is_preliminary, normalizes
+from kajitori.network.envoy.resources.routes import EVERYTHING
 from kajitori.network.envoy.resources.scripts import DISABLED, PATHS, sources
 
 Resource = dict[str, Any]
@@ -36,7 +36,7 @@ class PathParts:
 
     def split(self, host: Resource) -> tuple[Section, Filters] | None:
         """Also returns the filters of the routes that have moved to the index. None if the host must stay whole."""
-        first = list(takewhile(lambda route: route is NO_HIDDEN_SLASH or normalizes(route), host["routes"]))
+        first = list(takewhile(is_preliminary, host["routes"]))
         ranges = self._ranges.of(host["routes"][len(first) :])
         if len(ranges) < 2 or not any(map(normalizes, first)):
             return None

@@ -20,6 +20,13 @@ UNUSUAL_PATHS = [{"name": ":path", "string_match": {"contains": sign}} for sign 
 """A path that meets neither condition is canonical."""
 REWRITES = {"rewrites": True}
 """The metadata of a route whose action changes the path: it works on the canonical one."""
+_HIDDEN_SLASH = "400: %2F is not accepted in the paths of this host, because their access controls differ\n"
+NO_HIDDEN_SLASH: Resource = {
+    "match": {"safe_regex": {"regex": ".*%2[fF].*"}},
+    "direct_response": {"status": 400, "body": {"inline_string": _HIDDEN_SLASH}},
+}
+"""An application may take /admin%2Fusers for a path below /admin, whose password Envoy would not ask for. If the same
+people may use all paths, it is passed on unchanged, for package registries and others that need it."""
 
 
 def canonical(path: str) -> str:
@@ -53,6 +60,11 @@ def normalizing_routes(
 def normalizes(route: Resource) -> bool:
     """Whether the route is one of `normalizing_routes`."""
     return _FIRST_PASS in route["match"].get("dynamic_metadata", ())
+
+
+def is_preliminary(route: Resource) -> bool:
+    """Whether the route only checks or normalizes the path. A host has these before all others."""
+    return route is NO_HIDDEN_SLASH or normalizes(route)
 
 
 def filters_in(routes: Iterable[Resource]) -> frozenset[str]:

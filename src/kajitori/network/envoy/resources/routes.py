@@ -6,16 +6,21 @@ from dataclasses import replace
 from itertools import chain
 from typing import Any, NamedTuple
 
+from kajitori.api.kinds.networking import INGRESS
 from kajitori.api.meta import ObjectKey
 from kajitori.network.envoy.resources import cors
-from kajitori.network.envoy.resources.canary import conditions, shares
+from kajitori.network.envoy.resources.canary import canary_clusters, conditions, shares
 from kajitori.network.envoy.resources.clusters import Upstream
 from kajitori.network.envoy.resources.edits import edits
 from kajitori.network.envoy.resources.filters import LIMITS, SCOPE
+from kajitori.network.envoy.resources.forwarded import FORWARDED
 from kajitori.network.envoy.resources.location import Location, redirect_of, set_header
-from kajitori.network.envoy.resources.paths import canonical, filters_in, normalizing_routes
+from kajitori.network.envoy.resources.misdirected import NOT_ON_SHARED_TLS, SHARED_TLS
+from kajitori.network.envoy.resources.paths import NO_HIDDEN_SLASH, canonical, filters_in, normalizing_routes
 from kajitori.network.envoy.resources.patterns import path_pattern
 from kajitori.network.envoy.resources.rate_limits import Buckets
+from kajitori.network.envoy.resources.request_metrics import RouteLabels
+from kajitori.network.envoy.resources.retries import REPEAT_IDEMPOTENT
 from kajitori.network.envoy.resources.rules import ACME, Rule
 from kajitori.network.envoy.resources.scripts import DISABLED, SCRIPTS, sources
 from kajitori.network.envoy.resources.settings import RateLimit
@@ -26,32 +31,18 @@ Resource = dict[str, Any]
 ROUTES = "ingresses"
 """Not `ingress`, which an Envoy of an earlier release follows until it is replaced: it cannot use parts."""
 NOT_FOUND = "404: no Ingress has a rule for this host and path\n"
-# Requests with a method that may be repeated (RFC 9110, 9.2.2) are sent again even when the connection breaks
-# meanwhile.
-_IDEMPOTENT = {"name": ":method", "string_match": {"safe_regex": {"regex": "GET|HEAD|OPTIONS|PUT|DELETE"}}}
 EVERYTHING = {"prefix": "/"}
 PLAIN_HTTP = {"name": "x-forwarded-proto", "string_match": {"exact": "http"}}
 _INT64_MAX = (1 << 63) - 1
-_REPEAT = set_header("x-envoy-retry-on", "reset")
-"""Adds to the retries of the cluster. Envoy does not pass it on."""
 UPGRADE = "x-kajitori-upgrade"
 """The client's `Upgrade` header, while Envoy sees a protocol that it knows (see `listeners.py`)."""
-FORWARDED = {
-    "x-forwarded-for": "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%",
-    "x-forwarded-host": "%REQ(:AUTHORITY)%",
-    "x-forwarded-port": "%DOWNSTREAM_LOCAL_PORT%",
-    "x-forwarded-scheme": "%REQ(X-FORWARDED-PROTO)%",
-    "x-scheme": "%REQ(X-FORWARDED-PROTO)%",
-    "x-real-ip": "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%",
-}
-"""The client's own values of these headers are not passed on, because applications trust them."""
 OFF_FOR_HOSTS = dict.fromkeys((*SCRIPTS, LIMITS), DISABLED)
 """The filters that the route configuration configures, and that only single routes enable."""
 
 
 def route_configuration(name: str, virtual_hosts: list[Resource], filters: Resource) -> Resource:
     """A route's own changes of headers come after those for all routes."""
-    upgrade = set_header("upgrade", f"%REQ({UPGRADE})%")
+    headers = (*FORWARDED, ("upgrade", f"%REQ({UPGRADE})%"), REPEAT_IDEMPOTENT)
     return {
         "@type": "type.googleapis.com/envoy.config.route.v3.RouteConfiguration",
         "name": name,
@@ -59,8 +50,8 @@ def route_configuration(name: str, virtual_hosts: list[Resource], filters: Resou
         "most_specific_header_mutations_wins": True,
         "virtual_hosts": virtual_hosts,
         # CGI programs take the header Proxy for their HTTP proxy (httpoxy).
-        "request_headers_to_remove": ["proxy", SCOPE],
-        "request_headers_to_add": [*(set_header(*header) for header in FORWARDED.items()), upgrade],
+        "request_headers_to_remove": ["proxy", SCOPE, SHARED_TLS],
+        "request_headers_to_add": [set_header(*header) for header in headers],
         "typed_per_filter_config": filters,
     }
 
@@ -76,15 +67,15 @@ class Routes:
         self._compilers: dict[str, _HostCompiler] = {}
         self._buckets = Buckets()
 
-    def put(self, host: str, rules: list[Rule], *, has_certificate: bool) -> None:
-        """`host` is "" for all that have no rules of their own."""
+    def put(self, host: str, rules: list[Rule], *, has_certificate: bool, passes_tls: bool = False) -> None:
+        """`host` is "" for all that have no rules of their own. With `passes_tls`, its pods terminate TLS."""
         compiler = self._compilers.get(host)
         if compiler is None or compiler.has_certificate != has_certificate:
             compiler = _HostCompiler(host, has_certificate=has_certificate, https_port=self._https_port)
         self.remove(host)
         self._compilers[host], place = compiler, bisect_left(self._names, host)
         self._names.insert(place, host)
-        self._hosts.insert(place, compiler.virtual_host(rules))
+        self._hosts.insert(place, compiler.virtual_host(rules, passes_tls=passes_tls))
 
     def remove(self, host: str) -> None:
         if self._compilers.pop(host, None):
@@ -118,7 +109,7 @@ class _HostCompiler:
         self._traits_of: list[_Traits] = []
         """These two have an element for each of the rules."""
 
-    def virtual_host(self, rules: list[Rule]) -> Resource:
+    def virtual_host(self, rules: list[Rule], *, passes_tls: bool) -> Resource:
         for old, new in reversed(list(edits(self._rules, rules))):
             known = dict(
                 zip(
@@ -134,6 +125,8 @@ class _HostCompiler:
         routes += chain.from_iterable(self._routes_of)
         if not routes or routes[-1]["match"] != EVERYTHING:
             routes.append(_NO_RULE)
+        if passes_tls:
+            routes.insert(0, NOT_ON_SHARED_TLS)
         routes[:0] = normalizing_routes(routes, decodes=True, filters=filters)
         if len({each.guards for each in traits}) > 1:
             routes.insert(0, NO_HIDDEN_SLASH)
@@ -141,7 +134,8 @@ class _HostCompiler:
         return {"name": name, "domains": [name], "routes": routes, "typed_per_filter_config": OFF_FOR_HOSTS}
 
     def _compile(self, rule: Rule) -> tuple[list[Resource], _Traits]:
-        routes = self._routes(rule)
+        name = _route_name(rule)
+        routes = [{"name": name, **route} for route in self._routes(rule)]
         traits = _Traits(rule.settings.guards, filters_in(routes), bool(rule.settings.app_root))
         return routes, _NO_TRAITS if traits == _NO_TRAITS else traits
 
@@ -150,7 +144,8 @@ class _HostCompiler:
         for rule in rules:
             if rule.settings.app_root and rule.host == self._host and not rule.settings.closed:
                 location, match = Location(rule), match_of(replace(rule, path="/", exact=True, pattern=False))
-                return [{"match": match, **location.redirect(302, to=location.text(rule.settings.app_root))}]
+                redirect = location.redirect(302, to=location.text(rule.settings.app_root))
+                return [{"name": _route_name(rule), "match": match, **redirect}]
         return []
 
     def _routes(self, rule: Rule) -> list[Resource]:
@@ -165,7 +160,7 @@ class _HostCompiler:
             return [*found, {"match": match, **redirect_of(rule)}]
         if self._needs_https(rule):
             port = f":{self._https_port}" if self._https_port != 443 else ""
-            wanted = {"to": f"https://${{host}}{port}${{request_uri}}", "strips_slash": settings.strips_trailing_slash}
+            wanted = {"https_port": port, "strips_slash": settings.strips_trailing_slash}
             found.append({"match": _with(match, PLAIN_HTTP), **Location(rule).redirect(308, **wanted)})
         target = rule.target
         if isinstance(target, str):
@@ -177,7 +172,7 @@ class _HostCompiler:
             found.append({"match": _with(match, condition), **response})
         fields = Location(rule).forward()
         for headers, backends in _backends(rule, target):
-            found += _with_retries({**fields, "match": _with(match, *headers), "route": backends | fields["route"]})
+            found.append({**fields, "match": _with(match, *headers), "route": backends | fields["route"]})
         return found
 
     def _needs_https(self, rule: Rule) -> bool:
@@ -216,22 +211,22 @@ def match_of(rule: Rule) -> Resource:
     return match
 
 
-def _with_retries(route: Resource) -> list[Resource]:
-    """A route of its own for requests that may be repeated."""
-    headers = [*route.get("request_headers_to_add", ()), _REPEAT]
-    return [{**route, "match": _with(route["match"], _IDEMPOTENT), "request_headers_to_add": headers}, route]
-
-
 def _backends(rule: Rule, target: Upstream) -> list[tuple[list[Resource], Resource]]:
     """The clusters of an action, with the conditions for them; the last one has none."""
-    other = rule.canary.target if rule.canary else None
-    main: Resource = {"cluster": target.name}
-    if rule.canary is None or rule.canary.settings.canary is None or not isinstance(other, Upstream):
-        return [([], main)]
+    clusters = canary_clusters(rule)
+    if clusters is None or rule.canary is None or rule.canary.settings.canary is None:
+        return [([], {"cluster": target.name})]
+    main, other = clusters
     canary = rule.canary.settings.canary
-    found = [([when], {"cluster": other.name} if wanted else main) for when, wanted in conditions(canary)]
-    weighted = shares(canary, target, other)
-    return [*found, ([], {"weighted_clusters": weighted} if weighted else main)]
+    found = [([when], {"cluster": other.name if wanted else main.name}) for when, wanted in conditions(canary)]
+    weighted = shares(canary, main, other)
+    return [*found, ([], {"weighted_clusters": weighted} if weighted else {"cluster": main.name})]
+
+
+def _route_name(rule: Rule) -> str:
+    service = rule.backend.service if rule.backend else ""
+    port = str(rule.target.number) if isinstance(rule.target, Upstream) else ""
+    return RouteLabels(INGRESS.kind, *rule.owner, service, port, rule.host, rule.written or "/").route_name
 
 
 def direct(status: int, body: str) -> Resource:
@@ -239,10 +234,3 @@ def direct(status: int, body: str) -> Resource:
 
 
 _NO_RULE = _respond(EVERYTHING, 404, NOT_FOUND)
-NO_HIDDEN_SLASH = _respond(
-    {"safe_regex": {"regex": ".*%2[fF].*"}},
-    400,
-    "400: %2F is not accepted in the paths of this host, because their access controls differ\n",
-)
-"""An application may take /admin%2Fusers for a path below /admin, whose password Envoy would not ask for. If the same
-people may use all paths, it is passed on unchanged, for package registries and others that need it."""

@@ -25,6 +25,13 @@ def script_filter(name: str) -> Resource:
     return {"name": name, "disabled": True, "typed_config": {"@type": f"{_LUA}Lua", "clear_route_cache": False}}
 
 
+def instruct(route: Resource, part: str, **instructions: Any) -> None:
+    """Enable `location.lua` for a route, with more instructions for its `request` or its `response`."""
+    metadata = route.setdefault("metadata", {}).setdefault("filter_metadata", {})
+    metadata.setdefault(LOCATION, {}).setdefault(part, {}).update(instructions)
+    route.setdefault("typed_per_filter_config", {})[LOCATION] = ENABLED
+
+
 def sources(names: Iterable[str] = SCRIPTS) -> Resource:
     """The `typed_per_filter_config` of a route configuration. All configurations share the interpreters of a script."""
     return {

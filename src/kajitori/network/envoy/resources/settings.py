@@ -32,6 +32,8 @@ class SessionAffinity:
     """Empty for the path of each rule."""
     lifetime_s: int = 0
     attributes: tuple[tuple[str, str], ...] = ()
+    header: str = ""
+    """A header that carries the session instead of the cookie."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,6 +124,8 @@ class Canary:
     """Without a value or a pattern, the header says "always" or "never"."""
     pattern: str = ""
     cookie: str = ""
+    keeps_sessions: bool = True
+    """Whether a session of the main Ingress's affinity decides before all of these."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -167,5 +167,6 @@ def _canary(reader: Reader) -> Canary | None:
         reader.take("canary-by-header-value", values.header, ""),
         reader.take("canary-by-header-pattern", values.pattern, ""),
         reader.take("canary-by-cookie", values.token, ""),
+        keeps_sessions=reader.take("affinity-canary-behavior", values.canary_behavior, "sticky") == "sticky",
     )
     return found if reader.flag("canary") else None

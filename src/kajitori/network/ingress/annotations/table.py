@@ -80,9 +80,9 @@ ENTRIES = (
     _implemented("upstream-hash-by", "consistent hashing by a key"),
     _implemented(
         "canary canary-weight canary-weight-total canary-by-header canary-by-header-value canary-by-header-pattern"
-        " canary-by-cookie",
-        "takes a share of the requests of the Ingress with the same namespace, host and path; only its backend"
-        " settings apply",
+        " canary-by-cookie affinity-canary-behavior",
+        "takes a share of the requests of the Ingress with the same namespace, host and path, and inherits its"
+        " settings except `upstream-hash-by`",
     ),
     _implemented(
         "limit-rps limit-rpm limit-burst-multiplier limit-allowlist limit-whitelist",
@@ -131,11 +131,13 @@ ENTRIES = (
         "proxy-next-upstream proxy-next-upstream-timeout proxy-next-upstream-tries",
         "a request that no pod received, or an idempotent one that was reset, is retried up to four times",
     ),
-    _ignored("load-balance service-upstream", "requests go round robin to the ready pods"),
+    _ignored(
+        "load-balance service-upstream",
+        "requests go round robin to the ready pods, or without any to terminating pods that still serve",
+    ),
     _ignored("upstream-hash-by-subset upstream-hash-by-subset-size", "a key maps to a single pod"),
     _ignored(
-        "affinity-mode affinity-canary-behavior session-cookie-change-on-failure"
-        " session-cookie-conditional-samesite-none",
+        "affinity-mode session-cookie-change-on-failure session-cookie-conditional-samesite-none",
         "a session stays with its pod while the pod is ready",
     ),
     _ignored("limit-connections limit-rate limit-rate-after", "only request rates are limited; use limit-rps"),

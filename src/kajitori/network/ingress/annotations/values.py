@@ -33,6 +33,7 @@ def one_of(*words: str) -> Callable[[str], str]:
 
 same_site = one_of("Strict", "Lax", "None")
 affinity = one_of("cookie")
+canary_behavior = one_of("sticky", "legacy")
 secret_type = one_of("auth-file", "auth-map")
 auth_type = one_of("basic")
 satisfy = one_of("all", "any")

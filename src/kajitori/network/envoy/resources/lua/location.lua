@@ -10,9 +10,17 @@ for code in ("200 201 204 206 301 302 303 304 307 308"):gmatch("%d+") do SUCCESS
 local NOT_FOR_AUTH = {}
 for name in ([[content-length transfer-encoding connection upgrade expect te x-kajitori-upgrade x-forwarded-proto
   x-forwarded-host x-forwarded-port x-forwarded-uri x-forwarded-method x-forwarded-scheme x-original-uri x-scheme
-  forwarded x-kajitori-routes]]):gmatch("%S+") do
+  forwarded x-kajitori-routes x-kajitori-shared-tls x-kajitori-forwarded-host x-kajitori-forwarded-port]]):gmatch("%S+") do
   NOT_FOR_AUTH[name] = true
 end
+
+-- These describe one message or one connection, so they are not copied from a response to another message.
+local NOT_COPIED = {}
+for name in ("host content-length transfer-encoding connection keep-alive upgrade te trailer"):gmatch("%S+") do
+  NOT_COPIED[name] = true
+end
+-- Only the requests of trusted proxies have these headers (see forwarded.py).
+local PROXY_HOST, PROXY_PORT = "x-kajitori-forwarded-host", "x-kajitori-forwarded-port"
 
 local function host_of(authority)
   return (authority:lower():gsub(":%d*$", ""):gsub("%.$", ""))
@@ -31,7 +39,7 @@ local VARIABLES = {
   host = function(r) return host_of(r.authority) end,
   http_host = function(r) return r.authority end,
   host_port = function(r) return r.authority:match(":%d+$") end,
-  server_port = function(r) return r.info:downstreamLocalAddress():match("%d+$") end,
+  server_port = function(r) return r.headers:get(PROXY_PORT) or r.info:downstreamLocalAddress():match("%d+$") end,
   request_method = function(r) return r.headers:get(":method") end,
   request_uri = function(r) return r.target end,
   escaped_request_uri = function(r) return (r.target:gsub("[^%w._~-]", escape)) end,
@@ -120,8 +128,23 @@ local function rewritten(request, rewrite)
   return expand(request, rewrite.path) .. (query ~= "" and "?" or "") .. query
 end
 
+-- The clients of a proxy connect to the proxy's ports, not to ours.
+local function https_url(request, own_port)
+  local info = request.info
+  local is_proxied = request.headers:get(PROXY_PORT) or info:downstreamLocalAddress() ~= info:downstreamDirectLocalAddress()
+  return "https://" .. host_of(request.authority) .. (is_proxied and "" or own_port) .. request.target
+end
+
 local function redirect(request, wanted)
-  local url = wanted.rewrite and rewritten(request, wanted.rewrite) or expand(request, wanted.to)
+  request.authority = (request.headers:get(PROXY_HOST) or ""):match("^[^, ]+") or request.authority
+  local url
+  if wanted.https_port then
+    url = https_url(request, wanted.https_port)
+  elseif wanted.rewrite then
+    url = rewritten(request, wanted.rewrite)
+  else
+    url = expand(request, wanted.to)
+  end
   if wanted.strips_slash then url = url:gsub("/$", "") end
   respond(request, wanted.code, "redirected", { location = wanted.is_relative and url or absolute(request, url) })
 end
@@ -163,12 +186,12 @@ local function check_certificate(request, wanted)
   set_header(request.headers, "ssl-client-cert", wanted.passes and VARIABLES.ssl_client_escaped_cert(request) or nil)
 end
 
-local function call(request, cluster, headers, timeout_ms)
+local function call(request, cluster, headers, timeout_ms, body)
   local options = { timeout_ms = tonumber(timeout_ms), return_duplicate_headers = true, send_xff = false }
-  local response = request.handle:httpCall(cluster, headers, nil, options)
+  local response, text = request.handle:httpCall(cluster, headers, body, options)
   -- Envoy's objects do not outlive a call that waits.
   request.headers, request.info = request.handle:headers(), request.handle:streamInfo()
-  return response
+  return response, text
 end
 
 local function as_list(value)
@@ -184,12 +207,34 @@ local function ask_for_password(request, wanted)
   return (status == "200" or status == "401") and status or "503", response
 end
 
+local function read_body(request, bytes_max)
+  local body = request.handle:body()
+  request.headers, request.info = request.handle:headers(), request.handle:streamInfo()
+  if not body then return nil end
+  if body:length() > bytes_max then respond(request, "413", "the request body is too large to be authorized") end
+  return body:getBytes(0, body:length())
+end
+
+local function is_copied(name)
+  return name:sub(1, 1) ~= ":" and not NOT_COPIED[name] and not name:find("^x%-envoy%-") and not name:find("^x%-kajitori%-")
+end
+
+-- Sends the service's own rejection to the client, such as a redirect to a login page.
+local function pass_on_rejection(request, response, text)
+  local headers = { [":status"] = response[":status"] }
+  for name, value in pairs(response) do
+    if is_copied(name) then headers[name] = value end
+  end
+  request.handle:respond(headers, text)
+end
+
 local function ask_service(request, wanted)
   -- An auth-url that leads back to a route with an auth-url would never end.
   if request.headers:get(SUBREQUEST) then return "500", {} end
-  local headers = {}
+  local body = wanted.body_bytes_max and read_body(request, tonumber(wanted.body_bytes_max))
+  local headers, sent = {}, wanted.request_headers
   for name, value in pairs(request.headers) do
-    if name:sub(1, 1) ~= ":" and not NOT_FOR_AUTH[name] then
+    if name:sub(1, 1) ~= ":" and not NOT_FOR_AUTH[name] and (not sent or sent[name]) then
       headers[name] = headers[name] or {}
       table.insert(headers[name], value)
     end
@@ -199,8 +244,13 @@ local function ask_service(request, wanted)
     headers[header[1]] = value ~= "" and value or nil
   end
   headers[SUBREQUEST] = "1"
-  local response = call(request, wanted.cluster, headers, wanted.timeout_ms)
+  if wanted.decides_response then headers["content-length"] = tostring(body and #body or 0) end
+  local response, text = call(request, wanted.cluster, headers, wanted.timeout_ms, body)
   local status = response[":status"]
+  if wanted.decides_response then
+    if status:find("^[34]") then pass_on_rejection(request, response, text) end
+    return status == "200" and status or status:find("^2") and "403" or "500", response
+  end
   if response["set-cookie"] then remember(request, "cookies", table.concat(as_list(response["set-cookie"]), "\n")) end
   if status:sub(1, 1) == "2" then return "200", response end
   return (status == "401" or status == "403") and status or "500", response
@@ -242,12 +292,24 @@ local function authenticate(request, wanted)
   reject(request, wanted, status, response)
 end
 
+-- The backend trusts these headers, so the client's own are removed, also those that are spelled with _ or a dot.
+local function copy_to_request(request, response, wanted)
+  local names, forged = {}, {}
+  for _, name in ipairs(wanted.response_headers) do names[name] = true end
+  for name in pairs(wanted.copies_all_headers and response or {}) do
+    if is_copied(name) and not name:find("^content%-") then names[name] = true end
+  end
+  for name in pairs(request.headers) do
+    if names[(name:gsub("[_.]", "-"))] then forged[#forged + 1] = name end
+  end
+  for _, name in ipairs(forged) do request.headers:remove(name) end
+  for name in pairs(names) do set_header(request.headers, name, table.concat(as_list(response[name]), ", ")) end
+end
+
 local function admit(request, wanted)
   local response = authenticate(request, wanted)
   if wanted.password then request.headers:remove("authorization") end
-  for _, name in ipairs(wanted.service and wanted.service.response_headers or {}) do
-    set_header(request.headers, name, table.concat(as_list(response[name]), ", "))
-  end
+  if wanted.service then copy_to_request(request, response, wanted.service) end
 end
 
 function envoy_on_request(handle)
@@ -285,6 +347,20 @@ local function edit_cookie(cookie, part, old, new)
   end))
 end
 
+local function edit_cookies(headers, change)
+  local cookies = {}
+  for index = 1, headers:getNumValues("set-cookie") do cookies[index] = headers:getAtIndex("set-cookie", index - 1) end
+  headers:remove("set-cookie")
+  for _, cookie in ipairs(cookies) do headers:add("set-cookie", change(cookie)) end
+end
+
+-- The session still expires, because the cookie's value has the time too.
+local function end_with_browser(headers, name)
+  edit_cookies(headers, function(cookie)
+    return cookie:sub(1, #name + 1) == name .. "=" and cookie:gsub("; Max%-Age=%d+", "") or cookie
+  end)
+end
+
 local function edit(headers, part, old, new)
   if part == "location" then
     local location, refresh = headers:get("location"), headers:get("refresh")
@@ -293,10 +369,7 @@ local function edit(headers, part, old, new)
     if url then headers:replace("refresh", start .. replace_start(url, old, new)) end
     return
   end
-  local cookies = {}
-  for index = 1, headers:getNumValues("set-cookie") do cookies[index] = headers:getAtIndex("set-cookie", index - 1) end
-  headers:remove("set-cookie")
-  for _, cookie in ipairs(cookies) do headers:add("set-cookie", edit_cookie(cookie, part, old, new)) end
+  edit_cookies(headers, function(cookie) return edit_cookie(cookie, part, old, new) end)
 end
 
 function envoy_on_response(handle)
@@ -311,6 +384,7 @@ function envoy_on_response(handle)
     local old, new = value_of(change[2]), value_of(change[3])
     if old and new then edit(headers, change[1], old, new) end
   end
+  if wanted.session_cookie then end_with_browser(headers, wanted.session_cookie) end
   if wanted.cookies and state.cookies and (is_success or wanted.cookies == "always") then
     for cookie in state.cookies:gmatch("[^\n]+") do headers:add("set-cookie", cookie) end
   end
