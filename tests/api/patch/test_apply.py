@@ -312,8 +312,7 @@ def test_object_schema_without_properties_is_still_a_map(schema: Object, value: 
     assert caught.value.message.endswith(problem)
 
 
-def test_removing_the_last_map_entry_leaves_an_empty_map() -> None:
-    """Clients in Rust reject null for a map."""
+def test_removing_the_last_map_entry_leaves_null() -> None:
     whole: Object = {"type": "object", "properties": {"spec": OPEN}}
     kind = Resource(group="e.x", version="v1", kind="Custom", plural="custom_rules", schema=whole)
 
@@ -321,7 +320,7 @@ def test_removing_the_last_map_entry_leaves_an_empty_map() -> None:
         return {"apiVersion": "e.x/v1", "kind": "Custom", "metadata": {"name": "c"}, "spec": {"endpoints": endpoints}}
 
     live = apply(kind, None, body(a={"port": 1}), "m", T1)
-    assert apply(kind, live, body(), "m", T2)["spec"] == {"endpoints": {}}
+    assert apply(kind, live, body(), "m", T2)["spec"] == {"endpoints": None}
 
 
 names = st.sampled_from("abc")
@@ -509,11 +508,26 @@ def test_kubectl_conflicts_only_on_fields_outside_its_last_applied_annotation() 
     assert rejected.value.message == 'Apply failed with 1 conflict: conflict with "creator" using v1: .data.a'
 
 
-def test_repeated_null_for_a_list_removes_the_items_that_nobody_owns() -> None:
+def test_repeated_null_for_a_list_keeps_the_items_that_nobody_owns() -> None:
     config = deployment([{"name": "a", "image": "a:1", "env": None}])
     live = applied(None, config, "m1")
     live["spec"]["template"]["spec"]["containers"][0]["env"] = [{"name": "INJECTED"}]
-    assert "env" not in applied(live, config, "m1")["spec"]["template"]["spec"]["containers"][0]
+    assert applied(live, config, "m1")["spec"]["template"]["spec"]["containers"][0]["env"] == [{"name": "INJECTED"}]
+
+
+@pytest.mark.parametrize(
+    ("schema", "value"),
+    [
+        ({"type": "object", "required": ["bucket"], "properties": {"bucket": {"type": "string"}}}, {"bucket": "b"}),
+        ({"type": "object", "additionalProperties": {"type": "string"}}, {"a": "b"}),
+        ({"type": "array", "x-kubernetes-list-type": "set", "items": {"type": "string"}}, ["a"]),
+    ],
+)
+def test_applying_null_clears_a_nullable_field(schema: Object, value: Any) -> None:
+    kind = custom({"backup": {**schema, "nullable": True}})
+    head = {"apiVersion": kind.api_version, "kind": kind.kind, "metadata": {"name": "w"}}
+    live = apply(kind, None, {**head, "spec": {"backup": value}}, "m", T1)
+    assert apply(kind, live, {**head, "spec": {"backup": None}}, "m", T2)["spec"] == {"backup": None}
 
 
 @pytest.mark.parametrize("spelling", [r'k:{"name":"a\u0026b"}', 'k:{ "name": "a&b" }'])

@@ -32,7 +32,6 @@ from kajitori.api.patch.typed import (
     applied_fields,
     compare,
     field_set,
-    has_null_list,
     merge,
     remove,
     with_named_fields,
@@ -78,7 +77,8 @@ def apply(
     fields = fields_written_here(resource, subresource, applied_fields(node, config))
     managers[owner] = Owned(None, last.time if last else "", fields)
     said: Object = merge(node, before, config)
-    if last is not None and _may_drop_fields(node, config, fields, last.document):
+    # The usual apply has all fields of the last one, and so drops none.
+    if last is not None and difference(last.document, fields):
         said = _pruned(node, said, managers, last.fields)
     literal = compare(node, before, said)
     # Values are compared as written, not by meaning: 1024Mi conflicts with 1Gi.
@@ -130,12 +130,6 @@ def _take_previous_apply(managers: Managers, owner: Owner) -> Owned | None:
         return entries[0]
     all_fields = frozenset(path for entry in entries for path in entry.fields)
     return Owned(all_fields, max(entry.time for entry in entries))
-
-
-def _may_drop_fields(node: Node, config: Object, fields: Object, last: Object) -> bool:
-    """False for the usual apply, which has all fields of the last one. A null for a list drops it with the items that
-    nobody owns, even if the last apply had the same null."""
-    return bool(difference(last, fields)) or (b":null" in orjson.dumps(config) and has_null_list(node, config))
 
 
 def _pruned(node: Node, merged: Object, managers: Managers, last: FieldSet) -> Any:

@@ -262,17 +262,6 @@ def _all_fields(node: Node, new: Any) -> Object:
     return LEAF
 
 
-def has_null_list(node: Node, value: Any) -> bool:
-    """Whether a document has a null in the place of a keyed list or a set."""
-    if type(value) is dict:
-        return any(
-            has_null_list(child_of(node, name), child) for name, child in value.items() if type(child) is not str
-        )
-    if type(value) is list:
-        return any(has_null_list(_element(node), item) for item in value)
-    return value is None and not _atomic_list(node)
-
-
 def merge(node: Node, live: Any, config: Any) -> Any:
     """Merges the configuration into the live document. The result shares parts with both."""
     if live is MISSING:
@@ -331,7 +320,10 @@ def _merge_lists(node: Node, live: list[Any], config: list[Any]) -> list[Any]:
 
 
 def remove(node: Node, obj: Any, paths: FieldSet) -> Any:
-    """The document without these fields and items. Maps and lists stay when they become empty."""
+    """The document without these fields and items. A map or list that loses all its content becomes null.
+
+    That is how applying null clears a field. Upstream kept empty ones in 1.36.0 to 1.36.2, and reverted that in 1.36.3.
+    """
     trie: Object = {}
     for path in paths:
         at = trie
@@ -351,7 +343,7 @@ def _remove(node: Node, value: Any, trie: Object) -> Any:
             if below is None:
                 left[name] = child
             elif "." not in below:
-                left[name] = _emptied(child, _remove(child_of(node, name), child, below))
+                left[name] = _remove(child_of(node, name), child, below)
         return left or None
     if _is_list(node, value):
         if _atomic_list(node):
@@ -362,14 +354,9 @@ def _remove(node: Node, value: Any, trie: Object) -> Any:
             if below is None:
                 kept.append(item)
             elif "." not in below:
-                kept.append(_emptied(item, _remove(_element(node), item, below)))
+                kept.append(_remove(_element(node), item, below))
         return kept or None
     return value
-
-
-def _emptied(before: Any, after: Any) -> Any:
-    """An empty map or list in the place of null, which clients may reject there."""
-    return type(before)() if after is None and isinstance(before, dict | list) else after
 
 
 def with_named_fields(node: Node, paths: FieldSet) -> FieldSet:
