@@ -6,9 +6,12 @@ import threading
 import pytest
 
 from kajitori.api.errors import BadRequest
+from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.api.meta import Object
+from kajitori.api.openapi import OpenApi
 from kajitori.apiserver.customresources.validation import CustomValidation
 from kajitori.apiserver.offload import LARGE_BYTES, Offloader, TooSlowForLoop, is_inline_attempt
+from kajitori.testing.cluster import ControlPlane
 
 
 def _where() -> tuple[int, bool]:
@@ -33,6 +36,24 @@ async def test_event_loop_stays_responsive_during_offloaded_work() -> None:
     responded.set()  # only a loop that is not blocked can do this
     assert await work is True and offloader.busy == 0
     offloader.close()
+
+
+async def test_large_write_does_not_wait_for_openapi(monkeypatch: pytest.MonkeyPatch) -> None:
+    building, written = threading.Event(), threading.Event()
+
+    def build(_documents: OpenApi) -> Object:
+        building.set()
+        assert written.wait(60)
+        return {"paths": {}}
+
+    monkeypatch.setattr(OpenApi, "v3_index", build)
+    async with ControlPlane() as plane:
+        reading = asyncio.ensure_future(plane.client.raw("GET", "/openapi/v3"))
+        await asyncio.to_thread(building.wait, 60)
+        large = {"metadata": {"name": "large"}, "data": {"text": "x" * 2 * LARGE_BYTES}}
+        await plane.client.create(CONFIG_MAP, large, "default")
+        written.set()
+        assert (await reading)[0] == 200
 
 
 async def test_inline_work_that_runs_too_long_is_retried_in_a_thread() -> None:

@@ -37,7 +37,8 @@ def is_inline_attempt() -> bool:
 class Offloader:
     """Runs work inline or in the thread. Priority and fairness bounds the number of waiting calls."""
 
-    def __init__(self) -> None:
+    def __init__(self, thread_name: str = "large-documents") -> None:
+        self._thread_name = thread_name
         self._thread: ThreadPoolExecutor | None = None
         self._turns = SharedSlots(each=1, spare=1)
         self.busy = 0
@@ -64,7 +65,7 @@ class Offloader:
 
     async def _in_thread(self, work: Callable[[], T]) -> T:
         if self._thread is None:
-            self._thread = ThreadPoolExecutor(1, thread_name_prefix="large-documents")
+            self._thread = ThreadPoolExecutor(1, thread_name_prefix=self._thread_name)
         self.busy += 1
         namespace = NAMESPACE.get()
         try:

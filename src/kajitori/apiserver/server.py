@@ -40,6 +40,7 @@ from kajitori.apiserver.journal.recorder import Journal
 from kajitori.apiserver.memory_budget import MemoryBudget
 from kajitori.apiserver.metrics.requests import ServerMetrics
 from kajitori.apiserver.metrics.server import measure, measure_budget
+from kajitori.apiserver.offload import Offloader
 from kajitori.apiserver.paths import PathTable
 from kajitori.apiserver.pipeline import Pipeline
 from kajitori.apiserver.requests.info import LONG_SUBRESOURCES, RequestInfo
@@ -148,6 +149,8 @@ class ApiServer:
         self._about = statusz.About(clock, self.config.version, self.config.flags)
         self._profiles = profiles.Profiles(clock)
         self._openapi = OpenApi(registry, self.config.version, clock)
+        # A build takes seconds with many CRDs, so it must not occupy the thread that large writes need.
+        self._openapi_builder = Offloader("openapi")
         self._flow = FlowControl(
             clock,
             self.config.reading_max + self.config.mutating_max,
@@ -295,6 +298,7 @@ class ApiServer:
         if self.journal is not None:
             await self.journal.stop()
         self.backend.offloader.close()
+        self._openapi_builder.close()
 
     async def respond(self, request: Request, user: User) -> Response:
         """A request from inside the process, by a user who needs no authentication."""
@@ -397,7 +401,7 @@ class ApiServer:
     async def _api_document(self, context: RequestContext) -> Response:
         if (remote := self._remote_of(context.path)) is not None:
             return await remote(context)
-        return await self.backend.offloader.run(DOCUMENT_BYTES, self._openapi.respond(context)) or NOT_A_PATH
+        return await self._openapi_builder.run(DOCUMENT_BYTES, self._openapi.respond(context)) or NOT_A_PATH
 
     async def _flow_dump(self, context: RequestContext) -> Response:
         return dumps.respond(self._flow, context.path, self.clock.monotonic()) or NOT_A_PATH
