@@ -106,6 +106,8 @@ class Resource:
     validate_update: Callable[[Object, Object], list[FieldError]] | None = None
     revalidate: Callable[[Object, Object], list[FieldError]] | None = None
     warnings: Callable[[Object, Object | None], list[str]] | None = None
+    warnings_before_prepare: Callable[[Object], list[str]] | None = None
+    """Warnings about a new object whose reason `prepare_create` removes."""
     prepare_create: Callable[[Object], None] | None = None
     prepare_update: Callable[[Object, Object], None] | None = None
     begin_deletion: Callable[[Object, str], None] | None = None

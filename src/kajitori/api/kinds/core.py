@@ -246,6 +246,7 @@ POD = Resource(
     admits_empty="overhead",
     counts_generation=True,
     warnings=pod_specs_warnings.pod_warnings,
+    warnings_before_prepare=pod_specs_warnings.app_armor_warnings,
     writes=Writes(checks_as_new=1, ignores_status=True),
     deletes=Deletes(shows_object=True, grace_period_s=deletion_grace_s),
 )

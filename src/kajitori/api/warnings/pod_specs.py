@@ -39,6 +39,15 @@ def pod_warnings(new: Object, old: Object | None) -> list[str]:
     return [*found, *template_warnings("", new)]
 
 
+def app_armor_warnings(pod: Object) -> list[str]:
+    """Warnings about a new pod's AppArmor annotations. Call it before they are copied to the containers' fields."""
+    annotations, spec = pod["metadata"].get("annotations"), spec_of(pod)
+    if not annotations or (spec.get("os") or {}).get("name") == "windows":
+        return []
+    containers = (container for group in _CONTAINERS for container in spec.get(group) or ())
+    return [text for each in containers for text in _app_armor("metadata.annotations", annotations, each, spec)]
+
+
 def template_warnings(path: str, template: Object) -> Iterator[str]:  # noqa: C901
     """Warnings about a pod template at `path`. For a pod, `path` is empty."""
     prefix = f"{path}." if path else ""
@@ -131,6 +140,15 @@ def _profiles(prefix: str, spec: Object, annotations: Object) -> Iterator[str]:
         yield f"{prefix}metadata.annotations[{ANNOTATION_SECCOMP_POD}]: {_SECCOMP}"
 
 
+def _app_armor(annotations_at: str, annotations: Object, container: Object, spec: Object) -> Iterator[str]:
+    """The warning about a container's AppArmor annotation, unless a field makes the annotation redundant."""
+    key = ANNOTATION_APPARMOR_PREFIX + container.get("name", "")
+    if key in annotations and not (container.get("securityContext") or {}).get("appArmorProfile"):
+        of_pod = (spec.get("securityContext") or {}).get("appArmorProfile")
+        if of_pod is None or of_pod != profile_of_annotation(annotations[key]):
+            yield f"{annotations_at}[{key}]: {_APPARMOR}"
+
+
 def _container(
     at: str, container: Object, annotations_at: str, annotations: Object, spec: Object, templated: bool
 ) -> Iterator[str]:
@@ -138,14 +156,8 @@ def _container(
         security, name = container.get("securityContext") or {}, container.get("name", "")
         if (key := ANNOTATION_SECCOMP_PREFIX + name) in annotations and not security.get("seccompProfile"):
             yield f"{annotations_at}[{key}]: {_SECCOMP}"
-        if (
-            templated
-            and (key := ANNOTATION_APPARMOR_PREFIX + name) in annotations
-            and not security.get("appArmorProfile")
-        ):
-            of_pod = (spec.get("securityContext") or {}).get("appArmorProfile")
-            if of_pod is None or of_pod != profile_of_annotation(annotations[key]):
-                yield f"{annotations_at}[{key}]: {_APPARMOR}"
+        if templated:
+            yield from _app_armor(annotations_at, annotations, container, spec)
     if resources := container.get("resources"):
         for name in _BYTES:
             for group in ("limits", "requests"):

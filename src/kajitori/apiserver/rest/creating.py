@@ -141,6 +141,8 @@ async def _validate(backend: Backend, request: AdmissionRequest, obj: Object, co
     sent_resource_version = obj["metadata"].pop("resourceVersion", None)
     if not request.name:
         request.has_generated_name = _needs_name(obj)  # it has a generateName, and no name
+    if resource.warnings_before_prepare is not None:
+        context.warnings += resource.warnings_before_prepare(obj)
     prepare(backend, resource, obj, namespace)  # fills in the uid, the creation time and a generated name
     await _validate_fields(backend, resource, obj, context)
     if resource.warnings is not None:
