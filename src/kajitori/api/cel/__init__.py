@@ -17,6 +17,6 @@ dict; `json_values.plain` turns any value into JSON. Authorization checks are re
 `library.authorizer`.
 
 Bounds: the text has 100,000 characters and 250 levels at most; an evaluation ends when its cost exceeds its limit
-(1,000,000 for one expression, as upstream); the lists and maps it builds have 1,000,000 elements and strings 8 Mi
-characters at most; patterns run in linear time (RE2).
+(1,000,000 for one expression, as upstream), or its work exceeds ours (see `frames`); the lists and maps it builds have
+1,000,000 elements and strings 8 Mi characters at most; patterns run in linear time (RE2).
 """

@@ -12,7 +12,7 @@ from kajitori.api.cel.types import DYN, Type
 ACCUMULATOR = "@result"
 OPTIONAL = "@optional"
 """The variable that holds the operand of optMap and optFlatMap. The operand is used twice and evaluated once, but
-counted twice."""
+estimated twice."""
 NOT_STRICTLY_FALSE = "@not_strictly_false"
 MAP_INSERT = "cel.@mapInsert"
 

@@ -157,16 +157,18 @@ def _selector(sizes: Sizes, node: Call, overload: Overload) -> CallCost | None:
     return CallCost(exactly(10).plus(size.scaled(PER_CHARACTER)).plus(size.scaled(0.5).scaled(_REQUIREMENT_COST)))
 
 
-def _listed(factor: float) -> Rule:
-    """A function that makes a list from another one. It visits each element once, or compares each pair when `factor`
-    is 0."""
+def _listed(sizes: Sizes, node: Call, overload: Overload) -> CallCost | None:
+    """A function that makes a list from another one, and visits each element once."""
+    size = sizes.size(node.operands[0])
+    return CallCost(size.plus(exactly(11)), size)
 
-    def rule(sizes: Sizes, node: Call, overload: Overload) -> CallCost | None:
-        size = sizes.size(node.operands[0])
-        walked = size.scaled(factor) if factor else size.times(size).scaled(2)
-        return CallCost(walked.plus(exactly(11)), size)
 
-    return rule
+def _paired(sizes: Sizes, node: Call, overload: Overload) -> CallCost | None:
+    """Sorting and `distinct` compare each pair. Upstream also takes the number of pairs for the size of the result."""
+    size = sizes.size(node.operands[-1])
+    pairs = size.times(size)
+    is_text = overload.parameters[-1].parameters[0].kind in ("string", "bytes")
+    return CallCost(pairs.scaled(2 + PER_CHARACTER if is_text else 2).plus(exactly(11)), pairs)
 
 
 def _counted(sizes: Sizes, node: Call, overload: Overload) -> CallCost | None:
@@ -213,8 +215,8 @@ RULES: Mapping[str, Rule] = {
     "@in": _membership,
     **dict.fromkeys(("string", "bytes"), _converted),
     **dict.fromkeys(("lists.range", "slice"), _counted),
-    **dict.fromkeys(("flatten", "reverse"), _listed(1)),
-    **dict.fromkeys(("sort", "distinct", "@sortByAssociatedKeys"), _listed(0)),
+    **dict.fromkeys(("flatten", "reverse"), _listed),
+    **dict.fromkeys(("sort", "distinct", "@sortByAssociatedKeys"), _paired),
     **dict.fromkeys(("sets.contains", "sets.intersects"), _sets(1)),
     "sets.equivalent": _sets(2),
 }

@@ -8,6 +8,7 @@ from math import ceil
 from typing import Any
 
 from kajitori.api.cel.ast import Call
+from kajitori.api.cel.frames import count_work
 from kajitori.api.cel.types import SCALAR_KINDS
 from kajitori.api.cel.values import Opaque, size_of
 
@@ -22,6 +23,8 @@ AUTHORIZATION_COST = 350_000
 Cost = Callable[[tuple[Any, ...], Any], int]
 _CHEAP_KINDS = SCALAR_KINDS | {"type"}
 _FORMAT_PATTERN = 60
+_NEW_LIST_COST = 11
+_CHARACTERS_PER_WORK, _TRAVERSAL_WORK = 128, 4
 
 
 def runtime_cost(node: Call) -> Cost | None:
@@ -31,13 +34,23 @@ def runtime_cost(node: Call) -> Cost | None:
         return None
     if node.function == "ip" and kinds == ["opaque"]:
         return None
-    return None if is_unpriced(node) else _COSTS.get(node.function)
+    if is_unpriced(node) or (node.function in _PRICED_BY_OVERLOAD and len(node.overloads) > 1):
+        return _unpriced
+    if node.function in ("string", "bytes") and kinds == [node.function]:
+        return None
+    return _COSTS.get(node.function)
 
 
 def is_unpriced(node: Call) -> bool:
     """Whether the call is `matches(text, pattern)`. Upstream charges 1 for it, unlike for `text.matches(pattern)`, and
     existing CRDs depend on that."""
     return node.function == "matches" and node.target is None
+
+
+def _unpriced(values: tuple[Any, ...], _: Any) -> int:
+    """A call that upstream charges 1 for, although it may walk through long strings."""
+    count_work(sum([len(each) for each in values if isinstance(each, str | bytes)]) // _CHARACTERS_PER_WORK)
+    return 1
 
 
 def walk(size: float, factor: float = 1.0) -> int:
@@ -79,6 +92,7 @@ def _converted(values: tuple[Any, ...], _: Any) -> int:
 
 
 def _made(values: tuple[Any, ...], result: Any) -> int:
+    count_work(size_of(values[0]) // _TRAVERSAL_WORK)  # empty strings cost nothing
     return walk(size_of(result), 2)
 
 
@@ -102,19 +116,29 @@ def traversal(value: Any) -> int:
 
 
 def _traversed(values: tuple[Any, ...], _: Any) -> int:
+    if isinstance(values[0], list):
+        count_work(len(values[0]) * _TRAVERSAL_WORK)  # a short string costs nothing
     return traversal(values[0])
 
 
 def _listed(values: tuple[Any, ...], result: Any) -> int:
-    return 10 + size_of(values[0]) + size_of(result)
+    return _NEW_LIST_COST + size_of(result)
+
+
+def _flattened(values: tuple[Any, ...], _: Any) -> int:
+    depth: int = values[1] if len(values) > 1 else 1
+    return _NEW_LIST_COST + depth * size_of(values[0])
 
 
 def _sets(factor: int) -> Cost:
     return lambda values, _: 1 + factor * size_of(values[0]) * size_of(values[1])
 
 
-def _distinct(values: tuple[Any, ...], _: Any) -> int:
-    return 10 + size_of(values[0]) ** 2
+def _paired(values: tuple[Any, ...], _: Any) -> int:
+    """Sorting and `distinct` are priced as if they compared every item with every other. sortBy's keys come last."""
+    items = values[-1]
+    factor = 2 + PER_CHARACTER if items and isinstance(items[0], str | bytes) else 2
+    return _NEW_LIST_COST + int(len(items) ** 2 * factor)
 
 
 def _within(factor: int) -> Cost:
@@ -135,6 +159,8 @@ def selector_cost(characters: int) -> int:
 
 
 _OPERATORS = frozenset({"_==_", "_!=_", "_<_", "_<=_", "_>_", "_>=_", "_+_"})
+_PRICED_BY_OVERLOAD = (_OPERATORS - {"_==_", "_!=_"}) | {"@in", "string", "bytes", "sort", "@sortByAssociatedKeys"}
+"""Upstream finds the price of these by their overload, and so charges 1 if that is not known until they run."""
 _COSTS: Mapping[str, Cost] = {
     "_==_": _equality,
     "_!=_": _equality,
@@ -157,9 +183,9 @@ _COSTS: Mapping[str, Cost] = {
     "validate": lambda values, _: pattern(size_of(values[1]), getattr(values[0], "pattern_size", _FORMAT_PATTERN)),
     "check": lambda values, _: AUTHORIZATION_COST,
     **dict.fromkeys(("fieldSelector", "labelSelector"), lambda values, _: selector_cost(size_of(values[1]))),
-    **dict.fromkeys(("slice", "flatten", "reverse", "sort", "@sortByAssociatedKeys"), _listed),
-    "lists.range": lambda values, result: 10 + size_of(result),
-    "distinct": _distinct,
+    **dict.fromkeys(("slice", "reverse", "lists.range"), _listed),
+    "flatten": _flattened,
+    **dict.fromkeys(("sort", "@sortByAssociatedKeys", "distinct"), _paired),
     **dict.fromkeys(("sets.contains", "sets.intersects"), _sets(1)),
     "sets.equivalent": _sets(2),
 }

@@ -147,9 +147,15 @@ class _Estimator:
     # Nodes
 
     def _select(self, node: Select) -> Range:
+        if node.constant is not None or node.variable:
+            # A qualified name, such as google.protobuf.Timestamp, is one identifier.
+            self._paths[id(node)] = (node.name,)
+            return ONE
         total = self.cost(node.operand)
         if node.test:
             return total
+        if node.optional:
+            return total.plus(ONE)  # upstream takes it for a call, whose result has no known size
         self._paths[id(node)] = (*self._path(node.operand), node.name)
         selects = node.operand.type.kind in ("map", "object", "param")
         return total.plus(ONE) if selects else total
@@ -242,7 +248,7 @@ class _Estimator:
             cost = cost.either(found.cost.plus(total))
             if found.size is not None:
                 size = found.size if size is None else size.either(found.size)
-        if node.function == "_[_]" and node.overloads:
+        if node.function == "_[_]" and node.overloads and optional_inside(node.args[0].type) is None:
             size = self._indexed(node)
         self._keep(node, self._size(node) if size is None else size, None)
         return own.plus(cost)

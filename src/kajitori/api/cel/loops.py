@@ -10,13 +10,15 @@ from typing import Any
 
 from kajitori.api.cel.ast import MAP_INSERT, Call, Fold, Ident, ListOf, Node
 from kajitori.api.cel.errors import CostExceeded, EvaluationError, no_overload
-from kajitori.api.cel.frames import ABSENT, Frame, Plan, restore
-from kajitori.api.cel.values import bounded
+from kajitori.api.cel.frames import ABSENT, Constant, Frame, Plan, restore
+from kajitori.api.cel.values import bounded, distinct_key, map_of_entries
 
 _ALL_COST, _EXISTS_COST = 3, 4
-_KEEP_COST, _SKIP_COST = 12, 1
+_APPEND_COST, _LIST_COST = 2, 10
 _INSERT_COST = 2
-_MAP_START_COST = 31
+_RESULT_COST = 1
+_STEP_WORK = 2
+"""The work of a step, which may cost nothing."""
 
 Advance = Callable[[Any], None]
 """Assigns an element to the loop's variable."""
@@ -103,7 +105,7 @@ def _quantified(predicate: Plan, wanted: bool) -> Loop:
         limit = frame.limit
         for each in (rest := iter(over)):
             frame.cost += cost
-            if frame.cost > limit:
+            if frame.cost > limit or frame.work > frame.work_limit:
                 raise CostExceeded
             advance(each)
             try:
@@ -128,7 +130,8 @@ def _quantified(predicate: Plan, wanted: bool) -> Loop:
 
 def _charge(frame: Frame, cost: int) -> None:
     frame.cost += cost
-    if frame.cost > frame.limit:
+    frame.work += _STEP_WORK
+    if frame.cost > frame.limit or frame.work > frame.work_limit:
         raise CostExceeded
 
 
@@ -142,7 +145,7 @@ def _exactly_one(predicate: Plan) -> Loop:
             if type(value) is not bool:
                 raise no_overload()
             found += value
-            _charge(frame, 2 if value else 1)
+            _charge(frame, 2 if value else 0)
         return found == 1
 
     return count
@@ -155,19 +158,22 @@ def _passes(frame: Frame, condition: Plan | None) -> bool:
     if type(value) is not bool:
         raise no_overload()
     if not value:
-        _charge(frame, _SKIP_COST)
+        _charge(frame, 0)
     return value
 
 
 def _collecting(condition: Plan | None, element: Plan) -> Loop:
+    # Each step appends a list of one element, which is free if it is a constant.
+    step_cost = _APPEND_COST if isinstance(element, Constant) else _APPEND_COST + _LIST_COST
+
     def collect(frame: Frame, over: Iterable[Any], advance: Advance) -> list[Any]:
         found: list[Any] = []
-        frame.cost += _KEEP_COST - 1
+        frame.cost += _RESULT_COST
         for each in over:
             advance(each)
             if _passes(frame, condition):
                 found.append(element(frame))
-                _charge(frame, _KEEP_COST)
+                _charge(frame, step_cost)
         bounded(len(found))
         return found
 
@@ -177,23 +183,24 @@ def _collecting(condition: Plan | None, element: Plan) -> Loop:
 def _inserting(condition: Plan | None, parts: list[Plan]) -> Loop:
     """transformMap (key and value) and transformMapEntry (a map)."""
 
-    def insert(frame: Frame, over: Iterable[Any], advance: Advance) -> dict[Any, Any]:
-        found: dict[Any, Any] = {}
-        frame.cost += _MAP_START_COST
+    def insert(frame: Frame, over: Iterable[Any], advance: Advance) -> Mapping[Any, Any]:
+        found: dict[tuple[bool, Any], tuple[Any, Any]] = {}
+        frame.cost += _RESULT_COST
         for each in over:
             advance(each)
             if not _passes(frame, condition):
                 continue
             _charge(frame, _INSERT_COST)
             values = [part(frame) for part in parts]
-            entries = {values[0]: values[1]} if len(values) == 2 else values[0]
+            entries = map_of_entries([(values[0], values[1])]) if len(values) == 2 else values[0]
             if not isinstance(entries, Mapping):
                 raise no_overload()
+            frame.work += len(entries) * _STEP_WORK
             for key, value in entries.items():
-                if key in found:
+                if distinct_key(key) in found:
                     raise EvaluationError(f"insert failed: key {key} already exists")
-                found[key] = value
+                found[distinct_key(key)] = (key, value)
             bounded(len(found))
-        return found
+        return map_of_entries(list(found.values()))
 
     return insert

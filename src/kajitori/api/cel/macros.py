@@ -170,7 +170,7 @@ def _sort_by(call: Call) -> Node:
     """`list.sortBy(e, key)`: the list is evaluated once, then sorted by the list of its elements' keys."""
     at, target = call.at, call.target
     assert target is not None
-    if not isinstance(target, Ident | Select | ListOf | Fold | Call):
+    if not isinstance(target, Ident | Select | ListOf | Fold | Bind | Call):
         raise MacroError(
             target.at, "sortBy can only be applied to a list, identifier, comprehension, call or select expression"
         )

@@ -3,7 +3,7 @@
 Both become a StructValue, a dict with the name of its type. Without a schema, fields of an Object have any type.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 from kajitori.api.cel.types import DYN, STRING, Declared, Field, Type
@@ -35,6 +35,6 @@ def misnamed(value: Any, path: str = "Object") -> Iterator[str]:
     elif isinstance(value, list):
         for each in value:
             yield from misnamed(each, path)
-    elif isinstance(value, dict):
+    elif isinstance(value, Mapping):
         for each in value.values():
             yield from misnamed(each, path)

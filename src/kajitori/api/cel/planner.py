@@ -1,47 +1,97 @@
 """Turns a checked tree into a function that evaluates it and counts costs as upstream does.
 
 A plan takes a `Frame` and gives a value or raises EvaluationError. Selecting costs 1, making a list 10, a map 30, an
-object 40, a call what `costs` says. The limit is checked wherever a cost depends on the data; between two checks, the
-cost is bounded by the length of the expression.
+object 40, a call what `costs` says. Lists, maps and conversions of constants are evaluated once, and cost nothing. The
+limit is checked wherever a cost depends on the data; between two checks, the cost is bounded by the length of the
+expression.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from kajitori.api.cel import loops
 from kajitori.api.cel.ast import OPTIONAL, Bind, Call, Fold, Ident, ListOf, Literal, MapOf, Node, Select, Struct
 from kajitori.api.cel.costs import CALL_LIMIT, runtime_cost
 from kajitori.api.cel.errors import CostExceeded, EvaluationError, no_overload
-from kajitori.api.cel.frames import ABSENT, Frame, Plan, restore
+from kajitori.api.cel.frames import ABSENT, Constant, Frame, Plan, restore
 from kajitori.api.cel.functions import Overload
+from kajitori.api.cel.lookups import has_field, index, optionally, selected
 from kajitori.api.cel.regexes import compiled
-from kajitori.api.cel.values import NONE, Optional, StructValue, UInt
+from kajitori.api.cel.values import NONE, Optional, StructValue, UInt, distinct_key, map_of_entries
 
 _LIST_COST, _MAP_COST, _STRUCT_COST = 10, 30, 40
+_START_COST = 1
 _KEYS = (str, int, bool, UInt)
+_SCALARS = frozenset({*_KEYS, float})
+_CONDITIONAL = "_?_:_"
+_INDEXES: Mapping[str, Callable[[Any, Any], Any]] = {"_[_]": index, "_[?_]": optionally}
 
 
 def plan(node: Node) -> Plan:
-    return _PLANS[type(node)](node)
+    return _attribute(node, _START_COST) if _is_attribute(node) else _PLANS[type(node)](node)
 
 
 def _literal(node: Literal) -> Plan:
-    value = node.value
-    return lambda frame: value
+    return Constant(node.value)
 
 
-def _ident(node: Ident) -> Plan:
+def _name(node: Ident | Select) -> Plan:
+    """The name of a type, or the operand of optMap, which `_bind` has paid for."""
     if node.constant is not None:
-        return _constant(node.constant)
-    return _variable(node.name.removeprefix("."))
+        return Constant(node.constant)
+    return lambda frame: frame.variables[OPTIONAL]
 
 
-def _variable(name: str) -> Plan:
-    if name == OPTIONAL:
-        return lambda frame: frame.variables[OPTIONAL]
+def _folded(made: Plan, parts: Iterable[Plan]) -> Plan:
+    """Evaluate a plan now if all its parts are constants. Raises EvaluationError."""
+    if all(isinstance(part, Constant) for part in parts):
+        return Constant(Frame({}, CALL_LIMIT).evaluate(made))
+    return made
 
+
+# Attributes
+
+
+def _is_attribute(node: Node) -> bool:
+    """Whether the node is what upstream calls an attribute: a variable, a selection, an index or a conditional."""
+    if isinstance(node, Ident):
+        return node.constant is None and node.name != OPTIONAL
+    if isinstance(node, Select):
+        return node.constant is None
+    return isinstance(node, Call) and node.function in (*_INDEXES, _CONDITIONAL)
+
+
+def _attribute(node: Node, start_cost: int) -> Plan:
+    """Plan an attribute. A chain such as `a.b[c]` costs 1 for each step, and `start_cost` once."""
+    if isinstance(node, Ident):
+        return _variable(node.name.removeprefix("."), start_cost)
+    if isinstance(node, Select):
+        return _variable(node.variable, start_cost) if node.variable else _select(node, start_cost)
+    assert isinstance(node, Call)
+    return _conditional(node) if node.function == _CONDITIONAL else _index(node, start_cost)
+
+
+def _inner(node: Node) -> Plan:
+    """Plan an index or a branch of a conditional. If it is an attribute, upstream does not count its start."""
+    return _attribute(node, 0) if _is_attribute(node) else plan(node)
+
+
+def _chain_before(operand: Node, start_cost: int) -> Plan:
+    """Plan the operand of a step, with the cost of starting the chain."""
+    if _is_attribute(operand):
+        return _attribute(operand, start_cost)
+    computed = plan(operand)
+
+    def start(frame: Frame) -> Any:
+        frame.cost += start_cost
+        return computed(frame)
+
+    return start
+
+
+def _variable(name: str, cost: int) -> Plan:
     def read(frame: Frame) -> Any:
-        frame.cost += 1
+        frame.cost += cost
         try:
             return frame.variables[name]
         except KeyError:
@@ -50,30 +100,24 @@ def _variable(name: str) -> Plan:
     return read
 
 
-def _constant(value: Any) -> Plan:
-    def give(frame: Frame) -> Any:
-        frame.cost += 1
-        return value
-
-    return give
-
-
-def _select(node: Select) -> Plan:
-    if node.constant is not None:
-        return _constant(node.constant)
-    if node.variable:
-        return _variable(node.variable)
-    operand, key = plan(node.operand), node.key or node.name
+def _select(node: Select, start_cost: int) -> Plan:
+    operand, key = _chain_before(node.operand, 0 if node.test else start_cost), node.key or node.name
     of_schema = node.operand.type.kind == "object"
-    if node.test:
-        return lambda frame: _has(operand(frame), key, of_schema)
-    if node.optional:
-        return lambda frame: _optionally(_charged(frame, operand), key)
+
+    def test(frame: Frame) -> bool:
+        value = operand(frame)
+        frame.cost += value is not NONE
+        return has_field(value, key, of_schema)
+
+    def select_optionally(frame: Frame) -> Optional:
+        found = optionally(operand(frame), key)
+        frame.cost += found.present
+        return found
 
     def select(frame: Frame) -> Any:
         value = operand(frame)
-        frame.cost += 1
         if type(value) is dict:
+            frame.cost += 1
             try:
                 found = value[key]
             except KeyError:
@@ -81,85 +125,43 @@ def _select(node: Select) -> Plan:
             if found is None and of_schema:
                 raise EvaluationError(f"no such key: {key}")
             return found
-        return _selected(value, key)
+        found = selected(value, key)
+        frame.cost += found is not NONE
+        return found
 
-    return select
-
-
-def _charged(frame: Frame, operand: Plan) -> Any:
-    frame.cost += 1
-    return operand(frame)
-
-
-def _selected(value: Any, key: Any) -> Any:
-    """Selects from a value that is not a plain dict: an optional or a computed map."""
-    if isinstance(value, Mapping):
-        try:
-            return value[key]
-        except KeyError:
-            raise EvaluationError(f"no such key: {key}") from None
-    if type(value) is Optional:
-        return _optionally(value, key)
-    raise _nothing_in(value, key)
+    if node.test:
+        return test
+    return select_optionally if node.optional else select
 
 
-def _nothing_in(value: Any, key: Any) -> EvaluationError:
-    """The error for a missing field. Values without fields, such as null, give the same one."""
-    if isinstance(value, list):
-        return EvaluationError("unsupported index type 'string' in list")
-    return EvaluationError(f"no such key: {key}")
+def _index(node: Call, start_cost: int) -> Plan:
+    value, key = _chain_before(node.args[0], start_cost), _inner(node.args[1])
+    find = _INDEXES[node.function]
+
+    def look(frame: Frame) -> Any:
+        container = value(frame)
+        if container is NONE:
+            return NONE
+        found = find(container, key(frame))
+        frame.cost += found is not NONE
+        return found
+
+    return look
 
 
-def _has(value: Any, key: str, of_schema: bool) -> bool:
-    """has(): a null field counts as absent if a schema declares it."""
-    if isinstance(value, Mapping):
-        return key in value and not (of_schema and value.get(key) is None)
-    if type(value) is Optional:
-        return value.present and _has(value.value, key, of_schema)
-    if isinstance(value, list):
+def _conditional(node: Call) -> Plan:
+    condition, yes, no = plan(node.args[0]), _inner(node.args[1]), _inner(node.args[2])
+
+    def choose(frame: Frame) -> Any:
+        frame.work += 1
+        value = condition(frame)
+        if value is True:
+            return yes(frame)
+        if value is False:
+            return no(frame)
         raise no_overload()
-    return False  # null and scalars have no fields
 
-
-def _optionally(value: Any, key: Any) -> Optional:
-    """`value.?key` and `value[?key]`: an empty optional if there is no such entry."""
-    if type(value) is Optional:
-        return _optionally(value.value, key) if value.present else NONE
-    if isinstance(value, list):
-        number = _number(key)
-        return Optional(value[number]) if number is not None and 0 <= number < len(value) else NONE
-    if isinstance(value, Mapping):
-        return Optional(value[key]) if type(key) in (*_KEYS, float) and key in value else NONE
-    return NONE
-
-
-def _number(key: Any) -> int | None:
-    if type(key) in (int, UInt):
-        return int(key)
-    return int(key) if type(key) is float and key.is_integer() else None
-
-
-def index(value: Any, key: Any) -> Any:
-    """`value[key]`."""
-    if isinstance(value, Mapping):
-        try:
-            return value[key]
-        except (KeyError, TypeError):
-            raise EvaluationError(f"no such key: {_shown(key)}") from None
-    if isinstance(value, list):
-        number = _number(key)
-        if number is None:
-            raise EvaluationError(f"unsupported index type '{type(key).__name__}' in list")
-        if not 0 <= number < len(value):
-            raise EvaluationError(f"index out of bounds: {number}")
-        return value[number]
-    if type(value) is Optional:
-        return _optionally(value, key)
-    raise no_overload()
-
-
-def _shown(key: Any) -> str:
-    return str(key).lower() if isinstance(key, bool) else str(key)
+    return choose
 
 
 # Calls
@@ -172,23 +174,34 @@ def _call(node: Call) -> Plan:
         compiled(node.args[0].value)
     if special is not None:
         return special(plans)
+    if node.function == "@in" and len(node.overloads) == 1 and (lookup := _in_constants(*plans)) is not None:
+        return lookup
     cost = runtime_cost(node)
     run = _chosen(node)
     made = _cheap(run, plans) if cost is None else _costly(run, plans, cost)
-    if _converts_constant(node):
-        made(Frame({}, CALL_LIMIT))  # An impossible conversion is reported when compiling
-    return made
+    # An impossible conversion of a constant is thus reported when compiling.
+    return _folded(made, plans) if node.function in _CONVERSIONS and len(plans) == 1 else made
 
 
-_CONVERSIONS = frozenset({"dyn", "int", "uint", "double", "string", "bytes", "bool", "timestamp", "duration"})
+_CONVERSIONS = frozenset({"dyn", "int", "uint", "double", "string", "bytes", "bool", "timestamp", "duration", "type"})
 
 
-def _converts_constant(node: Node) -> bool:
-    """Whether this converts a literal, even through several conversions: `int(double('1e30'))`, `int(dyn(true))`."""
-    if not isinstance(node, Call) or node.function not in _CONVERSIONS or len(node.operands) != 1:
-        return False
-    (operand,) = node.operands
-    return isinstance(operand, Literal) or _converts_constant(operand)
+def _in_constants(wanted: Plan, items: Plan) -> Plan | None:
+    """Plan `wanted in items` as a lookup that costs nothing. None unless `items` is a constant list of scalars."""
+    if not isinstance(items, Constant) or not isinstance(items.value, list):
+        return None
+    if not items.value:
+        return Constant(False)
+    if not _SCALARS.issuperset(map(type, items.value)):
+        return None
+    members = frozenset(map(distinct_key, items.value))
+
+    def look_up(frame: Frame) -> bool:
+        frame.work += 1
+        value = wanted(frame)
+        return type(value) in _SCALARS and distinct_key(value) in members
+
+    return look_up
 
 
 def _cheap(run: Callable[..., Any], plans: list[Plan]) -> Plan:
@@ -268,6 +281,7 @@ def _logic(operands: list[Plan], decisive: bool) -> Plan:
     left, right = operands
 
     def decide(frame: Frame) -> bool:
+        frame.work += 1
         failed: EvaluationError | None = None
         for side in (left, right):
             try:
@@ -286,33 +300,6 @@ def _logic(operands: list[Plan], decisive: bool) -> Plan:
         return not decisive
 
     return decide
-
-
-def _condition(operands: list[Plan]) -> Plan:
-    condition, yes, no = operands
-
-    def choose(frame: Frame) -> Any:
-        value = condition(frame)
-        if value is True:
-            return yes(frame)
-        if value is False:
-            return no(frame)
-        raise no_overload()
-
-    return choose
-
-
-def _indexing(find: Callable[[Any, Any], Any]) -> Callable[[list[Plan]], Plan]:
-    def make(operands: list[Plan]) -> Plan:
-        value, key = operands
-
-        def look(frame: Frame) -> Any:
-            frame.cost += 1
-            return find(value(frame), key(frame))
-
-        return look
-
-    return make
 
 
 def _not_strictly_false(operands: list[Plan]) -> Plan:
@@ -337,7 +324,7 @@ def _alternative(taken: Callable[[Optional], Any]) -> Callable[[list[Plan]], Pla
         optional, other = operands
 
         def either(frame: Frame) -> Any:
-            frame.cost += 1
+            frame.work += 1
             found = optional(frame)
             if type(found) is not Optional:
                 raise no_overload()
@@ -351,9 +338,6 @@ def _alternative(taken: Callable[[Optional], Any]) -> Callable[[list[Plan]], Pla
 _SPECIAL: dict[str, Callable[[list[Plan]], Plan]] = {
     "_&&_": _and,
     "_||_": _or,
-    "_?_:_": _condition,
-    "_[_]": _indexing(index),
-    "_[?_]": _indexing(_optionally),
     "@not_strictly_false": _not_strictly_false,
     "or": _alternative(lambda found: found),
     "orValue": _alternative(lambda found: found.value),
@@ -369,6 +353,7 @@ def _list(node: ListOf) -> Plan:
 
     def make(frame: Frame) -> list[Any]:
         frame.cost += _LIST_COST
+        frame.work += len(elements)
         return [each(frame) for each in elements]
 
     def make_optional(frame: Frame) -> list[Any]:
@@ -383,7 +368,7 @@ def _list(node: ListOf) -> Plan:
             found.append(value)
         return found
 
-    return make_optional if optional else make
+    return make_optional if optional else _folded(make, elements)
 
 
 def _present(value: Any) -> bool:
@@ -396,9 +381,10 @@ def _present(value: Any) -> bool:
 def _map(node: MapOf) -> Plan:
     entries = [(plan(each.key), plan(each.value), each.optional) for each in node.entries]
 
-    def make(frame: Frame) -> dict[Any, Any]:
+    def make(frame: Frame) -> Mapping[Any, Any]:
         frame.cost += _MAP_COST
-        found: dict[Any, Any] = {}
+        frame.work += len(entries)
+        found = []
         for key_plan, value_plan, optional in entries:
             key, value = key_plan(frame), value_plan(frame)
             if type(key) not in _KEYS:
@@ -407,10 +393,13 @@ def _map(node: MapOf) -> Plan:
                 if not _present(value):
                     continue
                 value = value.value
-            found[key] = value
-        return found
+            found.append((key, value))
+        return map_of_entries(found)
 
-    return make
+    try:
+        return _folded(make, [part for key, value, _ in entries for part in (key, value)])
+    except EvaluationError:
+        return make  # a wrong key is an error only if the map is evaluated
 
 
 def _struct(node: Struct) -> Plan:
@@ -438,14 +427,15 @@ def _fold(node: Fold) -> Plan:
 
 def _bind(node: Bind) -> Plan:
     name, value, body = node.name, plan(node.value), plan(node.body)
+    target = node.value.target if isinstance(node.value, Call) else None
+    unwraps = isinstance(target, Ident) and target.name == OPTIONAL
 
     def bind(frame: Frame) -> Any:
         spent = frame.cost
         bound = value(frame)
-        if name != OPTIONAL:
-            frame.cost += _LIST_COST
-        elif type(bound) is Optional and bound.present:
-            frame.cost += frame.cost - spent
+        if unwraps:
+            # Upstream pays for this, and for a second evaluation of the optional, only if the body reads the variable.
+            frame.cost = spent
         if frame.cost > frame.limit:
             raise CostExceeded
         before = frame.variables.get(name, ABSENT)
@@ -460,8 +450,8 @@ def _bind(node: Bind) -> Plan:
 
 _PLANS: Mapping[type[Node], Callable[[Any], Plan]] = {
     Literal: _literal,
-    Ident: _ident,
-    Select: _select,
+    Ident: _name,
+    Select: _name,
     Call: _call,
     ListOf: _list,
     MapOf: _map,

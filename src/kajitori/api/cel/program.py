@@ -13,7 +13,7 @@ from kajitori.api.cel.checker import check
 from kajitori.api.cel.costs import CALL_LIMIT
 from kajitori.api.cel.environment import Environment
 from kajitori.api.cel.errors import CompileError, CostExceeded, EvaluationError, InstantiationError, Issue
-from kajitori.api.cel.frames import Frame, Plan
+from kajitori.api.cel.frames import CALL_WORK_MAX, Frame, Plan
 from kajitori.api.cel.parser import parse
 from kajitori.api.cel.planner import plan
 from kajitori.api.cel.types import Type
@@ -26,6 +26,8 @@ class Result:
     value: Any
     cost: int
     error: EvaluationError | None = None
+    work: int = 0
+    """The time that `cost` does not count; see `frames`."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -46,18 +48,18 @@ class Program:
             raise result.error
         return result.value
 
-    def run(self, variables: Mapping[str, Any], limit: int = CALL_LIMIT) -> Result:
+    def run(self, variables: Mapping[str, Any], limit: int = CALL_LIMIT, work_limit: int = CALL_WORK_MAX) -> Result:
         """Returns the value or error together with the cost, for callers who share a budget between expressions."""
-        frame = Frame(dict(variables), limit)
+        frame = Frame(dict(variables), limit, work_limit)
         try:
-            value = self._plan(frame)
+            value = frame.evaluate(self._plan)
             if frame.cost > limit:
                 raise CostExceeded
         except EvaluationError as error:
-            return Result(None, frame.cost, error)
+            return Result(None, frame.cost, error, frame.work)
         except RecursionError:
-            return Result(None, frame.cost, EvaluationError("expression recursion limit exceeded"))
-        return Result(value, frame.cost)
+            return Result(None, frame.cost, EvaluationError("expression recursion limit exceeded"), frame.work)
+        return Result(value, frame.cost, None, frame.work)
 
 
 def compile(source: str, environment: Environment) -> Program:

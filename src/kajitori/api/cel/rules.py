@@ -14,6 +14,7 @@ from typing import Any
 
 from kajitori.api.cel.costs import CALL_LIMIT, OBJECT_LIMIT
 from kajitori.api.cel.errors import NO_OVERLOAD, CostExceeded, EvaluationError, SoftLimitReached
+from kajitori.api.cel.frames import CALL_WORK_MAX, OBJECT_WORK_MAX
 from kajitori.api.cel.program import Program, Result
 from kajitori.api.cel.rule_compiling import OLD_SELF, SELF, SELF_TYPE, Rule, compile_rules
 from kajitori.api.cel.schemas import declare
@@ -127,6 +128,7 @@ def validate(
 class _Validation:
     def __init__(self, budget: int, inline_budget: float) -> None:
         self._budget = budget
+        self._work_left = OBJECT_WORK_MAX
         self._inline_budget = inline_budget
         self._errors: list[FieldError] = []
 
@@ -188,8 +190,10 @@ class _Validation:
             self._reject(rule, kind, place, variables)
 
     def _run(self, program: Program, variables: Mapping[str, Any]) -> Result:
-        result = program.run(variables, int(min(CALL_LIMIT, self._inline_budget)))
-        self._inline_budget -= result.cost
+        limit = int(min(CALL_LIMIT, self._inline_budget))
+        result = program.run(variables, limit, int(min(CALL_WORK_MAX, self._work_left, self._inline_budget)))
+        self._work_left -= result.work
+        self._inline_budget -= result.cost + result.work
         if self._inline_budget < 0:
             raise SoftLimitReached
         return result

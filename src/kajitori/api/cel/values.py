@@ -1,8 +1,9 @@
-"""The values of CEL in Python, with their equality and order.
+"""The values of CEL in Python, with their order. `equality` compares them.
 
     int UInt float str bytes bool None      int, uint, double, string, bytes, bool, null
     list dict                               list and map; dict is an object of a schema too
     SetList MapList                         lists whose order does not count (x-kubernetes-list-type)
+    BoolKeyedMap                            a map that has `true` or `false` among its keys
     Timestamp Duration Optional             times in whole nanoseconds; a value or none
     Type                                    the type of a value
     anything with `cel_type`                values of libraries: quantities, URLs, addresses ...
@@ -10,7 +11,7 @@
 Lists and maps are never changed once made: they may be parts of stored objects.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, ClassVar
 
@@ -23,8 +24,6 @@ UINT_MAX = 2**64 - 1
 # Larger values end the evaluation as too expensive, because costs count calls and not allocated memory.
 ELEMENTS_MAX = 1_000_000
 CHARACTERS_MAX = 8 * 1024 * 1024
-# Pairs of values that one comparison may visit.
-_COMPARED_MAX = 2_000_000
 
 
 class UInt(int):
@@ -73,7 +72,47 @@ class MapList(list[Any]):
         self.keys = keys
 
     def key_of(self, item: Any) -> tuple[Any, ...]:
-        return tuple(item.get(key) for key in self.keys) if isinstance(item, Mapping) else (item,)
+        parts = map(item.get, self.keys) if isinstance(item, Mapping) else (item,)
+        # A list or map is no valid key, so it equals no other.
+        return tuple([object() if isinstance(part, list | dict) else part for part in parts])
+
+
+class BoolKeyedMap(Mapping[Any, Any]):
+    """A map that keeps `true` and `false` apart from 1 and 0, which a dict takes for the same keys."""
+
+    __slots__ = ("_values",)
+
+    def __init__(self, entries: Iterable[tuple[Any, Any]]) -> None:
+        self._values = {distinct_key(key): value for key, value in entries}
+
+    def __getitem__(self, key: Any) -> Any:
+        return self._values[distinct_key(key)]
+
+    def __iter__(self) -> Iterator[Any]:
+        return (key for _, key in self._values)
+
+    def __len__(self) -> int:
+        return len(self._values)
+
+
+def distinct_key(value: Any) -> tuple[bool, Any]:
+    """A scalar as a key of a Python set or dict, in which `true` differs from 1."""
+    return type(value) is bool, value
+
+
+def map_of_entries(entries: list[tuple[Any, Any]]) -> Mapping[Any, Any]:
+    """The map with these keys and values. Of equal keys, the last one counts."""
+    return BoolKeyedMap(entries) if any(type(key) is bool for key, _ in entries) else dict(entries)
+
+
+def has_key(where: Mapping[Any, Any], key: Any) -> bool:
+    """Whether a map has this key, which may be any value."""
+    if type(key) is bool and type(where) is not BoolKeyedMap:
+        return False
+    try:
+        return key in where
+    except TypeError:  # a list or map is never a key
+        return False
 
 
 class StructValue(dict[str, Any]):
@@ -127,61 +166,6 @@ def type_of(value: Any) -> Type:
 
 
 _NUMBERS = (int, UInt, float)
-_PLAIN = (str, int, bytes, UInt)
-
-
-def equal(one: Any, other: Any) -> bool:
-    """CEL's equality: numbers of all types compare by value, values of different types are unequal."""
-    if type(one) is type(other) and type(one) in _PLAIN:
-        return bool(one == other)
-    return _Comparison().equal(one, other)
-
-
-class _Comparison:
-    """One comparison, which fails once it has visited too many values."""
-
-    __slots__ = ("_seen",)
-
-    def __init__(self) -> None:
-        self._seen = 0
-
-    def equal(self, one: Any, other: Any) -> bool:
-        self._seen += 1
-        if self._seen > _COMPARED_MAX:
-            raise CostExceeded
-        kind, kind2 = type(one), type(other)
-        if kind in _NUMBERS:
-            return kind2 in _NUMBERS and bool(one == other)
-        if isinstance(one, list):
-            return isinstance(other, list) and self._lists(one, other)
-        if isinstance(one, Mapping):
-            return isinstance(other, Mapping) and self._maps(one, other)
-        if kind is not kind2:
-            return False
-        if kind is Optional:
-            return one.present == other.present and (not one.present or self.equal(one.value, other.value))
-        return bool(one == other)
-
-    def _lists(self, one: list[Any], other: list[Any]) -> bool:
-        if len(one) != len(other):
-            return False
-        if isinstance(one, MapList) or isinstance(other, MapList):
-            by = one if isinstance(one, MapList) else other
-            assert isinstance(by, MapList)
-            return self._keyed(by, one, other)
-        if isinstance(one, SetList) or isinstance(other, SetList):
-            return all(any(self.equal(each, theirs) for theirs in other) for each in one)
-        return all(self.equal(mine, theirs) for mine, theirs in zip(one, other, strict=True))
-
-    def _keyed(self, by: MapList, one: list[Any], other: list[Any]) -> bool:
-        theirs = {by.key_of(item): item for item in other}
-        mine = {by.key_of(item): item for item in one}
-        return mine.keys() == theirs.keys() and all(self.equal(item, theirs[key]) for key, item in mine.items())
-
-    def _maps(self, one: Mapping[Any, Any], other: Mapping[Any, Any]) -> bool:
-        if len(one) != len(other):
-            return False
-        return all(key in other and self.equal(value, other[key]) for key, value in one.items())
 
 
 _ORDERED = (str, bytes, bool, Timestamp, Duration)
@@ -203,12 +187,6 @@ def compare(one: Any, other: Any) -> int:
 
 def _sign(one: Any, other: Any) -> int:
     return -1 if one < other else 1 if one > other else 0
-
-
-def contains(items: list[Any], wanted: Any) -> bool:
-    if type(wanted) is str:
-        return wanted in items
-    return any(equal(each, wanted) for each in items)
 
 
 def size_of(value: Any) -> int:

@@ -18,7 +18,7 @@ from kajitori.api.cel.program import Program, compile
 from kajitori.api.cel.types import Declared, Field, Type, map_of, opaque
 from kajitori.api.field_errors import FieldError, forbidden, invalid, too_long
 from kajitori.api.meta import Object
-from kajitori.api.values.quantity import parse
+from kajitori.api.values.quantity import int64_scale, parse
 
 _EXPRESSION_BYTES_MAX, _COST_MAX = 10 * 1024, 1_000_000
 _ENTRIES_MAX, _DOMAIN_BYTES_MAX, _NAME_BYTES_MAX, _VALUE_BYTES_MAX = 32, 63, 32, 64
@@ -81,7 +81,9 @@ def device_variable(driver: str, device: Object) -> dict[str, Any]:
             attributes.setdefault(domain or driver, {})[short] = parse_semver(value) if kind == "version" else value
     for name, entry in (device.get("capacity") or {}).items():
         domain, _, short = name.rpartition("/")
-        capacity.setdefault(domain or driver, {})[short] = Quantity(parse(entry["value"]))
+        capacity.setdefault(domain or driver, {})[short] = Quantity(
+            parse(entry["value"]), int64_scale(str(entry["value"]).strip())
+        )
     shared = bool(device.get("allowMultipleAllocations"))
     return {"driver": driver, "attributes": attributes, "capacity": capacity, "allowMultipleAllocations": shared}
 
@@ -98,7 +100,7 @@ def evaluate_selector(source: str, device: dict[str, Any]) -> tuple[bool, int]:
         raise result.error
     if not isinstance(result.value, bool):
         raise EvaluationError(f"CEL result {result.value} could not be converted to bool")
-    return result.value, result.cost
+    return result.value, result.cost + result.work
 
 
 def _full_name(found: Type) -> str:

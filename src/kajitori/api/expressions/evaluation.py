@@ -6,6 +6,7 @@ from typing import Any
 
 from kajitori.api.cel.costs import CALL_LIMIT, OBJECT_LIMIT
 from kajitori.api.cel.errors import CostExceeded, EvaluationError, SoftLimitReached
+from kajitori.api.cel.frames import CALL_WORK_MAX, OBJECT_WORK_MAX
 from kajitori.api.cel.program import Program, Result
 from kajitori.api.expressions.compiled import Expression
 from kajitori.api.expressions.declarations import VARIABLES
@@ -35,6 +36,8 @@ class Evaluation:
         self._left = budget
         self.cost = 0
         """The cost of the last expression, with the variables that it evaluated."""
+        self.work = 0
+        """The time of all expressions so far that their costs do not count; see `cel.frames`."""
         self.limit = CALL_LIMIT
         """The cost limit of one expression. If it is below CALL_LIMIT, an expression that exceeds it raises
         `SoftLimitReached`."""
@@ -70,8 +73,11 @@ class Evaluation:
         return result.value
 
     def _run(self, program: Program) -> Result:
-        result = program.run(self._variables, self.limit)
-        if self.limit < CALL_LIMIT and isinstance(result.error, CostExceeded):
+        is_soft = self.limit < CALL_LIMIT
+        work_limit = min(self.limit if is_soft else CALL_WORK_MAX, OBJECT_WORK_MAX - self.work)
+        result = program.run(self._variables, self.limit, work_limit)
+        self.work += result.work
+        if is_soft and isinstance(result.error, CostExceeded):
             raise SoftLimitReached
         return result
 

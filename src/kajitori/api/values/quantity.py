@@ -125,6 +125,22 @@ def _parsed(text: str | int | float) -> _Parsed:
     return _parse(str(text))
 
 
+def int64_scale(text: str) -> int | None:
+    """The power of ten by which upstream multiplies a 64-bit integer to hold this valid quantity: -3 for `1000m`.
+
+    None if it holds a decimal of any precision instead, as for `0.5Gi` and for numbers with many digits.
+    """
+    match = _FORM.fullmatch(text)
+    assert match is not None
+    _, whole, fraction, suffix = match.groups(default="")
+    family, power = _suffix(suffix)
+    digits = len(whole or "0") + len(fraction)
+    if family == "binary":
+        return 0 if not fraction and digits + power * 3 // 10 < 15 else None
+    scale = power - len(fraction)
+    return scale if digits <= 18 and scale >= -9 else None
+
+
 def parse(text: str | int | float) -> Quantity:
     """Read a quantity (a JSON number is one too); raises ValueError in upstream's wording."""
     return _parsed(text).quantity

@@ -6,7 +6,7 @@ Source: RFC 3986, and the documentation of `net/url` (Parse, ParseRequestURI). P
 import ipaddress
 import re
 from dataclasses import dataclass
-from urllib.parse import quote, unquote_to_bytes
+from urllib.parse import parse_qs, quote, unquote_to_bytes
 
 from kajitori.api.values.go_text import quoted
 
@@ -60,6 +60,12 @@ def parse_of_request(text: str) -> Url:
 def escaped_path(path: str) -> str:
     """The path with escapes, as a request sends it."""
     return quote(path, safe=f"%{_PATH_PLAIN}")
+
+
+def query_values(query: str) -> dict[str, list[str]]:
+    """The values of a query by their keys. A pair with a semicolon or an invalid escape is left out."""
+    valid = (pair for pair in query.split("&") if ";" not in pair and not _BAD_ESCAPE.search(pair))
+    return parse_qs("&".join(valid), keep_blank_values=True)
 
 
 class _Rejected(Exception):

@@ -61,12 +61,13 @@ class Evaluator:
             return await self._of_dear(expression)
         may_authorize = self._variables_authorize or AUTHORIZER in expression.source
         self._evaluation.limit = _WITH_AUTHORIZER_COST_MAX if may_authorize else EVENT_LOOP_COST_MAX
+        work_before = self._evaluation.work
         try:
             outcome = await decided(lambda: self._evaluation.of(expression), self._responses, self._ask)
         except SoftLimitReached:
             outcome = await self._of_dear(expression)
         else:
-            self._spent += max(self._evaluation.cost, _LEAST)
+            self._spent += max(self._evaluation.cost + self._evaluation.work - work_before, _LEAST)
         if self._spent > EVENT_LOOP_COST_MAX:
             self._spent = 0
             await asyncio.sleep(0)  # lets other tasks run, without a delay

@@ -37,8 +37,8 @@ class _Scope:
         frame = Frame(dict(self.variables), CALL_LIMIT - self.spent.cost)
         value = _MISSING
         with suppress(EvaluationError):
-            value = plain(plan(node)(frame))
-        self.spent.cost += frame.cost + _PLANNING_COST
+            value = plain(frame.evaluate(plan(node)))
+        self.spent.cost += frame.cost + frame.work + _PLANNING_COST
         if self.spent.cost > CALL_LIMIT:
             raise CostExceeded
         return value

@@ -62,7 +62,7 @@ class Device:
         return device_variable(self.pool.id.driver, self.document)
 
     def evaluate(self, expression: str) -> tuple[bool, int]:
-        """The result of a selector, which is also stored in `selected`, and its cost. Raises CelError."""
+        """The result of a selector, which is also stored in `selected`, and its cost with its work. Raises CelError."""
         from kajitori.api.expressions.devices import evaluate_selector
 
         result, cost = evaluate_selector(expression, self.variable)

@@ -2,7 +2,7 @@
 
 import ipaddress
 import re
-from urllib.parse import parse_qs
+from collections.abc import Callable
 
 from kajitori.api.cel.errors import EvaluationError
 from kajitori.api.cel.functions import Overload, member, plain
@@ -187,10 +187,10 @@ class Url(Opaque):
         self.parts = parts
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, Url) and self.text == other.text
+        return isinstance(other, Url) and self.parts == other.parts
 
     def __hash__(self) -> int:
-        return hash(self.text)
+        return hash(self.parts)
 
     def __str__(self) -> str:
         return self.text
@@ -210,31 +210,41 @@ class Url(Opaque):
         return host.rpartition(":")[0] if ":" in host else host
 
 
-def parse_url(text: str) -> Url:
-    """An absolute URI or an absolute path, as in a request line."""
+def _parsed(parse: Callable[[str], urls.Url], text: str) -> urls.Url:
     try:
-        return Url(text, urls.parse_of_request(text))
+        return parse(text)
     except urls.BadUrl as error:
         raise EvaluationError(f"URL parse error during conversion from string: {error}") from None
 
 
+def check_url(text: str) -> None:
+    """Raise EvaluationError unless the text is an absolute URI or an absolute path, as in a request line."""
+    _parsed(urls.parse_of_request, text)
+
+
+def _url(text: str) -> Url:
+    check_url(text)
+    # A request line has no fragment, so only this second reading separates it.
+    return Url(text, _parsed(urls.parse, text))
+
+
 def _is_url(text: str) -> bool:
     try:
-        parse_url(text)
+        check_url(text)
     except EvaluationError:
         return False
     return True
 
 
 def _query(url: Url) -> dict[str, list[str]]:
-    found = parse_qs(url.parts.query, keep_blank_values=True)
+    found = urls.query_values(url.parts.query)
     bounded(len(found))
     return found
 
 
 _URL = "kubernetes.URL"
 URLS: tuple[Overload, ...] = (
-    plain("url", f"string -> {_URL}", parse_url),
+    plain("url", f"string -> {_URL}", _url),
     plain("isURL", "string -> bool", _is_url),
     member("getScheme", f"{_URL} -> string", lambda url: url.parts.scheme),
     member("getHost", f"{_URL} -> string", lambda url: url.host),

@@ -4,13 +4,14 @@ Text that is not a number or a boolean is rejected with the messages of Go's str
 """
 
 from collections.abc import Callable
-from math import fmod, isinf, isnan
+from math import isinf, isnan
 from typing import Any, TypeVar
 
 from kajitori.api.cel import times
 from kajitori.api.cel.errors import EvaluationError, no_overload
 from kajitori.api.cel.functions import plain
 from kajitori.api.cel.values import INT_MAX, INT_MIN, Duration, Timestamp, UInt, checked_int, checked_uint
+from kajitori.api.values.go_text import go_float
 
 T = TypeVar("T", Timestamp, Duration)
 
@@ -81,9 +82,7 @@ def double_text(value: float) -> str:
         return "NaN"
     if isinf(value):
         return "+Inf" if value > 0 else "-Inf"
-    if fmod(value, 1) == 0 and abs(value) < 1e21:
-        return "-0" if str(value) == "-0.0" else str(int(value))
-    return repr(value)
+    return go_float(value)
 
 
 def _string(value: Any) -> str:

@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from kajitori.api.cel import times
 from kajitori.api.cel.errors import EvaluationError
 from kajitori.api.cel.functions import Overload, member, plain
-from kajitori.api.cel.library.addresses import parse_url
+from kajitori.api.cel.library.addresses import check_url
 from kajitori.api.cel.types import opaque
 from kajitori.api.cel.values import NONE, Opaque, Optional
 from kajitori.api.formats import dns_1035_errors, label_errors, subdomain_errors
@@ -39,7 +39,7 @@ def _prefix(errors: Errors) -> Errors:
 
 def _uri(text: str) -> list[str]:
     try:
-        parse_url(text)
+        check_url(text)
     except EvaluationError as error:
         return [str(error).removeprefix("URL parse error during conversion from string: ")]
     return []

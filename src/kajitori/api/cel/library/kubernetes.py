@@ -1,7 +1,8 @@
 """Small functions of Kubernetes: regular expressions, quantities, versions, JSON patch keys."""
 
 import re
-from functools import total_ordering
+from collections.abc import Callable
+from functools import partial, total_ordering
 
 from kajitori.api.cel.errors import EvaluationError
 from kajitori.api.cel.functions import Overload, member, plain
@@ -20,7 +21,12 @@ def _find_all(text: str, pattern: str, limit: int = -1) -> list[str]:
     found: list[str] = []
     if limit == 0:
         return found
+    previous_end = -1
     for match in compiled(pattern).finditer(text):
+        # Go, unlike Python, ignores an empty match that directly follows another match.
+        if match.start() == match.end() == previous_end:
+            continue
+        previous_end = match.end()
         found.append(str(match.group(0)))
         bounded(len(found))
         if len(found) == limit:
@@ -29,13 +35,17 @@ def _find_all(text: str, pattern: str, limit: int = -1) -> list[str]:
 
 
 class Quantity(Opaque):
-    """A resource quantity. Two are equal if they are the same amount, however they are written."""
+    """A resource quantity. Two are equal if they are the same amount, however they are written.
 
-    __slots__ = ("amount",)
+    `scale` is as in `quantities.int64_scale`. It decides whether the amount counts as an integer: `1000m` does not.
+    """
+
+    __slots__ = ("amount", "scale")
     cel_type = opaque("kubernetes.Quantity")
 
-    def __init__(self, amount: quantities.Quantity) -> None:
+    def __init__(self, amount: quantities.Quantity, scale: int | None) -> None:
         self.amount = amount
+        self.scale = scale
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Quantity) and self.amount.nanos == other.amount.nanos
@@ -51,22 +61,36 @@ _BILLION = 10**9
 
 
 def _quantity(text: str) -> Quantity:
+    # Unlike a field of an object, this text is not trimmed.
+    if text != text.strip():
+        raise EvaluationError(quantities.FORM_MESSAGE)
     try:
-        return Quantity(quantities.parse(text))
+        return Quantity(quantities.parse(text), quantities.int64_scale(text))
     except ValueError as error:
         raise EvaluationError(str(error)) from None
 
 
 def _is_quantity(text: str) -> bool:
     try:
-        quantities.parse(text)
-    except ValueError:
+        _quantity(text)
+    except EvaluationError:
         return False
     return True
 
 
-def _whole(given: Quantity | int) -> quantities.Quantity:
-    return given.amount if isinstance(given, Quantity) else quantities.Quantity(given * _BILLION)
+_Operation = Callable[[quantities.Quantity, quantities.Quantity], quantities.Quantity]
+
+
+def _combine(operation: _Operation, one: Quantity, other: Quantity | int) -> Quantity:
+    """Add or subtract. The result has the finer scale of the operands that are not zero, if it fits 64 bits in that."""
+    if not isinstance(other, Quantity):
+        other = Quantity(quantities.Quantity(other * _BILLION), 0)
+    amount = operation(one.amount, other.amount)
+    if one.scale is None or other.scale is None:
+        return Quantity(amount, None)
+    scale = min((each.scale or 0 for each in (one, other) if each.amount.nanos), default=one.scale)
+    fits = INT_MIN <= amount.nanos // 10 ** (scale + 9) <= INT_MAX
+    return Quantity(amount, scale if fits else None)
 
 
 def _difference(one: Quantity, other: Quantity) -> int:
@@ -76,7 +100,7 @@ def _difference(one: Quantity, other: Quantity) -> int:
 
 def _is_integer(given: Quantity) -> bool:
     nanos = given.amount.nanos
-    return nanos % _BILLION == 0 and INT_MIN <= nanos // _BILLION <= INT_MAX
+    return given.scale is not None and given.scale >= 0 and INT_MIN <= nanos // _BILLION <= INT_MAX
 
 
 def _as_integer(given: Quantity) -> int:
@@ -97,11 +121,11 @@ QUANTITIES: tuple[Overload, ...] = (
     member("asInteger", f"{_QUANTITY} -> int", _as_integer),
     member("isInteger", f"{_QUANTITY} -> bool", _is_integer),
     *(
-        member("add", f"{_QUANTITY}, {other} -> {_QUANTITY}", lambda one, two: Quantity(one.amount.plus(_whole(two))))
+        member("add", f"{_QUANTITY}, {other} -> {_QUANTITY}", partial(_combine, quantities.Quantity.plus))
         for other in (_QUANTITY, "int")
     ),
     *(
-        member("sub", f"{_QUANTITY}, {other} -> {_QUANTITY}", lambda one, two: Quantity(one.amount.minus(_whole(two))))
+        member("sub", f"{_QUANTITY}, {other} -> {_QUANTITY}", partial(_combine, quantities.Quantity.minus))
         for other in (_QUANTITY, "int")
     ),
 )

@@ -4,15 +4,18 @@ from functools import cmp_to_key
 from itertools import pairwise
 from typing import Any
 
+from kajitori.api.cel.equality import Members, equal
 from kajitori.api.cel.errors import EvaluationError
+from kajitori.api.cel.frames import count_work
 from kajitori.api.cel.functions import Overload, member, plain
 from kajitori.api.cel.library.standard import add
 from kajitori.api.cel.macros import SORT_KEYS
-from kajitori.api.cel.values import Duration, UInt, bounded, compare, contains, equal, type_of
+from kajitori.api.cel.values import Duration, UInt, bounded, compare, type_of
 
 _ORDERED = ("int", "uint", "double", "bool", "duration", "timestamp", "string", "bytes")
 _ZEROS: dict[str, Any] = {"int": 0, "uint": UInt(0), "double": 0.0, "duration": Duration(0)}
 _FLATTENED_MAX = 32
+_COMPARISON_WORK = 2
 
 
 def _is_sorted(items: list[Any]) -> bool:
@@ -64,6 +67,7 @@ def _flatten(items: list[Any], depth: int = 1) -> list[Any]:
 
 
 def _flatten_into(found: list[Any], items: list[Any], depth: int) -> None:
+    count_work(len(items))
     for each in items:
         if depth and isinstance(each, list):
             _flatten_into(found, each, depth - 1)
@@ -89,6 +93,7 @@ def _by_keys(items: list[Any], keys: list[Any]) -> list[Any]:
         raise EvaluationError("list elements must be comparable")
     if any(type_of(key) != kind for key in keys):
         raise EvaluationError("list elements must have the same type")
+    count_work(len(keys) * len(keys).bit_length() * _COMPARISON_WORK)
     by_key = cmp_to_key(_compare_keys)
     return [item for item, _ in sorted(zip(items, keys, strict=True), key=by_key)]
 
@@ -98,11 +103,7 @@ def _compare_keys(one: tuple[Any, Any], other: tuple[Any, Any]) -> int:
 
 
 def _distinct(items: list[Any]) -> list[Any]:
-    found: list[Any] = []
-    for each in items:
-        if not contains(found, each):
-            found.append(each)
-    return found
+    return list(filter(Members().add, items))
 
 
 def _range(count: int) -> list[int]:
@@ -111,7 +112,7 @@ def _range(count: int) -> list[int]:
 
 
 def _set_contains(items: list[Any], others: list[Any]) -> bool:
-    return all(contains(items, each) for each in others)
+    return all(map(Members(items).has, others))
 
 
 def _equivalent(items: list[Any], others: list[Any]) -> bool:
@@ -119,7 +120,7 @@ def _equivalent(items: list[Any], others: list[Any]) -> bool:
 
 
 def _intersects(items: list[Any], others: list[Any]) -> bool:
-    return any(contains(items, each) for each in others)
+    return any(map(Members(items).has, others))
 
 
 def _sum_of(kind: str) -> Overload:

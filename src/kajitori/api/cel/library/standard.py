@@ -9,7 +9,9 @@ from math import inf
 from typing import Any, TypeVar
 
 from kajitori.api.cel import times
+from kajitori.api.cel.equality import Members, contains, equal
 from kajitori.api.cel.errors import EvaluationError, no_overload
+from kajitori.api.cel.frames import count_work
 from kajitori.api.cel.functions import Overload, member, plain
 from kajitori.api.cel.regexes import matches
 from kajitori.api.cel.values import (
@@ -25,12 +27,13 @@ from kajitori.api.cel.values import (
     checked_int,
     checked_uint,
     compare,
-    contains,
-    equal,
+    has_key,
     type_of,
 )
 
 T = TypeVar("T", Timestamp, Duration)
+# Joining lists costs 1, so its time is counted as work.
+_MERGE_WORK, _COPIED_PER_UNIT = 4, 32
 
 
 def add(one: Any, other: Any) -> Any:
@@ -59,10 +62,12 @@ def add(one: Any, other: Any) -> Any:
 def _concatenated(one: list[Any], other: list[Any]) -> list[Any]:
     bounded(len(one) + len(other))
     if isinstance(one, SetList):
-        return SetList([*one, *(each for each in other if not contains(one, each))])
+        return SetList([*one, *filter(Members(one).add, other)])
     if isinstance(one, MapList):
+        count_work((len(one) + len(other)) * _MERGE_WORK)
         merged = {one.key_of(item): item for item in [*one, *other]}
         return MapList(merged.values(), one.keys)
+    count_work((len(one) + len(other)) // _COPIED_PER_UNIT)
     return [*one, *other]
 
 
@@ -174,10 +179,7 @@ def _in(wanted: Any, where: Any) -> bool:
     if isinstance(where, list):
         return contains(where, wanted)
     if isinstance(where, Mapping):
-        try:
-            return wanted in where
-        except TypeError:
-            return False
+        return has_key(where, wanted)
     raise no_overload()
 
 
