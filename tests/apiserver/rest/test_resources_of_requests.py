@@ -53,7 +53,7 @@ def test_schema_counts_as_work_when_objects_are_decoded():
 async def test_converting_watch_follows_a_slow_client_and_ends_with_it(monkeypatch):
     monkeypatch.setattr("kajitori.apiserver.rest.conversion.in_version", AsyncMock(return_value=[]))
     inner, sink, clock = Mock(), Mock(writable=False), VirtualClock()
-    watch = ConvertingWatch(CONFIG_MAP, parse_field_selector(""), Mock(), lambda body: b'{"old":%b}' % body).over(inner)
+    watch = ConvertingWatch(CONFIG_MAP, parse_field_selector(""), lambda body: b'{"old":%b}' % body, Mock()).over(inner)
     before = asyncio.all_tasks()
     watch.start(sink)
     for kind in ("BOOKMARK", "ERROR"):

@@ -2,7 +2,7 @@
 
 | held | bound | when full |
 |---|---|---|
-| conversions | `DOCUMENTS`, `BYTES` of `conversion_cache` | the least recently used are dropped, and converted again |
+| recent conversions | `DOCUMENTS`, `BYTES` of `conversion_cache` | the least recently used are dropped |
 | one review | `BATCH_OBJECTS`, `BATCH_BYTES` | the rest follows in further reviews, one after the other |
 """
 

@@ -1,6 +1,7 @@
-"""Caches stored documents as converted to a version, so that every list and all watchers of a change share the work.
+"""Caches stored documents as converted to a version, so that a write and all watchers of it share the work.
 
-All custom kinds share one cache, so that its size does not grow with the number of CRDs.
+All custom kinds share one cache, so that its size does not grow with the number of CRDs. Reads do not depend on it:
+they keep their result with the object in the watch cache (`Entry.keep_converted`).
 """
 
 from collections import OrderedDict

@@ -1,7 +1,7 @@
 """Reads and writes of kinds whose versions a webhook converts (`Resource.conversion`). The steps are those of other
 kinds, but each may wait. Every function here expects such a kind."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 import orjson
@@ -11,15 +11,33 @@ from kajitori.api.resource import Resource
 from kajitori.api.selectors import FieldSelector
 from kajitori.apiserver.rest.backend import Current
 from kajitori.apiserver.store.documents import encode, stored_resource, with_revision
+from kajitori.apiserver.watch_cache.entry import Entry
 from kajitori.apiserver.watch_cache.selection import Selection
 
 _INDEXED = ("metadata.name", "metadata.namespace")
+_KEPT_AT_ONCE = 1024
 
 
 async def in_version(resource: Resource, bodies: Iterable[bytes]) -> list[bytes]:
     """Convert stored documents to this version. Raises StatusError when the webhook fails."""
     assert resource.conversion is not None
     return await resource.conversion.shown(list(bodies), resource.api_version)
+
+
+async def entries_in_version(resource: Resource, entries: Sequence[Entry]) -> list[bytes]:
+    """Convert cached objects to this version. The webhook gets each state of an object only once for a version."""
+    api_version, converter = resource.api_version, resource.conversion
+    known = [entry.converted(api_version, converter) for entry in entries]
+    unknown = [entry for entry, document in zip(entries, known, strict=True) if document is None]
+    # In parts, so that a list that runs out of time has still made progress for the client's next attempt.
+    converted: list[bytes] = []
+    for first in range(0, len(unknown), _KEPT_AT_ONCE):
+        part = unknown[first : first + _KEPT_AT_ONCE]
+        for entry, document in zip(part, await in_version(resource, [each.body for each in part]), strict=True):
+            entry.keep_converted(api_version, converter, document)
+            converted.append(document)
+    rest = iter(converted)
+    return [document or next(rest) for document in known]
 
 
 async def current_in_version(resource: Resource, current: Current) -> Current:

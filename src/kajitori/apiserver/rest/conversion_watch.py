@@ -16,7 +16,7 @@ from kajitori.api.selectors import FieldSelector
 from kajitori.apiserver.requests.response import Sink, Source
 from kajitori.apiserver.rest import conversion
 from kajitori.apiserver.store.documents import revised
-from kajitori.apiserver.watch_cache.entry import ADDED, DELETED, MODIFIED, CachedEvent, event_line
+from kajitori.apiserver.watch_cache.entry import ADDED, DELETED, MODIFIED, CachedEvent, Entry, event_line
 
 log = logging.getLogger(__name__)
 
@@ -32,27 +32,32 @@ class _Event(NamedTuple):
     before: bytes
     """The object before a change; empty for other events."""
     before_revision: int
+    key: str
+    """The object's key in the watch cache; empty for a deletion."""
 
 
 def framed(event: CachedEvent, type: str) -> bytes:
     """Encode an event for `ConvertingWatch`.
 
-    The format is a header line `<type> <length of the object> <previous revision>`, then the object, and for MODIFIED
-    also its previous state.
+    The format is a header line `<type> <length of the object> <previous revision> <key>`, then the object, and for
+    MODIFIED also its previous state.
     """
     body = event.body(type)
     before_body, before_revision = b"", 0
     if type == MODIFIED and event.previous is not None:
         before_body, before_revision = event.previous.body, event.previous.revision
-    return b"%b %d %d\n%b%b" % (type.encode(), len(body), before_revision, body, before_body)
+    key = ""
+    if (entry := event.entry) is not None:
+        key = f"{entry.namespace}/{entry.name}" if entry.namespace else entry.name
+    return b"%b %d %d %b\n%b%b" % (type.encode(), len(body), before_revision, key.encode(), body, before_body)
 
 
 def _parse(line: bytes) -> _Event:
     """Decode an event that `framed` has encoded: a header line, the object, and perhaps its previous state."""
     head, _, rest = line.partition(b"\n")
-    type, length, before_revision = head.split(b" ")
+    type, length, before_revision, key = head.split(b" ", 3)
     size = int(length)
-    return _Event(type.decode(), rest[:size], rest[size:], int(before_revision))
+    return _Event(type.decode(), rest[:size], rest[size:], int(before_revision), key.decode())
 
 
 class ConvertingWatch(Sink):
@@ -63,12 +68,13 @@ class ConvertingWatch(Sink):
         resource: Resource,
         fields: FieldSelector,
         show: Callable[[bytes], bytes],
-        show_bookmark: Callable[[bytes], bytes],
+        find: Callable[[str], Entry | None],
     ) -> None:
+        """`show` renders a converted object or a bookmark's. `find` returns the watch cache's entry for a key."""
         self._resource = resource
         self._fields = fields
         self._show = show
-        self._show_bookmark = show_bookmark
+        self._find = find
         self._inner: Source | None = None
         self._sink: Sink | None = None
         self._task: asyncio.Task[None] | None = None
@@ -152,8 +158,8 @@ class ConvertingWatch(Sink):
         """
         # Bookmarks and errors are plain JSON. All objects of the batch are converted in one call.
         parsed = [None if line.startswith(b"{") else _parse(line) for line in batch]
-        needed = [body for event in parsed if event is not None for body in self._needed(event)]
-        shown = iter(await conversion.in_version(self._resource, needed))
+        needed = [(event.key, body) for event in parsed if event is not None for body in self._needed(event)]
+        shown = iter(await self._in_version(needed))
         lines: list[bytes] = []
         for line, event in zip(batch, parsed, strict=True):
             if event is None:
@@ -164,6 +170,16 @@ class ConvertingWatch(Sink):
             if (converted := self._line(event, bodies)) is not None:
                 lines.append(converted)
         return lines
+
+    async def _in_version(self, documents: list[tuple[str, bytes]]) -> list[bytes]:
+        """Convert stored documents, each given with its key. Those that are still current share the work with lists."""
+        resource = self._resource
+        current = {body: entry for key, body in documents if (entry := self._find(key)) and entry.body == body}
+        outdated = [body for _, body in documents if body not in current]
+        converted = await conversion.entries_in_version(resource, list(current.values()))
+        converted += await conversion.in_version(resource, outdated)
+        by_body = dict(zip([*current, *outdated], converted, strict=True))
+        return [by_body[body] for _, body in documents]
 
     def _needed(self, event: _Event) -> list[bytes]:
         """The objects to convert for an event: its own, and the earlier one if a field selector needs it."""
@@ -197,7 +213,7 @@ class ConvertingWatch(Sink):
         event = orjson.loads(line)
         if event["type"] != "BOOKMARK":
             return line
-        return event_line("BOOKMARK", self._show_bookmark(orjson.dumps(event["object"])))
+        return event_line("BOOKMARK", self._show(orjson.dumps(event["object"])))
 
 
 def _revision(body: bytes) -> int:

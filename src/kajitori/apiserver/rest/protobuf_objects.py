@@ -85,7 +85,7 @@ async def _messages_for(backend: Backend, resource: Resource, entries: list[Entr
 
 async def _pieces(head: bytes, messages: list[bytes]) -> AsyncIterator[bytes]:
     yield head
-    for batch in take_batches(messages, COPIED_BYTES):
+    for batch in take_batches(messages, COPIED_BYTES, len):
         yield b"".join(batch)
         await asyncio.sleep(0)  # or a fast reader of a long list would hold up all other requests
 

@@ -24,7 +24,7 @@ from kajitori.apiserver.rest import conversion, protobuf_watch
 from kajitori.apiserver.rest.backend import Backend, not_found
 from kajitori.apiserver.rest.conversion_watch import ConvertingWatch, framed
 from kajitori.apiserver.rest.list_pages import ListPage, as_new_as, is_exact_by_limit, parse_revision, read_page
-from kajitori.apiserver.rest.list_stream import STREAMED_FROM_BYTES, can_stream, streamed_list
+from kajitori.apiserver.rest.list_stream import STREAMED_FROM_BYTES, bodies_to_list, can_stream, streamed_list
 from kajitori.apiserver.rest.options import ListOptions, list_options
 from kajitori.apiserver.rest.protobuf_objects import (
     FRAME_BYTES_PER_TURN,
@@ -36,8 +36,8 @@ from kajitori.apiserver.rest.protobuf_objects import (
 from kajitori.apiserver.rest.protobuf_watch import ProtobufWatch
 from kajitori.apiserver.rest.raw_bytes import response_with_raw_bytes
 from kajitori.apiserver.rest.rendering import (
-    body_in_version,
     bytes_to_render,
+    entry_in_version,
     event_encoder,
     event_form,
     list_response,
@@ -81,9 +81,9 @@ async def get(backend: Backend, context: RequestContext) -> Response:
         header = context.headers.get("accept", "")
         return await backend.offloader.run(len(entry.body), response_with_raw_bytes, resource, entry.body, header)
     if resource.conversion is not None:
-        (body,) = await conversion.in_version(resource, [entry.body])
+        (body,) = await conversion.entries_in_version(resource, [entry])
     else:
-        body = body_in_version(resource, entry.body)
+        body = entry_in_version(resource, entry)
     include = query.get("includeObject", "Metadata")
     if accept.plain:
         return stored_response(body)
@@ -114,7 +114,7 @@ async def read_object(backend: Backend, context: RequestContext) -> Object:
     if entry is None:
         raise not_found(resource, context.name)
     if resource.conversion is not None:
-        (body,) = await conversion.in_version(resource, [entry.body])
+        (body,) = await conversion.entries_in_version(resource, [entry])
         return orjson.loads(body)  # type: ignore[no-any-return]
     return in_version(resource, entry.copy())
 
@@ -194,25 +194,26 @@ async def respond_with_list(
     resource = context.resource
     assert resource is not None
     now_s = backend.clock.now()
-    bodies, metadata = [entry.body for entry in page.entries], page.metadata
-    size = sum(map(len, bodies))
+    metadata = page.metadata
+    size = sum([len(entry.body) for entry in page.entries])
     is_read = context.attributes.verb == "list"
     if _is_list_in_protobuf(context, size):
         return await protobuf_list(backend, context, page, size)
     if size > STREAMED_FROM_BYTES and can_stream(resource, accept) and not _is_needed_whole(context, size):
         if is_read and is_budgeted(context):
             backend.budget.admit()
-        response = streamed_list(backend.offloader, resource, bodies, metadata, accept, now_s, include)
+        response = streamed_list(backend.offloader, resource, page.entries, metadata, accept, now_s, include)
         # Objects that the watch cache holds too cost no extra memory until it replaces them. Others count in full.
         if not (page.is_cached and is_read):
             response.held_bytes = size
         else:
-            response.retains = backend.cache.kind(resource).retention(size, len(bodies))
+            response.retains = backend.cache.kind(resource).retention(size, len(page.entries))
         return response
     # Plain JSON is only copied. Any other form is decoded first, which takes several times the stored size.
     memory_factor = _YAML_MEMORY_FACTOR if accept.yaml else DECODED
     needed = size if accept.plain else size * memory_factor
     async with reserved(backend, context, needed if is_read else 0):
+        bodies = await bodies_to_list(backend.offloader, resource, page.entries, accept)
         work = bytes_to_render(resource, bodies, accept)
         return await backend.offloader.run(work, list_response, resource, bodies, metadata, accept, now_s, include)
 
@@ -247,7 +248,7 @@ async def shown_page(backend: Backend, resource: Resource, selection: Selection,
     if not fields.empty:
         options = replace(options, limit=0)
     page = await read_page(backend, resource, conversion.by_index(selection), options)
-    shown = zip(page.entries, await conversion.in_version(resource, [each.body for each in page.entries]), strict=True)
+    shown = zip(page.entries, await conversion.entries_in_version(resource, page.entries), strict=True)
     entries = [entry.with_body(body) for entry, body in shown if conversion.matches(resource, fields, body)]
     return ListPage(entries, page.metadata, is_cached=False)
 
@@ -263,9 +264,10 @@ async def watch(backend: Backend, context: RequestContext) -> Response:
     selection = selection_of(resource, context, options)
     if resource.conversion is not None:
         # The inner watch yields stored objects. The outer one converts them, and then applies the field selector.
-        show = event_form(resource, accept, backend.clock.now, include)
-        bookmark = bytes if accept.form is Form.OBJECT else show  # `bytes` returns a bookmark's object unchanged
-        converted = ConvertingWatch(resource, conversion.own_fields(selection), show, bookmark)
+        # `bytes` returns an object unchanged.
+        show = bytes if accept.form is Form.OBJECT else event_form(resource, accept, backend.clock.now, include)
+        find = backend.cache.kind(resource).get
+        converted = ConvertingWatch(resource, conversion.own_fields(selection), show, find)
         inner = await open_watch(backend, resource, conversion.by_index(selection), options, framed)
         return _stream(backend, context, accept, inner, converted.over(inner))
     # A WebSocket carries the events as text.

@@ -16,7 +16,7 @@ from kajitori.apiserver.requests.responses import stored_response
 from kajitori.apiserver.rest.table import check_included, table_of
 from kajitori.apiserver.store.documents import head_of, in_version, stored_resource
 from kajitori.apiserver.watch_cache.broadcast import Line
-from kajitori.apiserver.watch_cache.entry import CachedEvent, event_line
+from kajitori.apiserver.watch_cache.entry import DELETED, CachedEvent, Entry, event_line
 
 
 def body_in_version(resource: Resource, body: bytes) -> bytes:
@@ -28,6 +28,22 @@ def body_in_version(resource: Resource, body: bytes) -> bytes:
     if resource.shown is not None:
         return resource.shown(body)
     return orjson.dumps(in_version(resource, orjson.loads(body)))
+
+
+def entry_in_version(resource: Resource, entry: Entry) -> bytes:
+    """`body_in_version` for a cached object. A custom object is converted once for each version of its CRD."""
+    if resource.shown is None:
+        return body_in_version(resource, entry.body)
+    document = entry.converted(resource.api_version, resource.shown)
+    if document is None:
+        document = resource.shown(entry.body)
+        entry.keep_converted(resource.api_version, resource.shown, document)
+    return document
+
+
+def is_copied(resource: Resource, accept: Accepted) -> bool:
+    """Whether rendering only copies the bodies that it is given, without decoding them."""
+    return accept.plain and (resource.shown_as_stored or _custom(resource))
 
 
 def _metadata_only(obj: Object, version: str) -> Object:
@@ -49,7 +65,7 @@ def bytes_to_render(resource: Resource, bodies: Sequence[bytes], accept: Accepte
     size = sum(map(len, bodies))
     if not accept.plain:
         return size + resource.weight_bytes
-    if not resource.shown_as_stored:
+    if not is_copied(resource, accept):
         return size
     return size // _COPY_SPEEDUP + _COPIED_ITEM * len(bodies)
 
@@ -90,8 +106,11 @@ def list_response(
 
 
 def _in_version(resource: Resource, bodies: Sequence[bytes]) -> Iterable[bytes]:
-    """Convert stored objects to the API version of `resource`, unless all of them are in that version already."""
-    if resource.shown_as_stored and all(map(_starts(resource), bodies)):
+    """Convert stored objects to the API version of `resource`, unless all of them are in that version already.
+
+    Custom objects always are, because `list_stream.bodies_to_list` has converted them.
+    """
+    if _custom(resource) or (resource.shown_as_stored and all(map(_starts(resource), bodies))):
         return bodies
     return (body_in_version(resource, body) for body in bodies)
 
@@ -253,6 +272,8 @@ class _ObjectLine:
         # An object that is stored in the requested version needs no conversion, so the event's shared line is used.
         if resource.shown_as_stored and entry is not None and entry.body.startswith(head_of(resource)):
             return event.line(type)
+        if event.entry is not None and type != DELETED:
+            return event_line(type, entry_in_version(resource, event.entry))
         return event_line(type, body_in_version(resource, event.body(type)))
 
 

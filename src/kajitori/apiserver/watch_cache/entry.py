@@ -4,6 +4,7 @@ import sys
 from collections.abc import Callable, Mapping
 from copy import copy
 from functools import lru_cache
+from weakref import ref
 
 import orjson
 
@@ -35,7 +36,18 @@ class Entry:
     `body` is the stored document with its resourceVersion; `labels` and `fields` are for selectors.
     """
 
-    __slots__ = ("_object", "_paths", "_values", "body", "labels", "messages", "name", "namespace", "revision")
+    __slots__ = (
+        "_converted",
+        "_object",
+        "_paths",
+        "_values",
+        "body",
+        "labels",
+        "messages",
+        "name",
+        "namespace",
+        "revision",
+    )
 
     def __init__(self, namespace: str, name: str, value: bytes, revision: int) -> None:
         self.namespace = sys.intern(namespace)
@@ -48,12 +60,33 @@ class Entry:
         self._object: Object | None = None
         self.messages: dict[str, bytes] | None = None
         """The object in protobuf, by the definition of each API version, once it has been encoded."""
+        self._converted: dict[str, tuple[ref[object], bytes]] | None = None
+        """A custom object as it is served, by API version, with the converter that made it."""
 
     def with_body(self, body: bytes) -> "Entry":
         """A copy that shows the object differently, such as in another API version."""
         shown = copy(self)
-        shown.body, shown._object, shown.messages = body, None, None
+        shown.body, shown._object = body, None
+        shown.forget_forms()
         return shown
+
+    def converted(self, api_version: str, converter: object) -> bytes | None:
+        """The document kept for this version, or None. A changed CRD has a new converter, which finds none."""
+        kept = self._converted.get(api_version) if self._converted is not None else None
+        return kept[1] if kept is not None and kept[0]() is converter else None
+
+    def keep_converted(self, api_version: str, converter: object, document: bytes) -> None:
+        """Keep the result of a conversion with the object, so that no list is too long to profit from it.
+
+        A document that the conversion has not changed takes no further memory.
+        """
+        kept = (ref(converter), self.body if document == self.body else document)
+        # A new dictionary, because another thread may be reading the old one.
+        self._converted = {**(self._converted or {}), api_version: kept}
+
+    def forget_forms(self) -> None:
+        """Drop the encodings and conversions that were kept for readers."""
+        self.messages = self._converted = None
 
     def index(self, resource: Resource | None) -> Object | None:
         """Extract the labels and selectable fields from the body, for matching selectors.

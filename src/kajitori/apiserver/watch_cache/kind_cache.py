@@ -237,7 +237,7 @@ class KindCache:
         if previous is not None:
             self.size_bytes -= len(previous.body)
             self._replaced_bytes += len(previous.body)
-            previous.messages = None  # the history is rarely read
+            previous.forget_forms()  # the history is rarely read
         self._index_labels(key, previous, entry)
         self.received += 1
         self.revision = revision
