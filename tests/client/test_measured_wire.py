@@ -24,7 +24,7 @@ async def test_each_request_and_watch_is_counted_once_with_the_time_until_its_re
             return WireResponse(status, {}, b"")
 
         @asynccontextmanager
-        async def stream(self, _):
+        async def stream(self, *_):
             yield (await self.request()).status, None
 
     wire = MeasuredWire(Wire(), clock)

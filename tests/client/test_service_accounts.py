@@ -53,7 +53,7 @@ class Wire:
         self.seen.append(token)
         return WireResponse(401 if token in self.revoked else 200, {}, b"")
 
-    def stream(self, target: str) -> AbstractAsyncContextManager[tuple[int, AsyncIterator[bytes]]]:
+    def stream(self, target: str, accept: str = "") -> AbstractAsyncContextManager[tuple[int, AsyncIterator[bytes]]]:
         raise NotImplementedError
 
     async def close(self) -> None: ...
@@ -143,7 +143,7 @@ async def test_a_controllers_connections_have_the_servers_settings_and_none_of_t
             return WireResponse(200, {}, orjson.dumps({"status": status}))
 
         @asynccontextmanager
-        async def stream(self, target):
+        async def stream(self, target, accept=""):
             sent.append((self.access, "WATCH", target.partition("?")[0], None))
             yield 200, nothing()
 

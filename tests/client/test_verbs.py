@@ -50,9 +50,10 @@ SELECTORS, QUERY = {"label_selector": "a", "field_selector": "b"}, "?labelSelect
 async def test_every_argument_is_sent(verb, arguments, method, suffix, body):
     wire = Mock(request=AsyncMock(return_value=WireResponse(200, {}, b"{}")))
     await getattr(WireClient(wire), verb)(POD, namespace="shop", **arguments)
-    wire.request.assert_called_once_with(
-        method, f"/api/v1/namespaces/shop/pods{suffix}", ANY, {} if body is None else {"Content-Type": ANY}
-    )
+    headers = {} if body is None else {"Content-Type": ANY}
+    if verb == "delete_collection":
+        headers["Accept"] = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json"
+    wire.request.assert_called_once_with(method, f"/api/v1/namespaces/shop/pods{suffix}", ANY, headers)
     assert json.loads(wire.request.call_args.args[2] or "null") == body
 
 
@@ -71,7 +72,7 @@ async def test_a_watch_has_the_parameters_of_list_options_and_raises_the_servers
         yield b'"reason": "Forbidden", "message": "not yours"}'
 
     @asynccontextmanager
-    async def stream(target):
+    async def stream(target, accept):
         targets.append(target)
         yield 403, pieces()
 

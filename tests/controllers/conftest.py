@@ -99,7 +99,7 @@ class FakeClient:
     # The Client protocol.
 
     async def get(
-        self, resource: Resource, name: str, namespace: str | None = None, *, subresource: str | None = None
+        self, resource: Resource, name: str, namespace: str | None = None, *, subresource: str | None = None, **_: Any
     ) -> Object:
         self._called("get", resource, None, name)
         return copy.deepcopy(self._find(resource, name, namespace or ""))

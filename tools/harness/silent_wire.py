@@ -32,9 +32,9 @@ class SilentWire:
         return await self._wire.request(method, target, body, headers)
 
     @asynccontextmanager
-    async def stream(self, target: str) -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
+    async def stream(self, target: str, accept: str = "") -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
         await self._responds.wait()
-        async with self._wire.stream(target) as (status, pieces):
+        async with self._wire.stream(target, accept) as (status, pieces):
             yield status, self._held_back(pieces)
 
     async def _held_back(self, pieces: AsyncIterator[bytes]) -> AsyncIterator[bytes]:

@@ -67,8 +67,8 @@ class BatchingWire:
             return self._write_with_timeout(collection, method, target, body, headers)
         return self._wire.request(method, target, body, headers)
 
-    def stream(self, target: str) -> AbstractAsyncContextManager[tuple[int, AsyncIterator[bytes]]]:
-        return self._wire.stream(target)
+    def stream(self, target: str, accept: str = "") -> AbstractAsyncContextManager[tuple[int, AsyncIterator[bytes]]]:
+        return self._wire.stream(target, accept)
 
     async def close(self) -> None:
         await self._wire.close()

@@ -9,8 +9,9 @@ import logging
 import random
 from collections.abc import Callable, Hashable, Iterable
 
+from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
-from kajitori.client.informer import Informer, Trim
+from kajitori.client.informer import Informer, Trim, without_managers
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock, within
 
@@ -19,6 +20,8 @@ _Identity = tuple[str, str, str, str | None, str, str, Hashable]
 FRESH_S = 1.0
 """For this long after the initial lists, `catch_up` does not repeat them."""
 CATCH_UP_S = 30.0
+_METADATA_READERS = object()
+"""The owner of the informers that have only metadata."""
 
 logger = logging.getLogger(__name__)
 
@@ -59,7 +62,7 @@ class Cache:
         identity = _identity(resource, namespace, label_selector, field_selector, owner)
         informer = self._informers.get(identity)
         if informer is None:
-            informer = self._informers[identity] = Informer(
+            informer = Informer(
                 self._client,
                 self._clock,
                 resource,
@@ -69,9 +72,30 @@ class Cache:
                 rng=self._rng,
                 trim=self._trim,
             )
-            if self._group is not None:
-                self._start(self._group, identity, informer)
+            self._add(identity, informer)
         return informer
+
+    def metadata_informer(self, resource: Resource) -> Informer:
+        """Return an informer for a caller that reads only metadata, and neither annotations nor managedFields.
+
+        If the kind already has an informer of whole objects, that one is shared. Otherwise the server is asked only for
+        the metadata.
+
+        :meta private:
+        """
+        identity = _identity(resource, None, "", "", _METADATA_READERS)
+        informer = self._informers.get(identity) or self._informers.get(_identity(resource, None, "", "", None))
+        if informer is None:
+            informer = Informer(
+                self._client, self._clock, resource, rng=self._rng, trim=_without_bulky_metadata, metadata_only=True
+            )
+            self._add(identity, informer)
+        return informer
+
+    def _add(self, identity: _Identity, informer: Informer) -> None:
+        self._informers[identity] = informer
+        if self._group is not None:
+            self._start(self._group, identity, informer)
 
     def drop(self, informers: Iterable[Informer]) -> None:
         """Stop informers that are no longer needed, such as that of a deleted CustomResourceDefinition's kind."""
@@ -131,6 +155,12 @@ class Cache:
 
     def _start(self, group: asyncio.TaskGroup, identity: _Identity, informer: Informer) -> None:
         self._tasks[identity] = group.create_task(informer.run(), name=f"informer {informer.resource.qualified_name}")
+
+
+def _without_bulky_metadata(obj: Object) -> Object:
+    """Drop managedFields, and the annotations, in which `kubectl apply` keeps a copy of the whole object."""
+    obj["metadata"].pop("annotations", None)
+    return without_managers(obj)
 
 
 def _identity(

@@ -19,7 +19,7 @@ import asyncio
 import logging
 import random
 from collections.abc import AsyncGenerator, Callable, Hashable, Iterable, Sequence
-from typing import cast
+from typing import Any, cast
 
 from kajitori.api.errors import Expired, Gone, NotFound, StatusError, Timeout
 from kajitori.api.meta import Object, ObjectKey, key_of
@@ -70,16 +70,20 @@ class Informer:
         field_selector: str = "",
         rng: random.Random | None = None,
         trim: Trim | None = None,
+        metadata_only: bool = False,
     ) -> None:
         """Make an informer, which is empty until `run` has listed.
 
         `trim` reduces each object to the part that is kept in memory, which must include its name, namespace, uid and
         resourceVersion. With `trim`, lists are read in pages, so that few whole objects are in memory at once.
+        With `metadata_only`, the server is asked only for the objects' metadata.
         """
         self.resource = resource
         self.other_version: Resource | None = None
         """The same kind in another API version. If the server responds with NotFound, it is swapped with `resource`."""
         self._trim = trim
+        # Only passed if set, because a user's own implementation of `Client` may not know this argument.
+        self._form: dict[str, Any] = {"metadata_only": True} if metadata_only else {}
         self._client = client
         self._clock = clock
         self._namespace = namespace
@@ -265,6 +269,7 @@ class Informer:
             field_selector=self._field_selector,
             limit=PAGE if self._trim else 0,
             continue_token=token,
+            **self._form,
         )
 
     def _cache_page(self, page: ObjectList) -> None:
@@ -293,6 +298,7 @@ class Informer:
             resource_version=self._resource_version,
             label_selector=self._label_selector,
             field_selector=self._field_selector,
+            **self._form,
         )
         try:
             async for event in stream:

@@ -46,10 +46,18 @@ class ObjectList:
 
 class Client(Protocol):
     """The interface of the asynchronous clients. Requests raise StatusError, or Disconnected if there is no response.
-    `namespace` is needed for namespaced objects; for `list` and `watch`, None means all namespaces."""
+    `namespace` is needed for namespaced objects; for `list` and `watch`, None means all namespaces. With
+    `metadata_only`, a read asks the server for PartialObjectMetadata, and its objects have only `apiVersion`, `kind`
+    and `metadata`."""
 
     async def get(
-        self, resource: Resource, name: str, namespace: str | None = None, *, subresource: str | None = None
+        self,
+        resource: Resource,
+        name: str,
+        namespace: str | None = None,
+        *,
+        subresource: str | None = None,
+        metadata_only: bool = False,
     ) -> Object:
         """Read one object, or a subresource of it. Raises NotFound."""
 
@@ -63,6 +71,7 @@ class Client(Protocol):
         limit: int = 0,
         continue_token: str = "",
         resource_version: str = "",
+        metadata_only: bool = False,
     ) -> ObjectList:
         """List objects; they are the `items` of the result. With `limit`, its `continue_token` selects the next
         page."""
@@ -132,6 +141,7 @@ class Client(Protocol):
         label_selector: str = "",
         field_selector: str = "",
         timeout_s: int = 0,
+        metadata_only: bool = False,
     ) -> AsyncIterator[WatchEvent]:
         """Watch a kind. Events after `resource_version`, bookmarks included, until the server ends the watch. Raises
         Expired (410)."""

@@ -43,10 +43,10 @@ class MeasuredWire:
             self._count(method, code, began_s)
 
     @asynccontextmanager
-    async def stream(self, target: str) -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
+    async def stream(self, target: str, accept: str = "") -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
         began_s, responded = self._clock.monotonic(), False
         try:
-            async with self._wire.stream(target) as (status, pieces):
+            async with self._wire.stream(target, accept) as (status, pieces):
                 responded = True
                 self._count("GET", str(status), began_s)
                 yield status, pieces

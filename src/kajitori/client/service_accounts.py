@@ -114,8 +114,8 @@ class ActingWire:
             self._tokens.forget(account, token)
         return response
 
-    def stream(self, target: str) -> AbstractAsyncContextManager[tuple[int, AsyncIterator[bytes]]]:
-        return self._own.stream(target)
+    def stream(self, target: str, accept: str = "") -> AbstractAsyncContextManager[tuple[int, AsyncIterator[bytes]]]:
+        return self._own.stream(target, accept)
 
     async def close(self) -> None:
         await self._own.close()

@@ -91,15 +91,13 @@ class Transport:
             raise self._timeout_error(method, target) from None
 
     @asynccontextmanager
-    async def stream(
-        self, target: str, headers: Mapping[str, str] | None = None
-    ) -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
+    async def stream(self, target: str, accept: str = "") -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
         """Send a GET, and yield the status and the chunks of the body. The connection is closed afterwards.
 
         An idle connection is reused if there is one, such as that of the list before a watch: each TLS connection takes
         60 kB at both ends.
         """
-        connection, status, _ = await self._open_stream(target, headers or {})
+        connection, status, _ = await self._open_stream(target, {"Accept": accept} if accept else {})
         self._streams.add(connection)
         try:
             # The transport may have been closed while this stream was being opened.

@@ -17,6 +17,9 @@ from kajitori.client.wire import Wire, WireResponse, lines, read_all
 from kajitori.kit.workqueue import note_progress
 
 JSON = {"Content-Type": "application/json"}
+# An aggregated API server may lack these forms, and then sends whole objects.
+_METADATA = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1,application/json"
+_METADATA_LIST = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json"
 _PLAIN = re.compile(r"[A-Za-z0-9_.~/:-]*").fullmatch
 _EVENT_TYPES = {kind.value: kind for kind in WatchEventType}
 
@@ -47,9 +50,18 @@ class WireClient(Client):
         self._wire = wire
 
     async def get(
-        self, resource: Resource, name: str, namespace: str | None = None, *, subresource: str | None = None
+        self,
+        resource: Resource,
+        name: str,
+        namespace: str | None = None,
+        *,
+        subresource: str | None = None,
+        metadata_only: bool = False,
     ) -> Object:
-        return await self._call("GET", _path(resource, namespace, name, subresource))
+        path = _path(resource, namespace, name, subresource)
+        if metadata_only:
+            return _partial(await self._call("GET", path, headers={"Accept": _METADATA}), resource)
+        return await self._call("GET", path)
 
     async def list(
         self,
@@ -61,6 +73,7 @@ class WireClient(Client):
         limit: int = 0,
         continue_token: str = "",
         resource_version: str = "",
+        metadata_only: bool = False,
     ) -> ObjectList:
         query = {
             "labelSelector": label_selector,
@@ -69,8 +82,11 @@ class WireClient(Client):
             "continue": continue_token,
             "resourceVersion": resource_version,
         }
-        document = await self._call("GET", _path(resource, namespace), query)
+        headers = {"Accept": _METADATA_LIST} if metadata_only else None
+        document = await self._call("GET", _path(resource, namespace), query, headers=headers)
         items = document.get("items") or []
+        if metadata_only:
+            items = [_partial(item, resource) for item in items]
         api_version, kind = resource.api_version, resource.kind
         # The server omits the kind and apiVersion from the items of a built-in kind's list.
         for item in items:
@@ -152,7 +168,9 @@ class WireClient(Client):
         if propagation:
             options["propagationPolicy"] = propagation
         query = {"labelSelector": label_selector, "fieldSelector": field_selector}
-        await self._call("DELETE", _path(resource, namespace), query, orjson.dumps(options))
+        # The response lists the deleted objects, which the caller does not get.
+        headers = {**JSON, "Accept": _METADATA_LIST}
+        await self._call("DELETE", _path(resource, namespace), query, orjson.dumps(options), headers, ignore_body=True)
 
     async def watch(
         self,
@@ -163,6 +181,7 @@ class WireClient(Client):
         label_selector: str = "",
         field_selector: str = "",
         timeout_s: int = 0,
+        metadata_only: bool = False,
     ) -> AsyncIterator[WatchEvent]:
         query = {
             "watch": "true",
@@ -172,12 +191,14 @@ class WireClient(Client):
             "fieldSelector": field_selector,
             "timeoutSeconds": timeout_s or "",
         }
-        async with self._wire.stream(_target(_path(resource, namespace), query)) as (status, pieces):
+        target = _target(_path(resource, namespace), query)
+        async with self._wire.stream(target, _METADATA if metadata_only else "") as (status, pieces):
             if status != 200:
                 raise error_of(WireResponse(status, {}, await read_all(pieces)))
             async with aclosing(lines(pieces)) as events:
                 async for line in events:
-                    yield _event(orjson.loads(line), resource)
+                    event = _event(orjson.loads(line), resource)
+                    yield WatchEvent(event.type, _partial(event.object, resource)) if metadata_only else event
 
     async def raw(
         self, method: str, path: str, body: bytes = b"", headers: dict[str, str] | None = None
@@ -241,6 +262,11 @@ def error_of(response: WireResponse) -> StatusError:
         message = text or f"the server responded with {response.status} without a reason"
         status = {"message": message, "code": response.status, "reason": _REASONS.get(response.status, "")}
     return StatusError.from_status(status)
+
+
+def _partial(obj: Object, resource: Resource) -> Object:
+    """An object's metadata with the name of its own kind, which PartialObjectMetadata lacks."""
+    return {"apiVersion": resource.api_version, "kind": resource.kind, "metadata": obj["metadata"]}
 
 
 def _event(document: Object, resource: Resource) -> WatchEvent:

@@ -37,8 +37,8 @@ class Wire(Protocol):
     async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> WireResponse:
         """Send and read the whole response."""
 
-    def stream(self, target: str) -> AbstractAsyncContextManager[tuple[int, AsyncIterator[bytes]]]:
-        """A GET request: its status, and the pieces of the body as they arrive."""
+    def stream(self, target: str, accept: str = "") -> AbstractAsyncContextManager[tuple[int, AsyncIterator[bytes]]]:
+        """A GET request: its status, and the pieces of the body as they arrive. `accept` is its Accept header."""
 
     async def close(self) -> None: ...
 

@@ -1,12 +1,13 @@
 """Lists every served kind that can be listed, watched and deleted, for controllers that deal with all of them.
 
 Built-in kinds and those of CustomResourceDefinitions are both found through discovery, and each gets an informer.
-`discovery.DiscoveryController` refreshes the list when a CRD changes.
+`discovery.DiscoveryController` refreshes the list when a CRD changes. It also calls `keep_only_metadata`, so that a
+kind that no controller implements costs memory by the number of its objects, and not by their size.
 """
 
 import asyncio
 import logging
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterator
 
 from kajitori.api.meta import Object, key_of
 from kajitori.api.registry import BUILTIN, GATED, Registry
@@ -49,6 +50,8 @@ class Kinds:
         self._handlers: list[KindHandler] = []
         self._unreplayed: dict[Informer, Handler] = {}
         """Followed kinds whose cached objects the handlers have yet to get."""
+        self._whole_groups: Container[str] | None = None
+        """The API groups whose objects are read whole; None for all."""
         self._ready = asyncio.Event()
         self.failed: dict[str, str] = {}
         """Group versions whose discovery failed last time, with the reason."""
@@ -63,6 +66,13 @@ class Kinds:
     async def ready(self) -> None:
         """Wait until discovery has been read once, and every kind that can be listed has been."""
         await self._ready.wait()
+
+    def keep_only_metadata(self, *, except_groups: Container[str]) -> None:
+        """Follow kinds with `Cache.metadata_informer` from now on, except those of some API groups.
+
+        :meta private:
+        """
+        self._whole_groups = except_groups
 
     def cached(self, resource: Resource) -> Informer | None:
         """The informer of a kind; None for a kind that is not followed (events)."""
@@ -186,7 +196,10 @@ class Kinds:
 
         The objects that are cached already are passed later, by `_replay`.
         """
-        informer = self._informer(resource)
+        if self._whole_groups is None or resource.group in self._whole_groups:
+            informer = self._informer(resource)
+        else:
+            informer = self._cache.metadata_informer(resource)
 
         def handle(kind: WatchEventType, obj: Object, old: Object | None) -> None:
             for handler in self._handlers:

@@ -168,7 +168,7 @@ class NamespaceController(Controller):
         """Whether the namespace has an object of this kind, apart from those that every namespace gets."""
         try:
             # Two are enough, because at most one object of a kind is in GIVEN.
-            found = (await self.client.list(resource, namespace, limit=2)).items
+            found = (await self.client.list(resource, namespace, limit=2, metadata_only=True)).items
         except (StatusError, Disconnected):
             return False
         return any((resource.kind, name_of(obj)) not in GIVEN for obj in found)
@@ -205,7 +205,7 @@ class NamespaceController(Controller):
 
     async def _list_remaining(self, resource: Resource, namespace: str) -> list[Object]:
         """Return the namespace's objects of one kind: from the server if they fit on one page, else from the cache."""
-        page = await self.client.list(resource, namespace, limit=PAGE)
+        page = await self.client.list(resource, namespace, limit=PAGE, metadata_only=True)
         if not page.continue_token:
             return page.items
         cached = self.kinds.cached(resource)

@@ -32,7 +32,7 @@ class _Connection:
         return await self._transport.request(method, target, body, headers)
 
     def stream(self, target: str, accept: str = "") -> AbstractAsyncContextManager[tuple[int, AsyncIterator[bytes]]]:
-        return self._transport.stream(target, {"Accept": accept} if accept else None)
+        return self._transport.stream(target, accept)
 
     async def close(self) -> None:
         await self._transport.close()

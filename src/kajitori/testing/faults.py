@@ -96,14 +96,14 @@ class FaultyWire:
         return response
 
     @asynccontextmanager
-    async def stream(self, target: str) -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
+    async def stream(self, target: str, accept: str = "") -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
         self._asked(Asked(self._clock.now(), "WATCH", target))
         if self._happens(self.faults.rejected):
             raise Disconnected(f"{self.address} cannot be reached")
         if self._happens(self.faults.forgotten):
             yield Expired.code, _once(_respond(Expired("too old resource version")).body)
             return
-        async with self._wire.stream(target) as (status, pieces):
+        async with self._wire.stream(target, accept) as (status, pieces):
             yield status, self._lagging(pieces)
 
     async def _lagging(self, pieces: AsyncIterator[bytes]) -> AsyncIterator[bytes]:

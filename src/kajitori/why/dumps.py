@@ -178,7 +178,7 @@ class _LogWire:
         found = self._pods.get((namespace, pod))
         return found is not None and any(each.name == name and each.is_running for each in containers(found))
 
-    def stream(self, target: str) -> AbstractAsyncContextManager[tuple[int, AsyncIterator[bytes]]]:
+    def stream(self, target: str, accept: str = "") -> AbstractAsyncContextManager[tuple[int, AsyncIterator[bytes]]]:
         raise Disconnected("a dump cannot be watched")
 
     async def close(self) -> None:

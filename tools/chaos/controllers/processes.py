@@ -59,10 +59,8 @@ class ObservedWire(Transport):
         return response
 
     @asynccontextmanager
-    async def stream(
-        self, target: str, headers: Mapping[str, str] | None = None
-    ) -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
-        async with self._wire.stream(target) as (status, pieces):
+    async def stream(self, target: str, accept: str = "") -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
+        async with self._wire.stream(target, accept) as (status, pieces):
             yield status, self._delay(target.partition("?")[0].rpartition("/")[2], pieces)
 
     async def _delay(self, plural: str, pieces: AsyncIterator[bytes]) -> AsyncIterator[bytes]:

@@ -56,7 +56,8 @@ class GarbageCollector(Loop[Uid]):
 
     def _object_of_key(self, key: Uid) -> Object | None:
         node = self.graph.get(key)
-        return self.context.get(node.resource, node.key) if node else None
+        informer = self.kinds.cached(node.resource) if node else None
+        return informer.get(node.key) if node and informer else None
 
     async def run(self) -> None:
         # An owner may merely be unknown until every kind has been listed once.
@@ -162,9 +163,9 @@ class GarbageCollector(Loop[Uid]):
         return obj if obj is not None and uid_of(obj) == node.uid else None
 
     async def _live(self, node: Node) -> Object | None:
-        """Read the object from the server. If it is gone or was replaced, remove it from the graph and return None."""
+        """Read the object's metadata from the server. If it is gone or replaced, forget it and return None."""
         try:
-            obj = await self.client.get(node.resource, node.key.name, node.key.namespace or None)
+            obj = await self.client.get(node.resource, node.key.name, node.key.namespace or None, metadata_only=True)
         except NotFound:
             obj = None
         if obj is None or uid_of(obj) != node.uid:
@@ -190,8 +191,9 @@ class GarbageCollector(Loop[Uid]):
             # Such a reference can never be resolved, so the object is reported and kept.
             self._report_impossible_owner(node, owner)
             return False
+        namespace = node.key.namespace if resource.namespaced else None
         try:
-            found = await self.client.get(resource, owner.name, node.key.namespace if resource.namespaced else None)
+            found = await self.client.get(resource, owner.name, namespace, metadata_only=True)
         except NotFound:
             found = None
         if found is not None and uid_of(found) == owner.uid:
