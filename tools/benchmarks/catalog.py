@@ -39,6 +39,7 @@ BENCHMARKS = {
     "bystander": Benchmark("controlplane.bystander:main", "delay of one namespace by a mistake in another"),
     "scale": Benchmark("controlplane.scale:main", "150,000 pods on 5,000 simulated nodes, with restarts"),
     "growth": Benchmark("controlplane.growth:main", "costs with ten times the objects, or ten times the pods"),
+    "custom-resources": Benchmark("controlplane.custom_resources:main", "CRDs and large objects, beside upstream"),
     "against": Benchmark("against:main", "the main workloads of this checkout and of another commit, in turns"),
     "shortcuts": Benchmark("shortcuts:main", "the gain of each shortcut"),
     "scheduler": Benchmark("controlplane.scheduler:main", "scheduling throughput without an API server"),

@@ -5,6 +5,9 @@
 crds, budgets and autoscalers multiply the number of objects. A whole simulated cluster runs in one thread, in virtual
 time. All workloads are in one namespace, and share a label, as those of a chart do.
 
+large-objects and large-crds multiply custom objects of 110 kB and CRDs of 12 kB. They run real processes, and also
+show the memory of the controllers.
+
 deployment, statefulset, daemonset and job multiply the pods of one workload. It has a Service, an Ingress, a disruption
 budget, a quota, a NetworkPolicy and, where its kind allows them, an autoscaler, topology spread and volumes. These
 cases run real processes in a network namespace, and need `unshare`, `ip` and `nft`.
@@ -26,7 +29,7 @@ from kajitori.api.meta import Object, condition_is, name_of
 from kajitori.api.objects.pods import is_ready
 from kajitori.testing import SimulatedCluster, simulated_cluster
 from tools.benchmarks.apiserver import charts
-from tools.benchmarks.controlplane import sizes
+from tools.benchmarks.controlplane import custom_growth, sizes
 from tools.benchmarks.controlplane.application import WORKLOADS
 
 Costs = dict[str, float]
@@ -159,20 +162,23 @@ def main() -> None:
     parser = argparse.ArgumentParser(
         prog="./run bench growth", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("--case", choices=[*CASES, *WORKLOADS], action="append", help="may be repeated (default: all)")
+    every_case = [*CASES, *custom_growth.CASES, *WORKLOADS]
+    parser.add_argument("--case", choices=every_case, action="append", help="may be repeated (default: all)")
     parser.add_argument(
-        "--size", type=int, help="the larger number (default: 1000 CRDs or pods, and 500 of the others)"
+        "--size", type=int, help="the larger number (default: 1000 CRDs, custom objects or pods, and 500 of the others)"
     )
     parser.add_argument("--service-type", choices=("ClusterIP", "NodePort"), default="ClusterIP")
     options = parser.parse_args()
     if options.size is not None and (options.size < 10 * SAMPLE or options.size % 100):
         parser.error(f"--size must be a multiple of 100, and at least {10 * SAMPLE}")
-    names = options.case or [*CASES, *WORKLOADS]
+    names = options.case or every_case
     workloads = [name for name in names if name in WORKLOADS]
     if workloads:
         sizes.isolate([sys.executable, "-m", "tools.benchmarks", "growth", *sys.argv[1:]])
     if counts := [name for name in names if name in CASES]:
         _show_counts(counts, options.size)
+    if custom := [name for name in names if name in custom_growth.CASES]:
+        custom_growth.show(custom, options.size or custom_growth.SIZE)
     if workloads:
         sizes.show(workloads, options.size or PODS, options.service_type)
 
