@@ -60,7 +60,7 @@ class Verdict:
     follows: bool = False
     """It is only the effect of another finding, so its own fix would not help."""
     is_unexplained: bool = False
-    """It is the failure of a container for which no setting or server was found."""
+    """It is the failure of a container or of requests, for which no setting or server was found."""
 
     @property
     def state(self) -> State:
@@ -360,7 +360,9 @@ def _trace_failure(verdict: Verdict, others: list[Verdict], servers: Standing, b
         return replace(verdict, follows=True)
     if servers is Standing.IN_PROGRESS:  # a client that starts before its server is no failure
         return replace(verdict, standing=Standing.IN_PROGRESS)
-    return replace(verdict, is_unexplained=bool(seen.container) and not seen.call)
+    # A container's failing call names the server that it lacks. That of a proxy names only a status.
+    is_of_container, is_of_proxy = seen.container and not seen.call, seen.call and not seen.container
+    return replace(verdict, is_unexplained=bool(is_of_container or is_of_proxy))
 
 
 def origin_of(verdict: Verdict, subject: Subject) -> Origin:

@@ -68,7 +68,10 @@ async def dependencies(obj: Object, view: View, *, is_settled: bool, is_part: bo
             return [each for each in every if selects(obj, namespace_of(each), labels_of(template_of(each)))]
         return [] if view.is_scan and not has_symptoms and any(map(is_healthy, pods)) else pods
     if is_a(obj, *FRONTS):
-        return [*await _services(obj, view), *await _gateways(obj, view)]
+        services = await _services(obj, view)
+        # A scan does not follow a Service to ready pods, whose logs may explain why requests fail.
+        pods = [pod for each in services for pod in await pods_of(each, view)] if view.is_scan and has_symptoms else []
+        return [*services, *await _gateways(obj, view), *filter(is_healthy, pods)]
     if is_custom(Ref.of(obj).group):
         owned = [each for resource in _OWNED if namespace_of(obj) for each in await view.owned(resource, obj)]
         return owned if view.is_scan or is_part else [*owned, *await operators_of(obj, view)]

@@ -21,6 +21,7 @@ from kajitori.kit.clock import Clock, within
 from kajitori.kit.toggle import Toggle
 from kajitori.network.envoy.control.acceptance import Acceptance, short
 from kajitori.network.envoy.control.events import NoticeEvents
+from kajitori.network.envoy.control.failing_requests import FailingRequests
 from kajitori.network.envoy.control.secrets import Secrets
 from kajitori.network.envoy.control.source import Source
 from kajitori.network.envoy.process.directory import fallback_certificate, prepare, remove_old_files
@@ -136,6 +137,7 @@ class IngressController:
         }
         events = EventRecorder(client, clock, "kajitori-ingress", config.node_name)
         self._notice_events = NoticeEvents(owners, events, clock)
+        self._failing = FailingRequests(self.served, cache, events, clock)
         self._resources: EnvoyResources | None = None
         self._served_streams = Streams()
         self._moved: set[ObjectKey] = set()
@@ -194,6 +196,7 @@ class IngressController:
                 group.create_task(self._passwords.run())
                 group.create_task(self._resolver.run())
                 group.create_task(keep_log_small(self._config.directory, self.envoy.admin, self._clock))
+                group.create_task(self._failing.run(self._config.directory, self.envoy.admin))
                 if self._status is not None:
                     group.create_task(self._status.run())
         finally:

@@ -4,6 +4,7 @@ An object that looks healthy is reported if a warning is newer than its last cha
 
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, condition_is, condition_of, namespace_of, status_of, uid_of
+from kajitori.api.objects.failing_requests import FAILING
 from kajitori.api.objects.pods import is_terminal, phase
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
@@ -19,7 +20,14 @@ _HARMLESS = (
     *("FailedScheduling", "FieldsIgnored", "DNSConfigForming", "UnexpectedJob", "TopologyAwareHintsDisabled"),
     *("FailedToUpdateEndpoint", "FailedToUpdateEndpointSlices", "FailedToRetrieveImagePullSecret", "ProbeWarning"),
 )
-_VERIFIED = ("BackendUnavailable", "CertificateIgnored", "IngressClassMissing", "IngressClosed", "AnnotationIgnored")
+_VERIFIED = (
+    "BackendUnavailable",
+    "CertificateIgnored",
+    "IngressClassMissing",
+    "IngressClosed",
+    "AnnotationIgnored",
+    FAILING,
+)
 """These outlast their faults, and other checks look for the faults themselves."""
 
 

@@ -38,9 +38,9 @@ class Admin:
             for listener in found.get("listener_statuses") or ()
         }
 
-    async def metrics(self) -> str:
-        """All metrics of Envoy, in Prometheus's format."""
-        return await self._text("/stats/prometheus?usedonly")
+    async def metrics(self, word: str = "") -> str:
+        """All metrics of Envoy, or those with a word in their names, in Prometheus's format."""
+        return await self._text("/stats/prometheus?usedonly" + (f"&filter={word}" if word else ""))
 
     async def reopen_logs(self) -> None:
         await self._text("/reopen_logs", "POST")

@@ -1,0 +1,68 @@
+"""Most requests of an Ingress or a route get a server error now, as the built-in proxy reports in an event."""
+
+from kajitori.api.kinds import core, networking
+from kajitori.api.meta import Object, namespace_of, uid_of
+from kajitori.api.objects.failing_requests import FAILING, RECOVERED, parse_report
+from kajitori.api.times import parse_timestamp
+from kajitori.why.check import Text, check
+from kajitori.why.explanation import Ref
+from kajitori.why.facts.containers import RECENT_S
+from kajitori.why.facts.services import ROUTES, backends_of, pods_of, port_of
+from kajitori.why.facts.status import event_age_s, is_healthy, last_written, quoted
+from kajitori.why.observations import ONGOING, Call, Observations, Period, Symptom
+from kajitori.why.reader import last_seen
+from kajitori.why.view import View
+
+_REPORTED_WITHIN_S = 20
+"""The proxy reports a failure up to this long after it."""
+
+
+@check(
+    "network",
+    networking.INGRESS,
+    *ROUTES,
+    errors=Text(
+        FAILING,
+        "most of its requests for Service {service} get the status {status}",
+        "check that its rule is meant for that Service and port, and that the port speaks HTTP; "
+        "then read the logs of the Service's pods",
+    ),
+    ended=Text(
+        FAILING, "its requests for Service {service} got the status {status}, which its last change may have ended"
+    ),
+)
+async def find(front: Object, view: View) -> Observations:
+    warnings = (await view.warned(namespace_of(front))).get(uid_of(front), [])
+    if not any(each.get("reason") == FAILING for each in warnings):
+        return
+    reports = await _find_latest_reports(front, view)
+    for backend in {each[:2]: each for each in backends_of(front)}.values():
+        event, status = reports.get(backend.name, ({}, ""))
+        if not status or not (service := await view.get(core.SERVICE, backend.name, backend.namespace)):
+            continue
+        number = (port_of(service, backend.port) or {}).get("port", 0)
+        call = Call("", Ref.of(service), number, "TCP", backend.name, is_logged=True)
+        about = {"service": backend.name, "status": status}
+        period = await _find_period(event, front, service, view)
+        if period is ONGOING:
+            yield Symptom("errors", about, [quoted(event)], call=call)
+        else:
+            yield Symptom("ended", about, period=period)
+
+
+async def _find_latest_reports(front: Object, view: View) -> dict[str, tuple[Object, str]]:
+    """Return the latest recent event for each Service, with its status."""
+    found: dict[str, tuple[Object, str]] = {}
+    for event in await view.events(front):
+        is_report = event.get("reason") in (FAILING, RECOVERED) and event_age_s(event, view.now_s) < RECENT_S
+        if is_report and (report := parse_report(event.get("message") or "")):
+            found.setdefault(report[0], (event, report[1]))
+    return found
+
+
+async def _find_period(event: Object, front: Object, service: Object, view: View) -> Period:
+    """Without a request since, a change of the rule, the Service or its ready pods may have ended the failure."""
+    ready = [last_written(each) for each in await pods_of(service, view) if is_healthy(each)]
+    changed = max(last_written(front, with_status=False), last_written(service), min(ready, default=""))
+    seen_s = parse_timestamp(f"{last_seen(event)}Z")
+    return Period(until_s=seen_s) if seen_s < parse_timestamp(changed) + _REPORTED_WITHIN_S else ONGOING

@@ -1,0 +1,95 @@
+"""Facts that come from their owner, and what is shown when nothing explains a failure."""
+
+import asyncio
+
+import pytest
+
+from kajitori.api.kinds import apps, core
+from kajitori.api.objects.failing_requests import FAILING, RECOVERED, describe_failing, describe_recovered
+from kajitori.why.scan import scan
+from kajitori.why.text import render_scan
+from kajitori.why.view import View
+from tests.why.catalogue.manifests import PORT, app, behave, doc, ingress
+from tests.why.snapshots import NOW, ask, event, pod, served
+
+PANIC = """panic: no reachable servers
+
+goroutine 1 [running]:
+github.com/rs/zerolog.(*Logger).Panic.func1({0xc00012, 0x14})
+\t/go/pkg/mod/github.com/rs/zerolog@v1.31.0/log.go:376 +0x27
+main.initializeDatabase.failOnError(...)
+\t/src/db.go:21 +0x1f5
+"""
+
+
+def findings(*objects):
+    return [each.cause for each in ask(objects).result.findings]
+
+
+def test_a_go_panic_is_quoted_by_its_message():
+    (found,) = findings(pod("web", log=PANIC, exit_code=2))
+    assert found.message.endswith("exited with code 2: panic: no reachable servers")
+    assert "zerolog" not in str(found.evidence)
+
+
+@pytest.mark.parametrize(
+    ("line", "cases"),
+    [
+        ("ERROR login failed for user bob: invalid password", []),
+        ("ERROR authentication failed for alice from 10.1.2.3", []),
+        ('ERROR pq: password authentication failed for user "shop"', ["credentials"]),
+        ("ERROR traces export: dial tcp: lookup otel-collector: no such host", []),
+    ],
+)
+def test_the_logins_of_users_and_lost_traces_are_no_failure_of_a_ready_pod(line, cases):
+    assert [each.case for each in findings(pod("web", log=f"{line}\n" * 5))] == cases
+
+
+@pytest.mark.parametrize(
+    ("log", "is_over", "expected"),
+    [("", False, "failing-requests"), ("ERROR no template\n" * 5, False, "logged-errors"), ("", True, None)],
+)
+def test_the_failing_requests_of_an_ingress_are_a_symptom(log, is_over, expected):
+    front = ingress()
+    front["status"] = {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}
+    failing = event(front, FAILING, describe_failing("web", "502")) | {"lastTimestamp": NOW.replace("04:00", "03:59")}
+    recovery = [event(front, RECOVERED, describe_recovered("web"), "Normal")] if is_over else []
+    found = ask([*served("web", log=log), front, failing, *recovery]).result.findings
+    assert [each.cause.check for each in found] == ([expected] if expected else [])
+    assert all("Ingress default/web" in each.affected and not each.cause.command for each in found)
+
+
+async def test_an_unexplained_crash_shows_what_is_different_and_no_password(cluster):
+    def web(image, password, more=""):
+        return app(f"{PORT}, image: '{image}', env: [{{name: DB_PASSWORD, value: {password}}}], {more}")
+
+    await cluster.apply([behave("image: 'web:2', runsFor: 1s, exitCode: 1"), web("web:1", "first-hunter2")])
+    await cluster.advance(5)
+    await cluster.apply(web("web:2", "second-hunter3", "resources: {limits: {memory: 4Mi}}"))
+    await cluster.advance(40)
+    text = render_scan(await scan(View(cluster.client, cluster.clock), "default"))
+    assert "image: web:2 (there: web:1)" in text and "variable DB_PASSWORD" in text
+    assert "unusual settings of container app:\n    | memory limit: 4Mi" in text
+    assert "hunter" not in text
+
+
+async def test_a_pod_that_was_edited_shows_its_difference_from_the_template(cluster):
+    await cluster.apply([behave("image: 'web:2', runsFor: 1s, exitCode: 1"), app("image: 'web:1'")])
+    await cluster.advance(5)
+    (edited,) = (await cluster.client.list(core.POD, "default")).items
+    edited["spec"]["containers"][0]["image"] = "web:2"
+    edited["status"] = pod("web", exit_code=1)["status"]
+    owners = [*(await cluster.client.list(apps.REPLICA_SET)).items, *(await cluster.client.list(apps.DEPLOYMENT)).items]
+    edited["spec"]["nodeName"] = "n1"
+    (found,) = await asyncio.to_thread(findings, edited, *owners)
+    assert ("differences from its template", "image: web:2 (there: web:1)") in found.evidence
+
+
+async def test_a_pod_that_waits_for_its_volume_has_preempted_nothing(cluster):
+    storage = doc("StorageClass", "kept", "provisioner: example.com/absent, volumeBindingMode: WaitForFirstConsumer")
+    spec = "spec: {storageClassName: kept, accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Mi}}}"
+    writer = app(pod="volumes: [{name: notes, persistentVolumeClaim: {claimName: notes}}]", kind="Pod")
+    await cluster.apply([storage, doc("PersistentVolumeClaim", "notes", spec), writer])
+    await cluster.advance(20)
+    assert (await cluster.client.get(core.POD, "web", "default"))["status"]["nominatedNodeName"]
+    assert "preempt" not in render_scan(await scan(View(cluster.client, cluster.clock), "default")).lower()
