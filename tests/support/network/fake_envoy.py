@@ -71,6 +71,9 @@ class FakeEnvoy:
     async def ended(self) -> None:
         await asyncio.sleep(0) if self.dies else await asyncio.Event().wait()
 
+    async def metrics(self, word: str = "") -> str:
+        return ""
+
     async def reopen_logs(self) -> None:
         self.reopened = True
 

@@ -111,11 +111,10 @@ class FailingRequests:
             if len(set(sizes)) > 1 and (served := self._served()):
                 try:
                     text = await admin.metrics(PREFIX)
-                except (OSError, NetworkError) as error:
-                    logger.debug("the counts of requests were not read: %s", error)
-                    continue
-                # With thousands of routes, this would block the event loop for too long.
-                self._report(await asyncio.to_thread(_count, text, served))
+                    # With thousands of routes, this would block the event loop for too long.
+                    self._report(await asyncio.to_thread(_count, text, served))
+                except (OSError, NetworkError, LookupError, ValueError) as error:  # none may stop the proxy's agent
+                    logger.warning("the counts of requests were not read: %r", error)
 
     def _report(self, counts: Counts) -> None:
         for target, status in islice(self._outcomes.update(counts, self._clock.monotonic()), _EVENTS_MAX):
