@@ -10,7 +10,8 @@ UNIT_FILE=/etc/systemd/system/$UNIT
 READY_LIMIT_S=600
 # What a rootless node with 110 pods needs. `kajitori doctor` computes the same values from maxPods.
 KERNEL_LIMITS='fs/inotify/max_user_instances=1024 kernel/keys/maxkeys=1024 kernel/keys/maxbytes=102400'
-# At a shutdown, Lima cuts the power after 30 s and WSL after 10 s. The pods get most of that.
+# At a shutdown, Lima cuts the power after 30 s and WSL after 10 s. Ordinary pods get most of that, and critical
+# pods the rest. A lower value would shorten every application's stop, and a power cut loses no acknowledged write.
 GRACE_S=20
 WSL_GRACE_S=5
 

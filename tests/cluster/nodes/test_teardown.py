@@ -175,6 +175,7 @@ async def test_a_slow_stop_names_its_pods_and_those_that_were_killed(layout, shu
         state.stopping -= set("abcd")
         await clock.sleep(5)
         state.killed["e"] = 7
+        state.on_critical()
 
     shut_down.side_effect, clock = slowly, VirtualClock()
     async with running(pod_shutdown._shut_down([kubelet_config(layout, RECORD, "node-1")], 30, clock)):
@@ -183,6 +184,7 @@ async def test_a_slow_stop_names_its_pods_and_those_that_were_killed(layout, shu
         "stopping pods, for up to 30 s",
         "waiting for a, b, c and 2 more to stop; Ctrl-C skips this",
         "waiting for e to stop; Ctrl-C skips this",
+        "stopping critical pods, for up to 30 s",
         "killed after the grace period: e (7 s)",
     ]
 

@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from kajitori.cluster.host.processes import POD_STOP_LIMIT_S
 from kajitori.kit.clock import VirtualClock
 from kajitori.kubelet.node import container_shutdown
 from kajitori.kubelet.node.container_shutdown import ShutdownProgress, shut_down_containers
@@ -136,13 +137,20 @@ async def test_without_containerd_the_processes_get_sigterm(node, call, hangs, t
 
 @pytest.mark.parametrize("priority", [1_000_000_000, 2_000_001_000])
 @pytest.mark.parametrize(
-    ("needs_s", "critical_grace_s", "turn_s", "took_s"), [(4, 30, 4, 30), (NEVER, 30, 20, 30), (NEVER, 5, 25, 30)]
+    ("needs_s", "critical_needs_s", "critical_grace_s", "turn_s", "took_s"),
+    [
+        (23, 0, 30, 23, 23),
+        (4, NEVER, 30, 4, 34),
+        (NEVER, 25, 30, 30, 55),
+        (NEVER, NEVER, 5, 30, 35),
+        (NEVER, NEVER, 600, 30, POD_STOP_LIMIT_S),
+    ],
 )
-async def test_critical_pods_of_any_node_stop_last_within_the_same_limit(
-    node, tmp_path, priority, needs_s, critical_grace_s, turn_s, took_s
+async def test_critical_pods_of_any_node_stop_last_and_shorten_no_grace_period(
+    node, tmp_path, priority, needs_s, critical_needs_s, critical_grace_s, turn_s, took_s
 ):
     other = Node(tmp_path)
-    other.add("storage", critical_grace_s, {"engine": NEVER}, priority=priority)
+    other.add("storage", critical_grace_s, {"engine": critical_needs_s}, priority=priority)
     node.add("db", 30, {"postgres": needs_s}, priority=1000)
     assert await node.shut_down(others=[other]) == took_s
     assert node.exited["postgres"] == other.signaled["engine"] == turn_s

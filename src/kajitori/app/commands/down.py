@@ -28,6 +28,7 @@ from kajitori.cluster.datadir.volume_disk import purge_disk
 from kajitori.cluster.datadir.volume_use import end_use
 from kajitori.cluster.host.processes import (
     GRACE_S,
+    POD_STOP_LIMIT_S,
     STOP_LIMIT_S,
     end_orphans,
     end_process,
@@ -128,7 +129,7 @@ def _stop_deleted(layout: Layout, grace_s: float) -> None:
     if not nodes:
         raise CommandError(f"there is no cluster in {layout.root}, so there is nothing to stop: check --data-dir")
     if last_on_host() == layout.root and (pid := host_holder()) is not None:
-        _end_supervisor(pid, 2 * STOP_LIMIT_S + GRACE_S)  # in the foreground, it stops the pods first
+        _end_supervisor(pid, 2 * STOP_LIMIT_S + POD_STOP_LIMIT_S)  # in the foreground, it stops the pods first
     if failure := _stop_nodes(layout, ClusterRecord(), nodes, grace_s, purge=False):
         raise CommandError(f"the cluster in {layout.root} was not stopped completely: {failure}; run this again")
 

@@ -31,6 +31,8 @@ STOP_LIMIT_S = 15.0
 """The limit for a stop, in addition to the time that the API server was configured to continue serving."""
 GRACE_S = 30.0
 """The longest grace period of a pod when its node stops: the default `terminationGracePeriodSeconds`."""
+POD_STOP_LIMIT_S = 2 * GRACE_S
+"""The longest stop of a machine's pods: critical pods get their grace period after the others."""
 SAVE_AGAIN_S = 5.0
 
 logger = logging.getLogger("kajitori.supervisor")

@@ -50,7 +50,7 @@ async def _shut_down(configs: list[KubeletConfig], limit_s: float, clock: Clock)
     from kajitori.kubelet.node.container_shutdown import ShutdownProgress, shut_down_containers
     from kajitori.kubelet.runtime.cri_runtime import CriRuntime
 
-    state = ShutdownProgress()
+    state = ShutdownProgress(on_critical=lambda: _report(f"stopping critical pods, for up to {limit_s:g} s"))
     nodes = [(config, CriRuntime(str(config.containerd.socket))) for config in configs]
     _report(f"stopping pods, for up to {limit_s:g} s")
     reports = asyncio.create_task(_report_waiting(state, clock))

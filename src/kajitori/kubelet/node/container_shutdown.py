@@ -6,7 +6,7 @@ object changes. No preStop hook runs, because the same pods return, and a hook m
 
 import asyncio
 import logging
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 
@@ -26,8 +26,6 @@ RESPONSE_S = 10.0
 """The time that containerd may take for a call, in addition to a container's grace period."""
 CRITICAL_PRIORITY = 1_000_000_000
 """Pods from this priority on stop last: the system's classes, and the highest other one, which Longhorn uses."""
-CRITICAL_SHARE = 1 / 3
-"""The largest part of the limit that is reserved for critical pods."""
 _SIGKILL_EXIT_CODE = 137
 
 
@@ -38,23 +36,27 @@ class ShutdownProgress:
     stopping: set[str] = field(default_factory=set)
     killed: dict[str, float] = field(default_factory=dict)
     """The grace period of each pod that has outlasted it."""
+    on_critical: Callable[[], None] = lambda: None
+    """Called when the turn of the critical pods begins, if there are any."""
 
 
 async def shut_down_containers(
     nodes: Sequence[tuple[KubeletConfig, Runtime]], clock: Clock, limit_s: float, progress: ShutdownProgress
 ) -> None:
-    """Stop the ordinary pods of all nodes in parallel, and then the critical ones, together within `limit_s`.
+    """Stop the ordinary pods of all nodes in parallel, and then the critical ones.
 
+    Each of the two steps has the whole `limit_s`, so that neither shortens the grace periods of the other.
     If a containerd fails, its containers get SIGTERM without it, and the caller must kill those that ignore it.
     """
-    deadline_s = clock.monotonic() + limit_s
+    ordinary_deadline_s = clock.monotonic() + limit_s
     stops = [_NodeStop(config, runtime, clock, progress) for config, runtime in nodes]
     await asyncio.gather(*(stop.begin() for stop in stops))
     # A storage pod may serve the pods of another node, so all nodes take each step together.
-    critical_grace_s = max((spec_grace_s(pod) for stop in stops for pod in stop.critical), default=0.0)
-    reserved_s = min(critical_grace_s, limit_s * CRITICAL_SHARE)
-    await asyncio.gather(*(stop.stop_pods(stop.ordinary, deadline_s - reserved_s) for stop in stops))
-    await asyncio.gather(*(stop.stop_pods(stop.critical, deadline_s) for stop in stops))
+    await asyncio.gather(*(stop.stop_pods(stop.ordinary, ordinary_deadline_s) for stop in stops))
+    if any(stop.critical for stop in stops):
+        progress.on_critical()
+        critical_deadline_s = clock.monotonic() + limit_s
+        await asyncio.gather(*(stop.stop_pods(stop.critical, critical_deadline_s) for stop in stops))
     for stop in stops:
         stop.forget_removed()
 
