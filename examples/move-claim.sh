@@ -16,7 +16,23 @@ users() {   # FIELD_SELECTOR
 
 reject_users() {
     active=$(users status.phase!=Succeeded,status.phase!=Failed)
-    [ -z "$active" ] || fail "a pod uses the claim $claim (${active% }): scale its workload to zero first"
+    [ -n "$active" ] || return 0
+    problem="a pod uses the claim $claim (${active% })"
+    workload=$(k get pod "${active%% *}" -o jsonpath='{.metadata.ownerReferences[?(@.kind=="StatefulSet")].name}')
+    [ -n "$workload" ] || fail "$problem: stop its pods first"
+    replicas=$(k get statefulset "$workload" -o jsonpath='{.spec.replicas}')
+    retention=$(k get statefulset "$workload" -o jsonpath='{.spec.persistentVolumeClaimRetentionPolicy.whenScaled}')
+    fail "$problem. Stop its pods with these commands, which keep all claims:
+  $(scale_command "$workload" 0 Retain)
+  kubectl -n $namespace wait --for=delete pod ${active% } --timeout=10m
+Repeat this script, and then start them again:
+  $(scale_command "$workload" "$replicas" "${retention:-Retain}")"
+}
+
+# `kubectl scale` would delete the claims of a StatefulSet that has whenScaled: Delete.
+scale_command() {   # STATEFULSET REPLICAS RETENTION
+    printf "kubectl -n %s patch statefulset/%s -p '%s'" "$namespace" "$1" \
+        '{"spec":{"replicas":'"$2"',"persistentVolumeClaimRetentionPolicy":{"whenScaled":"'"$3"'"}}}'
 }
 
 # The claim's manifest with another name and volume, and without what the cluster has added to it.

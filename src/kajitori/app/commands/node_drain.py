@@ -55,7 +55,8 @@ async def plan_removal(client: Client, clock: Clock, name: str) -> Baseline:
     obstacles = [f"{each} would have no ready replica" for each in ending]
     if obstacles := obstacles + forecast.describe(Fate.BLOCKED):
         raise CommandError(
-            f"{name} was not removed: {summarize(obstacles)}; move or scale down these workloads first, or run "
+            f"{name} was not removed: {summarize(obstacles)}; move these workloads or stop their pods first (scaling "
+            "a StatefulSet with whenScaled: Delete down deletes its claims), or run "
             f"`kajitori node remove --force {name}`"
         )
     if jobs := forecast.describe(Fate.MUST_FINISH):

@@ -9,7 +9,17 @@ from dataclasses import dataclass
 from kajitori.api.errors import AlreadyExists, Forbidden, NotFound
 from kajitori.api.kinds.core import NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD
 from kajitori.api.kinds.storage import STORAGE_CLASS
-from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, key_of, name_of, status_of, uid_of
+from kajitori.api.meta import (
+    Object,
+    ObjectKey,
+    annotations_of,
+    controller_of,
+    is_deleting,
+    key_of,
+    name_of,
+    status_of,
+    uid_of,
+)
 from kajitori.api.objects import local_path
 from kajitori.api.objects.pod_claims import claims_of
 from kajitori.api.well_known import (
@@ -19,6 +29,7 @@ from kajitori.api.well_known import (
     FINALIZER_PVC_PROTECTION,
 )
 from kajitori.client.interface import Client
+from kajitori.cluster.backup.claim_users import describe_stop
 from kajitori.controllers.volumes.matching import class_of
 from kajitori.kit.clock import Clock
 from kajitori.kit.errors import CommandError
@@ -45,10 +56,8 @@ async def read_target(client: Client, key: ObjectKey) -> Target:
         claim = await client.get(PERSISTENT_VOLUME_CLAIM, key.name, key.namespace)
     except NotFound as error:
         raise CommandError(f"there is no claim {key}: apply the manifests of its application first") from error
-    pods = (await client.list(POD, key.namespace)).items
-    users = [name_of(pod) for pod in pods if any(name == key.name for _, name in claims_of(pod))]
-    if users:
-        raise CommandError(f"pod {users[0]} uses the claim {key}: scale its workload to zero, and delete finished pods")
+    if (owner := controller_of(claim)) is not None and owner["kind"] == POD.kind:
+        raise CommandError(f"the claim {key} is deleted together with pod {owner['name']}: restore into another claim")
     if is_deleting(claim):
         raise CommandError(f"the claim {key} is being deleted: create it again when it is gone")
     finalizers = [each for each in claim["metadata"].get("finalizers") or () if each != FINALIZER_PVC_PROTECTION]
@@ -61,6 +70,10 @@ async def read_target(client: Client, key: ObjectKey) -> Target:
             f"the claim {key} cannot have a volume of {local_path.PROVISIONER}: name one with volumeMode Filesystem "
             f"and a class such as {local_path.CLASS}"
         )
+    # This comes last, so that nobody stops an application for a claim that is then rejected.
+    pods = (await client.list(POD, key.namespace)).items
+    if users := [pod for pod in pods if any(name == key.name for _, name in claims_of(pod))]:
+        raise CommandError(await describe_stop(client, key, users))
     nodes = {name_of(each): each for each in (await client.list(NODE)).items}
     volumes = {name_of(each): each for each in (await client.list(PERSISTENT_VOLUME)).items}
     return Target(claim, storage_class, nodes, volumes)
