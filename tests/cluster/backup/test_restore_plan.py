@@ -16,7 +16,7 @@ def test_an_option_means_the_same_in_every_state():
     assert all(steps(wish, Survivor.NOWHERE) == {Step.INSTALL} for wish in Wish)
     assert all(steps(Wish.REPLACE, survivor) == {Step.INSTALL} for survivor in Survivor)
     assert steps(Wish.KEEP, Survivor.IN_PLACE) == {Step.KEEP}
-    assert steps(Wish.KEEP, Survivor.ON_OTHER_DISK) == {Step.ASK}
+    assert steps(Wish.KEEP, Survivor.ON_OTHER_DISK) == steps(Wish.KEEP, Survivor.ON_ABSENT_DISK) == {Step.ASK}
 
 
 @pytest.mark.parametrize(

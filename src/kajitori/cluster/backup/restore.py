@@ -18,8 +18,10 @@ import apsw
 from kajitori.cluster.backup.archive import STANDARD_STREAM, VOLUMES_MEMBER, unpack
 from kajitori.cluster.backup.omissions import omitted_by_restore, read_contents
 from kajitori.cluster.backup.restore_copies import (
+    Copies,
     Invocation,
     choose_kept,
+    describe_absent_copy,
     describe_both,
     find_other_disk,
     prepare_marks,
@@ -93,6 +95,8 @@ class _Volumes:
     kept: set[str]
     claims: dict[str, str]
     """The claims of these and of the machine's other volumes, which the restored objects may not name."""
+    abandoned: str
+    """The sentences about newer data that pods will no longer use, apart from the volumes that are replaced."""
 
 
 def restore(
@@ -174,8 +178,10 @@ def restore_volumes(
         if present:
             reject_other_paths(layout, present, volumes.installed)
         aside = layout.volumes_before_restore(new_stamp())
-        if both := describe_both(volumes.disk.present, saved, volumes.installed):
-            confirm(f"{both} This moves the present ones to {aside}.", "Restore the backup's?", yes=yes)
+        both = describe_both(volumes.disk.present, saved, volumes.installed)
+        replaced = both and f"{both} This moves the present ones to {aside}."
+        if warning := f"{replaced} {volumes.abandoned}".strip():
+            confirm(warning, "Restore the backup's?", yes=yes)
         with using_disk(layout, volumes.disk):
             _install_only_volumes(layout, saved, present, volumes, aside)
     return f"start this machine with `{up}`" if present else f"run a join command with --name {node}"
@@ -213,8 +219,11 @@ def _plan_volumes(
         # The cluster knows its disk, so a copy on any other is one that it has left.
         disk = Disk(layout.volumes)
         other = None
-    kept = choose_kept(saved, names, disk.present, other, cluster, command)
-    return _Volumes(disk, names - kept, kept, saved_claims(saved) | read_claims(disk.present) | known_claims(layout))
+    copies = Copies(disk.present, other, describe_absent_copy(layout, saved, disk.present))
+    kept = choose_kept(saved, names, copies, cluster, command)
+    installed = names - kept
+    claims = saved_claims(saved) | read_claims(disk.present) | known_claims(layout)
+    return _Volumes(disk, installed, kept, claims, copies.absent if installed else "")
 
 
 def _examine(layout: Layout, present: ClusterRecord | None, *, has_same_ca: bool) -> Cluster:
@@ -335,7 +344,7 @@ def _confirm(layout: Layout, archive: Path, record: ClusterRecord, plan: _Volume
     if both := describe_both(plan.disk.present, Layout(layout.restore_draft), plan.installed):
         volumes = f"{both} They are replaced too, unless you add --keep-volumes"
     warning = f"This replaces {replaced} of the cluster in {layout.root} with those in {archive}. {volumes}."
-    confirm(warning, "Restore the backup?", yes=yes)
+    confirm(f"{warning} {plan.abandoned}".strip(), "Restore the backup?", yes=yes)
 
 
 def _advice_for_others(layout: Layout, saved: Layout, *, keeps_keys: bool) -> str:

@@ -92,26 +92,61 @@ def find_other_disk(layout: Layout, saved: Layout, present: Path) -> Path | None
     return place
 
 
+@dataclass(frozen=True, slots=True)
+class Copies:
+    """The copies of the volumes that the machine has, or knows of."""
+
+    present: Path
+    """The directory in which pods will look."""
+    other: Path | None
+    """The result of `find_other_disk`."""
+    absent: str
+    """The result of `describe_absent_copy`."""
+
+    def find_survivor(self, name: str) -> Survivor:
+        is_in_place = os.path.lexists(self.present / name)
+        is_on_other = self.other is not None and os.path.lexists(self.other / name)
+        if self.other is not None and is_on_other and (not is_in_place or _is_newer(self.other, self.present)):
+            return Survivor.ON_OTHER_DISK
+        if is_in_place:
+            return Survivor.IN_PLACE
+        return Survivor.ON_ABSENT_DISK if self.absent else Survivor.NOWHERE
+
+
+def describe_absent_copy(layout: Layout, saved: Layout, present: Path) -> str:
+    """Return the sentence about a copy that is newer than the backup and is not in `present`; empty if the marks prove
+    none."""
+    expected = read_expected(layout)
+    if expected is None or expected.accepts(read_mark(present)):
+        return ""
+    if of_backup := saved_mark(saved):
+        is_unchanged = of_backup.id == expected.id and not expected.is_in_use
+        if is_unchanged or of_backup.is_after(expected):
+            return ""
+    made = format_time(saved.record.stat().st_mtime)
+    return (
+        f"The volumes that were {expected.describe_age()} may have newer data than the backup (made at {made}), but "
+        f"they are not in {present.resolve()}."
+    )
+
+
 def choose_kept(
-    saved: Layout, names: Collection[str], present: Path, other: Path | None, cluster: Cluster, command: Invocation
+    saved: Layout, names: Collection[str], copies: Copies, cluster: Cluster, command: Invocation
 ) -> set[str]:
-    """Return those of the backup's volumes that keep their data in `present`. Raises CommandError if the owner must
-    choose. `other` is the result of `find_other_disk`."""
-    survivors = {name: _find_survivor(name, present, other) for name in names}
+    """Return those of the backup's volumes that keep their data. Raises CommandError if the owner must choose."""
+    survivors = {name: copies.find_survivor(name) for name in names}
     steps = {name: decide(command.request, cluster, survivor) for name, survivor in survivors.items()}
     undecided = {survivors[name] for name, step in steps.items() if step is Step.ASK}
-    if other is not None and Survivor.ON_OTHER_DISK in undecided:
-        raise _undecided(describe_both(other, saved, names), command, str(other.parent))
+    if copies.other is not None and Survivor.ON_OTHER_DISK in undecided:
+        raise _undecided(describe_both(copies.other, saved, names), command, str(copies.other.parent))
+    if Survivor.ON_ABSENT_DISK in undecided:
+        raise CommandError(
+            f"{copies.absent} Mount their disk, and repeat this command; if they are lost, return to the backup's "
+            f"data with `{command.repeat_with('--replace-volumes', command.volume_dir)}`"
+        )
     if undecided:
-        raise _undecided(describe_both(present, saved, names), command, command.volume_dir)
+        raise _undecided(describe_both(copies.present, saved, names), command, command.volume_dir)
     return {name for name, step in steps.items() if step is Step.KEEP}
-
-
-def _find_survivor(name: str, present: Path, other: Path | None) -> Survivor:
-    is_in_place = os.path.lexists(present / name)
-    if other is not None and os.path.lexists(other / name) and (not is_in_place or _is_newer(other, present)):
-        return Survivor.ON_OTHER_DISK
-    return Survivor.IN_PLACE if is_in_place else Survivor.NOWHERE
 
 
 def _is_newer(directory: Path, than: Path) -> bool:

@@ -21,6 +21,8 @@ class Survivor(Enum):
     """Where pods will look for it after the restore."""
     ON_OTHER_DISK = auto()
     """On the disk that the backup's machine used, while the restore goes to another place."""
+    ON_ABSENT_DISK = auto()
+    """Pods have used it since the backup, as the expected mark proves, but that copy is not in its place."""
 
 
 class Wish(Enum):
@@ -58,7 +60,7 @@ def decide(request: Request, cluster: Cluster, survivor: Survivor) -> Step:
         # The owner has chosen the machine's data, and pods will find it.
         return Step.KEEP
     if request.wish is Wish.KEEP:
-        # The owner wants the machine's data, but pods would not find it on that disk.
+        # The owner wants the machine's data, but pods would not find it where it is.
         return Step.ASK
     if cluster is Cluster.INTACT:
         # Nothing needs a repair, so the restore can only mean a rollback.
