@@ -1,5 +1,6 @@
 """A real external etcd returns to an earlier copy of its data."""
 
+import asyncio
 import shutil
 
 import pytest
@@ -7,8 +8,11 @@ import pytest
 from kajitori.api.errors import Expired
 from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.api.meta import name_of
+from kajitori.app.components.external_etcd import describe_wrong_etcd
+from kajitori.cluster.backup.data_loss import accept_data_loss
+from kajitori.cluster.datadir.record import require_record
 from kajitori.storage.factory import open_storage
-from kajitori.storage.interface import Put, Unavailable
+from kajitori.storage.interface import Delete, Put, Unavailable
 from tests.support.cluster.etcd_cluster import EtcdCluster
 from tests.support.cluster.store_load import ApiProcess
 
@@ -37,17 +41,84 @@ def etcd(tmp_path):
     etcd.kill()
 
 
-@pytest.mark.parametrize("is_running", [True, False])
-async def test_the_server_serves_the_restored_data_and_expires_old_watches(etcd, tmp_path, request, is_running):
-    await etcd.copy("etcd", "saved")
-    server = ApiProcess(tmp_path / "server", etcd.url)
+async def start_server(directory, etcd, request):
+    server = ApiProcess(directory, etcd.url)
     request.addfinalizer(server.kill)
     client = server.client()
     server.start()
     await server.ready(client)
+    return server, client
+
+
+async def read_everything(etcd):
+    store = await open_storage(etcd.url)
+    try:
+        return await store.scan("/")
+    finally:
+        await store.close()
+
+
+async def make_other_cluster(etcd, directory, request):
+    """It is ahead of the tested one, and its history is compacted, so that no revision gives it away."""
+    other, client = await start_server(directory, etcd, request)
+    other.kill()
+    await client.close()
+    store = await open_storage(etcd.url)
+    await asyncio.gather(*(store.commit(Put("/filler", b"")) for _ in range(await store.revision() + 500)))
+    await store.compact(await store.commit(Delete("/filler")))
+    await store.close()
+
+
+@pytest.mark.parametrize(("content", "said"), [("empty", "has no objects"), ("other", "objects of another cluster")])
+async def test_wrong_data_is_served_only_after_the_loss_is_accepted(etcd, tmp_path, request, content, said):
+    await etcd.copy("etcd", "empty")
+    if content == "other":
+        await make_other_cluster(etcd, tmp_path / "other-server", request)
+        await etcd.copy("etcd", "other")
+        await etcd.copy("empty", "etcd")
+    server, client = await start_server(tmp_path / "server", etcd, request)
+    layout, record = server.layout, require_record(server.layout)
+    kept = await client.create(CONFIG_MAP, {"metadata": {"name": "kept"}}, "default")
+    await etcd.copy("etcd", "right")
+
+    await etcd.copy(content, "etcd")
+    assert server.process.wait(120) == 1 and said in server.errors.read_text()
+    before = (await read_everything(etcd), layout.journal.read_bytes())
+    for has_identity_file in (True, False):  # earlier releases wrote none
+        if not has_identity_file:
+            layout.etcd_identity.unlink()
+        server.start()
+        assert server.process.wait(120) == 1 and said in server.errors.read_text()
+    assert said in await describe_wrong_etcd(layout, record, 60)
+    assert (await read_everything(etcd), layout.journal.read_bytes()) == before
+
+    await etcd.copy("right", "etcd")
+    server.start()
+    await server.ready(client)
+    assert await client.get(CONFIG_MAP, "kept", "default")
+    server.kill()
+
+    await etcd.copy(content, "etcd")
+    accept_data_loss(layout, record)
+    server.start()
+    await server.ready(client)
+    fresh = await client.create(CONFIG_MAP, {"metadata": {"name": "kept"}}, "default")
+    assert int(fresh["metadata"]["resourceVersion"]) > int(kept["metadata"]["resourceVersion"])
+    assert list(layout.root.glob(f"before-restore.*/{layout.journal.name}"))
+    await etcd.copy("right", "etcd")  # the acceptance was for one start
+    assert server.process.wait(120) == 1 and "another cluster" in server.errors.read_text()
+    await client.close()
+
+
+@pytest.mark.parametrize("is_running", [True, False])
+async def test_the_server_serves_the_restored_data_and_expires_old_watches(etcd, tmp_path, request, is_running):
+    server, client = await start_server(tmp_path / "server", etcd, request)
+    await etcd.copy("etcd", "saved")
+    await server.ready(client)
     lost = await client.create(CONFIG_MAP, {"metadata": {"name": "lost"}}, "default")
     if not is_running:
-        server.kill()
+        server.process.terminate()
+        assert server.process.wait(120) == 0
     await etcd.copy("saved", "etcd")
     if is_running:
         assert server.process.wait(120) == 1

@@ -12,7 +12,7 @@ Objects have the keys `<prefix>/...`. The store also has keys of its own, which 
 
 import asyncio
 import logging
-from collections.abc import AsyncGenerator, AsyncIterator, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import aclosing
 from itertools import groupby
 
@@ -82,6 +82,8 @@ class EtcdStorage:
         self._offset: Revision | None = None
         self._last_watched: pb.KeyValue | None = None
         """The newest write of the revision key that a watch has shown. No other write has its value."""
+        self.is_same_cluster: Callable[[], Awaitable[bool]] | None = None
+        """Tells by the content whether etcd still has the same data, for when its history cannot."""
         self._clock = clock
         self._newest = Latest(self._ask_revision, SHARED_MAX_S)
         self._history_revisions = history_revisions
@@ -267,6 +269,7 @@ class EtcdStorage:
             raise self.calls.report_rollback("its revisions were renumbered")
         seen = self._last_watched
         if seen is None:
+            await self._check_cluster()
             return
         try:
             found = await self.calls.range(pb.RangeRequest(key=seen.key, revision=seen.mod_revision), SOON_S)
@@ -275,9 +278,14 @@ class EtcdStorage:
             is_lost = True
         except Compacted:
             # A watch from there expires too, and its reader lists again.
+            await self._check_cluster()
             is_lost = False
         if is_lost:
             raise self.calls.report_rollback(f"it has lost the write of revision {seen.mod_revision}")
+
+    async def _check_cluster(self) -> None:
+        if self.is_same_cluster is not None and not await self.is_same_cluster():
+            raise self.calls.report_rollback("it has the objects of another cluster")
 
     @property
     def _known_offset(self) -> Revision:

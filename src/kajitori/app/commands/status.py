@@ -80,7 +80,7 @@ def cluster_status(data_dir: Path, *, needs_server: bool = False) -> ClusterStat
         features.release,
         {name: name in features.enabled_gates() for name in sorted(features.switched)},
         backup=backup_status(layout, record, time.time(), is_running=running) if can_back_up(record) else None,
-        data=_data_status(layout, record),
+        data=(_describe_wrong_etcd(layout, record) if running and api != "ok" else "") or _data_status(layout, record),
         address="" if layout.sandbox.root.is_dir() else record.address,
         virtual_ip=record.virtual_ip,
         holds_virtual_ip=bool(record.virtual_ip) and any(each.ip == record.virtual_ip for each in local_addresses()),
@@ -122,6 +122,15 @@ def _data_status(layout: Layout, record: ClusterRecord) -> str:
         return describe_unusable(layout) or "ok"
     except (CommandError, OSError) as error:
         return str(error)
+
+
+def _describe_wrong_etcd(layout: Layout, record: ClusterRecord) -> str:
+    """Return why the API server rejects the data in external etcd; empty if that is not known to be the cause."""
+    if not (record.role.is_server and record.has_external_etcd):
+        return ""
+    from kajitori.app.components.external_etcd import describe_wrong_etcd
+
+    return asyncio.run(describe_wrong_etcd(layout, record, RESPONSE_LIMIT_S))
 
 
 def _component_status(layout: Layout, name: str) -> ComponentStatus:

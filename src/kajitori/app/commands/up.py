@@ -107,7 +107,8 @@ def _up(layout: Layout, options: UpOptions, *, in_place: bool) -> None:
         _check(layout, record)
         if record.address and not this_sandbox() and not (before and before.address == record.address):
             progress(describe_choice(record))
-        if options.accept_data_loss and record.role.is_server and has_served(layout):
+        has_had_data = has_served(layout) or layout.etcd_identity.exists()  # a restore brings that file
+        if options.accept_data_loss and record.role.is_server and has_had_data:
             from kajitori.cluster.backup.data_loss import accept_data_loss
 
             accept_data_loss(layout, before or record)

@@ -2,10 +2,12 @@
 
 import asyncio
 import logging
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from contextlib import AbstractAsyncContextManager, nullcontext
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from kajitori.api.registry import Registry
 from kajitori.apiserver import wiring
@@ -54,6 +56,9 @@ from kajitori.kit.errors import CommandError
 from kajitori.storage.factory import open_storage
 from kajitori.storage.interface import Storage, StorageError, Unavailable
 
+if TYPE_CHECKING:
+    from kajitori.app.components.external_etcd import ExternalEtcd
+
 log = logging.getLogger("kajitori.app")
 
 STORE_POLL_S = 0.2
@@ -82,19 +87,20 @@ async def run_apiserver(options: ComponentOptions, stopping: asyncio.Event) -> N
             await links.join(Flags(arguments))
             storage, used = await links.open_storage(where)
         try:
+            is_first = is_leading(links.worker_group if links else None)
+            external = _external_etcd(layout, record, str(where), settings, clock)
             if record.store == ETCD:
                 await _wait_for_etcd(layout, record, storage, clock)
-                if is_leading(links.worker_group if links else None):
+                if is_first:
                     maintenance = _start_etcd_maintenance(layout, storage, clock)
-            elif record.store.startswith("etcd://"):
-                from kajitori.app.components.etcd_rollback import skip_lost_revisions
-
+            elif external is not None:
                 await connect_to_etcd(storage)
-                await skip_lost_revisions(layout, storage)
+                await external.admit(storage, is_leading=is_first)
             paths = _etcd_paths(storage) if record.store == ETCD else {}
             record = replace(record, apiserver=arguments)
-            async with _watch_for_rollback(record, storage, str(where), stopping, clock):
-                await _serve(layout, record, settings, used, clock, stopping, links, began_s, paths)
+            bootstrapped = partial(external.remember, storage) if external else None
+            async with _watch_for_rollback(record, storage, external, stopping):
+                await _serve(layout, record, settings, used, clock, stopping, links, began_s, paths, bootstrapped)
         finally:
             if maintenance is not None:
                 maintenance.cancel()
@@ -109,19 +115,29 @@ def _where(layout: Layout, record: ClusterRecord, options: ComponentOptions) -> 
         return layout.store
     if record.store == ETCD:
         return store_url(layout)
-    if not record.store.startswith("etcd://"):
+    if not record.has_external_etcd:
         return record.store
     return external_store_url(record, Flags(options_of(layout, record.apiserver, options.apiserver)))
 
 
+def _external_etcd(
+    layout: Layout, record: ClusterRecord, url: str, settings: ServerSettings, clock: Clock
+) -> "ExternalEtcd | None":
+    if not record.has_external_etcd:
+        return None
+    from kajitori.app.components.external_etcd import ExternalEtcd
+
+    return ExternalEtcd(layout, url, settings.encryption_file, clock)
+
+
 def _watch_for_rollback(
-    record: ClusterRecord, storage: Storage, where: str, stopping: asyncio.Event, clock: Clock
+    record: ClusterRecord, storage: Storage, external: "ExternalEtcd | None", stopping: asyncio.Event
 ) -> AbstractAsyncContextManager[None]:
     if not record.store.startswith(ETCD):
         return nullcontext()
     from kajitori.app.components.etcd_rollback import exiting_on_rollback
 
-    return exiting_on_rollback(storage, stopping.set, "" if record.store == ETCD else where, clock)
+    return exiting_on_rollback(storage, stopping.set, external)
 
 
 def _start_etcd_maintenance(layout: Layout, storage: Storage, clock: Clock) -> asyncio.Task[None]:
@@ -200,8 +216,9 @@ async def _serve(
     links: WorkerLinks | None,
     began_s: float,
     paths: Mapping[str, Handler],
+    bootstrapped: Callable[[], Awaitable[None]] | None,
 ) -> None:
-    """`links` is None in a server with a single process."""
+    """`links` is None in a server with a single process. `bootstrapped` is called before the server listens."""
     worker_group = links.worker_group if links is not None else None
     is_first = is_leading(worker_group)
     registry = Registry(settings.versions.resources)
@@ -246,6 +263,8 @@ async def _serve(
     paths = {**paths, **join_check_paths(layout, record, server.objects, clock)}
     server.install(replace(guard.extension, path_handlers={**guard.path_handlers, **paths}))
     await guard.start()
+    if bootstrapped is not None:
+        await bootstrapped()
     tasks = [asyncio.create_task(reloads.reloader(guard, tls, began_s).run(), name="configuration reload")]
     if is_first and encrypted is not None and settings.encryption_file == layout.settings / ENCRYPTION:
         tasks.append(asyncio.create_task(encrypted.renew(), name="re-encryption of stored objects"))

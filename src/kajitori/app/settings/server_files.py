@@ -94,7 +94,7 @@ async def try_server_files(layout: Layout, record: ClusterRecord, clock: Clock) 
         own = wiring.SecurityConfig(None, record.api_address)
         guard, _ = load_security(layout, record, settings, own, server, registry, clock)
         await guard.stop()
-        if record.store.startswith("etcd://"):
+        if record.has_external_etcd:
             await _try_etcd(external_store_url(record, Flags(arguments)), clock)
     except (BadConfiguration, StorageError) as error:
         raise CommandError(str(error)) from error

@@ -1,9 +1,11 @@
 """`kajitori up --accept-data-loss` continues with what is left of a cluster. It deletes nothing."""
 
 import os
+from dataclasses import replace
 
 from kajitori.cluster.datadir.backup_ledger import disown_backups
 from kajitori.cluster.datadir.datastore_check import datastore_fault, reached_revision, reject_lost_state
+from kajitori.cluster.datadir.etcd_identity import read_identity, write_identity
 from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.known_servers import read_servers
 from kajitori.cluster.datadir.layout import Layout
@@ -28,6 +30,8 @@ def accept_data_loss(layout: Layout, record: ClusterRecord) -> None:
             _discard_datastore(layout, record)
         if record.store == "sqlite" or layout.store.exists():
             _skip_lost_revisions(layout, reached)
+        if record.has_external_etcd:
+            write_identity(layout, replace(read_identity(layout), is_loss_accepted=True))
         begin_first_start(layout)
     except OSError as error:
         raise CommandError(about_file(error, layout.root)) from error

@@ -180,6 +180,11 @@ class Layout:
         return self.settings / "kind"
 
     @property
+    def etcd_identity(self) -> Path:
+        """The cluster that external etcd must have. In this place, it is in backups, and further servers get it."""
+        return self.settings / "etcd-identity.json"
+
+    @property
     def store(self) -> Path:
         return self.root / "store.db"
 

@@ -153,6 +153,10 @@ class ClusterRecord(ClusterOptions):
         return self.role.is_server and self.store == ETCD
 
     @property
+    def has_external_etcd(self) -> bool:
+        return self.store.startswith("etcd://")
+
+    @property
     def runs_simulator(self) -> bool:
         return bool(self.simulated_nodes) or self.adopt_nodes or self.is_copy
 
