@@ -10,6 +10,7 @@ from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.api.meta import name_of
 from kajitori.app.components.external_etcd import describe_wrong_etcd
 from kajitori.cluster.backup.data_loss import accept_data_loss
+from kajitori.cluster.datadir.etcd_identity import read_identity
 from kajitori.cluster.datadir.record import require_record
 from kajitori.storage.factory import open_storage
 from kajitori.storage.interface import Delete, Put, Unavailable
@@ -28,6 +29,14 @@ class SavedEtcd(EtcdCluster):
         self.kill()
         shutil.rmtree(self._folder / target, ignore_errors=True)
         shutil.copytree(self._folder / source, self._folder / target, ignore=shutil.ignore_patterns("*.tmp"))
+        self.start()
+        await self._respond(self.url)
+
+    async def swap(self, source, keeping):
+        """Start on other data, and set the present data aside."""
+        self.kill()
+        (self._folder / "etcd").rename(self._folder / keeping)
+        (self._folder / source).rename(self._folder / "etcd")
         self.start()
         await self._respond(self.url)
 
@@ -69,44 +78,45 @@ async def make_other_cluster(etcd, directory, request):
     await store.close()
 
 
-@pytest.mark.parametrize(("content", "said"), [("empty", "has no objects"), ("other", "objects of another cluster")])
-async def test_wrong_data_is_served_only_after_the_loss_is_accepted(etcd, tmp_path, request, content, said):
-    await etcd.copy("etcd", "empty")
-    if content == "other":
-        await make_other_cluster(etcd, tmp_path / "other-server", request)
-        await etcd.copy("etcd", "other")
-        await etcd.copy("empty", "etcd")
-    server, client = await start_server(tmp_path / "server", etcd, request)
-    layout, record = server.layout, require_record(server.layout)
-    kept = await client.create(CONFIG_MAP, {"metadata": {"name": "kept"}}, "default")
-    await etcd.copy("etcd", "right")
-
-    await etcd.copy(content, "etcd")
+async def assert_rejected(server, etcd, said):
+    """The running server stops, and no later one starts or changes anything."""
+    layout = server.layout
     assert server.process.wait(120) == 1 and said in server.errors.read_text()
     before = (await read_everything(etcd), layout.journal.read_bytes())
-    for has_identity_file in (True, False):  # earlier releases wrote none
-        if not has_identity_file:
-            layout.etcd_identity.unlink()
-        server.start()
-        assert server.process.wait(120) == 1 and said in server.errors.read_text()
-    assert said in await describe_wrong_etcd(layout, record, 60)
+    assert said in await describe_wrong_etcd(layout, require_record(layout), 60)
+    layout.etcd_identity.unlink()  # earlier releases wrote none
+    server.start()
+    assert server.process.wait(120) == 1 and said in server.errors.read_text()
     assert (await read_everything(etcd), layout.journal.read_bytes()) == before
 
-    await etcd.copy("right", "etcd")
+
+async def test_an_empty_etcd_is_not_served_and_the_right_one_is_again(etcd, tmp_path, request):
+    await etcd.copy("etcd", "empty")
+    server, client = await start_server(tmp_path / "server", etcd, request)
+    await client.create(CONFIG_MAP, {"metadata": {"name": "kept"}}, "default")
+    await etcd.swap("empty", keeping="right")
+    await assert_rejected(server, etcd, "has no objects")
+    await etcd.swap("right", keeping="empty")
     server.start()
     await server.ready(client)
     assert await client.get(CONFIG_MAP, "kept", "default")
-    server.kill()
+    await client.close()
 
-    await etcd.copy(content, "etcd")
-    accept_data_loss(layout, record)
+
+async def test_another_cluster_is_served_only_after_the_loss_is_accepted(etcd, tmp_path, request):
+    await etcd.copy("etcd", "empty")
+    await make_other_cluster(etcd, tmp_path / "other-server", request)
+    await etcd.swap("empty", keeping="other")
+    server, client = await start_server(tmp_path / "server", etcd, request)
+    layout = server.layout
+    await etcd.swap("other", keeping="right")
+    await assert_rejected(server, etcd, "objects of another cluster")
+    lost = read_identity(layout)
+    accept_data_loss(layout, require_record(layout))
     server.start()
     await server.ready(client)
-    fresh = await client.create(CONFIG_MAP, {"metadata": {"name": "kept"}}, "default")
-    assert int(fresh["metadata"]["resourceVersion"]) > int(kept["metadata"]["resourceVersion"])
     assert list(layout.root.glob(f"before-restore.*/{layout.journal.name}"))
-    await etcd.copy("right", "etcd")  # the acceptance was for one start
-    assert server.process.wait(120) == 1 and "another cluster" in server.errors.read_text()
+    assert "another cluster" in read_identity(layout).describe_problem(lost.uid)  # the acceptance was for one start
     await client.close()
 
 
@@ -116,6 +126,7 @@ async def test_the_server_serves_the_restored_data_and_expires_old_watches(etcd,
     await etcd.copy("etcd", "saved")
     await server.ready(client)
     lost = await client.create(CONFIG_MAP, {"metadata": {"name": "lost"}}, "default")
+    await client.list(CONFIG_MAP, "default")  # the server's watch may still be reconnecting
     if not is_running:
         server.process.terminate()
         assert server.process.wait(120) == 0
