@@ -6,6 +6,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from kajitori.api.kinds.apps import DEPLOYMENT, REPLICA_SET
+from kajitori.api.kinds.batch import JOB
 from kajitori.api.kinds.core import NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD
 from kajitori.api.kinds.storage import STORAGE_CLASS
 from kajitori.api.objects import local_path
@@ -138,3 +140,41 @@ def test_a_rejection_changes_nothing(site, tmp_path):
     with pytest.raises(CommandError, match="pod web uses the claim"):
         restore_claim(site.layout.root, tmp_path / "archive", CLAIM, from_volume="pvc-1")
     assert state() == before
+
+
+def owned_by(resource, name):
+    return [{"apiVersion": resource.api_version, "kind": resource.kind, "name": name, "uid": name, "controller": True}]
+
+
+@pytest.mark.parametrize(
+    ("owner", "stop", "start"),
+    [
+        (None, "delete pod/web", None),
+        (JOB, "wait --for=delete pod/web --timeout=10m", None),
+        (REPLICA_SET, """patch deployment/web -p '{"spec":{"replicas":0}}'""", """'{"spec":{"replicas":3}}'"""),
+    ],
+)
+def test_the_advice_to_stop_a_pod_fits_its_workload(site, owner, stop, start):
+    pod = pod_object(volumes=[{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}])
+    labels = {"app": "web"}
+    spec = {
+        "replicas": 3,
+        "selector": {"matchLabels": labels},
+        "template": {"metadata": {"labels": labels}, "spec": pod["spec"]},
+    }
+    of_deployment = {"name": "web", "ownerReferences": owned_by(DEPLOYMENT, "web")}
+    site.ask(lambda client: client.create(DEPLOYMENT, {"metadata": {"name": "web"}, "spec": spec}, "default"))
+    site.ask(lambda client: client.create(REPLICA_SET, {"metadata": of_deployment, "spec": spec}, "default"))
+    pod["metadata"]["ownerReferences"] = owned_by(owner, "web") if owner else []
+    site.ask(lambda client: client.create(POD, pod))
+    with pytest.raises(CommandError) as rejection:
+        restore_claim(site.layout.root, site.layout.volumes / "pvc-own", CLAIM)
+    lines = str(rejection.value).splitlines()
+    assert lines[1] == f"  kubectl -n default {stop}" and lines[-1].endswith(start or "repeat this command")
+
+
+def test_nobody_is_advised_to_stop_a_pod_that_takes_the_claim_with_it(site):
+    ephemeral = {"metadata": {"ownerReferences": owned_by(POD, "web")}}
+    site.ask(lambda client: client.patch(PERSISTENT_VOLUME_CLAIM, "data", ephemeral, "default"))
+    with pytest.raises(CommandError, match="deleted together with pod web"):
+        restore_claim(site.layout.root, site.layout.volumes / "pvc-own", CLAIM)

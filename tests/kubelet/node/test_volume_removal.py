@@ -49,7 +49,7 @@ async def test_unfinished_work_is_retried_and_the_cleanup_knows_the_sources_of_c
         for name in ("LocalPathCreation", "LocalPathCleanup", "VolumeExpansion", "KeyedTasks")
     )
     indexed = {key: [{"metadata": {"name": "pv"}}] for key in ((BY_CLAIM, "shop/c"), (BY_SOURCE, "/source"))}
-    volumes, config = Mock(by_index=lambda *key: indexed.get(key, [])), Mock()
+    volumes, config = Mock(by_index=lambda *key: indexed.get(key, []), get=lambda _: {"metadata": {}}), Mock()
     reconciler = VolumeReconciler("client", Mock(informer=lambda _: volumes), None, None, config, {}, print)
     await reconciler.mounted("shop", "c")
     assert handler.add.mock_calls == [call("pv")] * is_retried

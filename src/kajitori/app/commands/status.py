@@ -22,6 +22,7 @@ from kajitori.cluster.backup.health import backup_status
 from kajitori.cluster.credentials.administrator import ask
 from kajitori.cluster.datadir.addresses import local_addresses
 from kajitori.cluster.datadir.backups import can_back_up
+from kajitori.cluster.datadir.claim_guard import describe_waits
 from kajitori.cluster.datadir.data_dir import full_disk
 from kajitori.cluster.datadir.datastore_check import reject_lost_state
 from kajitori.cluster.datadir.layout import Layout
@@ -37,6 +38,7 @@ from kajitori.kit.clock import SystemClock
 from kajitori.kit.errors import CommandError
 
 RESPONSE_LIMIT_S = 5.0
+WAITS_SHOWN = 20
 
 
 def cluster_status(data_dir: Path, *, needs_server: bool = False) -> ClusterStatus:
@@ -119,9 +121,17 @@ def _data_status(layout: Layout, record: ClusterRecord) -> str:
         reject_lost_state(layout, record)
         if record.nodes:
             check_volumes(layout, record)
-        return describe_unusable(layout) or "ok"
+        return describe_unusable(layout) or _describe_waiting_claims(layout) or "ok"
     except (CommandError, OSError) as error:
         return str(error)
+
+
+def _describe_waiting_claims(layout: Layout) -> str:
+    waits = describe_waits(layout)
+    lines = [f"pods wait, because {each}" for each in waits[:WAITS_SHOWN]]
+    if len(waits) > WAITS_SHOWN:
+        lines.append(f"so do the pods of {len(waits) - WAITS_SHOWN} more claims: see their FailedMount events")
+    return "\n".join(lines)
 
 
 def _describe_wrong_etcd(layout: Layout, record: ClusterRecord) -> str:

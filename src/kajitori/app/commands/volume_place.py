@@ -4,6 +4,7 @@ import os
 from contextlib import suppress
 from pathlib import Path
 
+from kajitori.cluster.datadir.claim_guard import describe_waits
 from kajitori.cluster.datadir.data_dir import volume_directories
 from kajitori.cluster.datadir.layout import VOLUMES_ON_DISK, Layout
 from kajitori.cluster.datadir.record import ClusterRecord
@@ -44,6 +45,8 @@ def place_volumes(layout: Layout, before: ClusterRecord | None, record: ClusterR
             warn(f"pods with claims wait, because {problem}")
         elif record.nodes and volume_directories(layout):
             advance_marks(layout, is_in_use=True)
+            for wait in describe_waits(layout):
+                warn(f"pods wait, because {wait}")
     with suppress(OSError):
         take_ownership(layout)
     return with_linked_disk(layout, record)

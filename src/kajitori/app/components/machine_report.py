@@ -10,6 +10,8 @@ from dataclasses import replace
 from kajitori.cluster.backup.health import backup_status
 from kajitori.cluster.certificates.inventory import certificates_of
 from kajitori.cluster.datadir.backups import can_back_up
+from kajitori.cluster.datadir.claim_guard import find_waits, list_directories
+from kajitori.cluster.datadir.claim_history import read_history
 from kajitori.cluster.datadir.data_dir import full_disk
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.options import FLAG_FIELDS, STORES, Scope, in_scope
@@ -65,6 +67,8 @@ def volume_problem(layout: Layout) -> str:
             return "its volumes are not the expected copy"
         if describe_read_only(layout):
             return "the disk of its volumes is read-only"
+        if find_waits(read_history(layout.volumes), list_directories(layout)):
+            return "one of its claims is not bound to its newest data"
         is_full = layout.volumes.is_symlink() and full_disk(Layout(layout.volumes))
     except OSError:
         return "its volumes cannot be read"

@@ -74,7 +74,8 @@ def backup(data_dir: Path, archive: Path, volumes: bool) -> None:
 @click.option(
     "--claim",
     metavar="NAMESPACE/NAME",
-    help="On a running server: restore only this claim, from any machine's backup or a volume's directory.",
+    help="Restore only this claim, from any machine's backup or a volume's directory. This needs a running server, "
+    "except to choose a copy for pods that wait.",
 )
 @click.option("--from-volume", metavar="NAME", default="", help="With --claim: which volume of the backup to use.")
 @yes_option
@@ -104,8 +105,8 @@ def restore(
         enter_sandbox(data_dir)
         from kajitori.cluster.backup.restore_claim import restore_claim
 
-        restore_claim(data_dir, archive, claim, from_volume=from_volume, yes=yes)
-        progress(f"restored the claim {claim}: start its pods again")
+        next_step = restore_claim(data_dir, archive, claim, from_volume=from_volume, yes=yes)
+        progress(f"restored the claim {claim}: {next_step}")
         return
     if is_directory:
         raise click.UsageError(f"{archive} is a directory: name a backup, or add --claim for a volume's directory")

@@ -79,7 +79,9 @@ def _print_status(found: ClusterStatus) -> None:
         if found.backup.unowned:
             cluster.append(("old backups", _describe_unowned(found.backup.unowned)))
     cluster += [("volumes", line) for line in _describe_claims(found)]
-    cluster += [(name, state) for name, state in (("disk", found.disk), ("data", found.data)) if state != "ok"]
+    if found.disk != "ok":
+        cluster.append(("disk", found.disk))
+    cluster += [("data", line) for line in found.data.splitlines() if line != "ok"]
     if len(found.members) > 1 or "ok" not in found.members.values():
         cluster += [("etcd member", f"{name}: {state}") for name, state in sorted(found.members.items())]
     cluster += [("clock", f"{server}: its {skew}") for server, skew in found.clocks.items()]

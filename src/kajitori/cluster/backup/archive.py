@@ -21,6 +21,8 @@ MARK_FIELD = "volume_mark"
 """A field of a backup's record. Earlier releases ignore it, whereas they would reject another member."""
 CLAIMS_FIELD = "volume_claims"
 """Another such field: the claim of each saved volume."""
+HISTORY_FIELD = "claim_history"
+"""Another such field: the directories that these claims have used."""
 STANDARD_STREAM = Path("-")
 _CHUNK_BYTES = 1 << 20
 

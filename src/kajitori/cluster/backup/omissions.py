@@ -2,7 +2,6 @@
 
 import os
 import re
-import shlex
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, fields
 from pathlib import Path
@@ -10,6 +9,7 @@ from pathlib import Path
 from kajitori.api.meta import Object, labels_of
 from kajitori.api.objects import local_path
 from kajitori.api.objects.machines import SIMULATED
+from kajitori.cluster.backup.claim_report import ClaimReport
 from kajitori.cluster.backup.volume_data import read_objects
 from kajitori.cluster.datadir.backups import MissingDisk, require_backup_disk
 from kajitori.cluster.datadir.layout import Layout
@@ -69,7 +69,12 @@ def omitted_by_backup(
 
 
 def omitted_by_restore(
-    layout: Layout, record: ClusterRecord, found: Contents, restored: Collection[str], claims: Mapping[str, str]
+    layout: Layout,
+    record: ClusterRecord,
+    found: Contents,
+    restored: Collection[str],
+    claims: Mapping[str, str],
+    report: ClaimReport,
 ) -> Iterator[str]:
     """Call this after the restore. `restored` names the volumes that the backup had. `claims` are those that were
     known before, by the name of the volume."""
@@ -77,13 +82,9 @@ def omitted_by_restore(
     local = _present_names(volumes)
     declared = {each.name for each in volumes if each.declared} | found.volumes.keys()
     unclaimed = [name for name in local if name.startswith("pvc-") and name in claims and name not in declared]
-    for name in unclaimed:
-        words = ("kajitori", "restore", layout.volumes / name, "--claim", claims[name], "--data-dir", layout.root)
-        yield (
-            f"the objects of a volume with data of claim {claims[name]}: to use that data, start the cluster, create "
-            f"the claim, stop its pods, and run `{shlex.join(map(str, words))}`"
-        )
-    if kept := [found.volumes.get(name, name) for name in local if name not in restored and name not in unclaimed]:
+    yield from report.describe_without_objects({name: claims[name] for name in unclaimed})
+    named = {*restored, *unclaimed, *report.outdated}
+    if kept := [found.volumes.get(name, name) for name in local if name not in named]:
         yield f"volumes that keep their present data ({_list(kept)})"
     if others := _other_volumes(found, local):
         yield f"volumes whose data is not in this data directory ({_list(others)}): restore lost ones separately"

@@ -16,6 +16,8 @@ from pathlib import Path
 import apsw
 
 from kajitori.cluster.backup.archive import STANDARD_STREAM, VOLUMES_MEMBER, unpack
+from kajitori.cluster.backup.claim_report import ClaimReport
+from kajitori.cluster.backup.claim_rollbacks import describe_rollbacks, record_restore, select_current, select_rollbacks
 from kajitori.cluster.backup.omissions import omitted_by_restore, read_contents
 from kajitori.cluster.backup.restore_copies import (
     Copies,
@@ -37,8 +39,9 @@ from kajitori.cluster.backup.restore_place import (
     reject_other_paths,
     using_disk,
 )
-from kajitori.cluster.backup.restore_plan import Cluster, Request, Wish
+from kajitori.cluster.backup.restore_plan import Cluster, Request, Step, Survivor, Wish, decide
 from kajitori.cluster.backup.save import as_command_error
+from kajitori.cluster.backup.volume_data import update_history
 from kajitori.cluster.backup.volumes import release_volumes, unpack_volumes
 from kajitori.cluster.datadir import data_dir
 from kajitori.cluster.datadir.backup_ledger import disown_backups
@@ -95,6 +98,10 @@ class _Volumes:
     kept: set[str]
     claims: dict[str, str]
     """The claims of these and of the machine's other volumes, which the restored objects may not name."""
+    current: dict[str, str]
+    """The claim of each installed volume that it had at the time of the backup."""
+    rollbacks: dict[str, str]
+    """Those of them to which the owner returns, although the claim has newer data in another directory."""
     abandoned: str
     """The sentences about newer data that pods will no longer use, apart from the volumes that are replaced."""
 
@@ -139,8 +146,11 @@ def restore(
         with using_disk(layout, volumes.disk):
             record = with_linked_disk(layout, record)
             restored = _install(layout, saved, record, volumes, in_place=in_place, keeps_keys=keeps_keys)
-        for line in omitted_by_restore(layout, record, contents, restored, volumes.claims):
+        report = ClaimReport(layout, update_history(layout, record))
+        for line in omitted_by_restore(layout, record, contents, restored, volumes.claims, report):
             progress(f"not restored: {line}")
+        for line in report.describe_waits():
+            warn(line)
     return others
 
 
@@ -184,6 +194,11 @@ def restore_volumes(
             confirm(warning, "Restore the backup's?", yes=yes)
         with using_disk(layout, volumes.disk):
             _install_only_volumes(layout, saved, present, volumes, aside)
+        if present:
+            report = ClaimReport(layout, update_history(layout, present))
+            unused = report.describe_unused(volumes.current, archive, is_server=present.role.is_server)
+            for line in (*unused, *report.describe_waits()):
+                warn(line)
     return f"start this machine with `{up}`" if present else f"run a join command with --name {node}"
 
 
@@ -193,7 +208,7 @@ def _install_only_volumes(
     set_aside, install = _volume_moves(layout, saved, aside, volumes)
     restored = {target.name for _, target in install}
     install += prepare_marks(layout, saved, restored, volumes.kept)
-    write_claims(layout.volumes, volumes.claims, restored)
+    _record_claims(layout, saved, volumes, restored)
     if present is None:
         for source, target in (*set_aside, *install):  # each volume is whole or missing, and no pod starts on that
             target.parent.mkdir(mode=0o700, exist_ok=True)
@@ -205,6 +220,12 @@ def _install_only_volumes(
     commit(layout, present, set_aside, install)
     if problem := describe_unusable(layout):
         warn(f"pods with claims will wait, because {problem}")
+
+
+def _record_claims(layout: Layout, saved: Layout, volumes: _Volumes, restored: set[str]) -> None:
+    write_claims(layout.volumes, volumes.claims, restored)
+    if restored:
+        record_restore(layout, saved, volumes.rollbacks)
 
 
 def _plan_volumes(
@@ -223,7 +244,13 @@ def _plan_volumes(
     kept = choose_kept(saved, names, copies, cluster, command)
     installed = names - kept
     claims = saved_claims(saved) | read_claims(disk.present) | known_claims(layout)
-    return _Volumes(disk, installed, kept, claims, copies.absent if installed else "")
+    current = {name: claim for name, claim in select_current(saved, names, claims).items() if name in installed}
+    # The claim's newer directory is a surviving copy like any other. But nothing replaces it, so no question stops the
+    # restore: without the owner's wish for a rollback, the claim's pods wait.
+    is_rollback = decide(command.request, cluster, Survivor.IN_PLACE) is Step.INSTALL
+    rollbacks = select_rollbacks(disk.present, current) if is_rollback else {}
+    abandoned = f"{copies.absent if installed else ''} {describe_rollbacks(rollbacks)}".strip()
+    return _Volumes(disk, installed, kept, claims, current, rollbacks, abandoned)
 
 
 def _examine(layout: Layout, present: ClusterRecord | None, *, has_same_ca: bool) -> Cluster:
@@ -391,7 +418,7 @@ def _install(
         release_volumes(layout, record)
     if not keeps_keys:
         disown_backups(layout)
-    write_claims(layout.volumes, volumes.claims, restored)
+    _record_claims(layout, saved, volumes, restored)
     commit(layout, record, set_aside, install)
     for name, path in (("volumes are", volumes_aside), ("state is", aside)):
         if path.exists():

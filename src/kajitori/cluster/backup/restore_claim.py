@@ -13,12 +13,17 @@ from pathlib import Path
 from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.api.objects import local_path
 from kajitori.cluster.backup.archive import STANDARD_STREAM, VOLUMES_MEMBER
+from kajitori.cluster.backup.claim_choice import choose_copy
 from kajitori.cluster.backup.claim_rebinding import Target, read_target, rebind
+from kajitori.cluster.backup.claim_rollbacks import saved_history
 from kajitori.cluster.backup.restore import unpack_checked
 from kajitori.cluster.backup.restore_copies import saved_claims, saved_names
 from kajitori.cluster.backup.restore_place import place_for_packed
 from kajitori.cluster.backup.save import as_command_error
 from kajitori.cluster.credentials.administrator import ask
+from kajitori.cluster.datadir.claim_guard import describe_use
+from kajitori.cluster.datadir.claim_history import editing_history, read_history, with_choice
+from kajitori.cluster.datadir.claim_rule import History
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import require_running
 from kajitori.cluster.datadir.record import ClusterRecord, require_server
@@ -41,13 +46,16 @@ from kajitori.kubelet.volumes.copy_check import verify_copy
 _PREFIX = "pvc-"
 
 
-def restore_claim(root: Path, source: Path, claim: str, *, from_volume: str = "", yes: bool = False) -> None:
-    """Bind the claim `NAMESPACE/NAME` to its data in `source`, a backup or a volume's directory. `from_volume` names
-    the backup's volume. Raises CommandError."""
+def restore_claim(root: Path, source: Path, claim: str, *, from_volume: str = "", yes: bool = False) -> str:
+    """Give the claim `NAMESPACE/NAME` its data in `source`, a backup or a volume's directory. `from_volume` names the
+    backup's volume. Returns the next step. Raises CommandError."""
     if not re.fullmatch(r"[a-z0-9][-a-z0-9]*/[a-z0-9][-.a-z0-9]*", claim):
         raise CommandError(f"--claim {claim}: write it as NAMESPACE/NAME")
     key = ObjectKey(*claim.split("/"))
     layout = Layout(root)
+    with as_command_error(layout.volumes, ""):
+        if source != STANDARD_STREAM and choose_copy(layout, source.absolute(), claim, yes=yes):
+            return "its pods no longer wait, and start within a minute if the cluster runs"
     record = require_server(layout)
     require_running(layout)
     with as_command_error(layout.volumes, ""), locked_directory(layout.root):
@@ -71,15 +79,18 @@ def restore_claim(root: Path, source: Path, claim: str, *, from_volume: str = ""
     volume = _volume_for(layout, record, target, name)
     with waiting_for(f"the claim {claim} to be bound"):
         ask(layout, lambda client: rebind(client, SystemClock(), target.claim, volume))
+    return "start its pods again"
 
 
-def _confirm(target: Target, data: str, recorded_claim: str | None, *, yes: bool) -> None:
+def _confirm(layout: Layout, target: Target, data: str, recorded_claim: str | None, *, yes: bool) -> None:
     claim = str(key_of(target.claim))
     warning = f"The claim {claim} gets a volume on this machine, with the data of {data}."
     if recorded_claim not in (None, claim):
         warning += f" That data is recorded for another claim, {recorded_claim}."
     if former := target.claim["spec"].get("volumeName"):
-        warning += f" Its present volume {former} is retained."
+        is_here = (layout.volumes / former).is_dir()
+        use = f" ({describe_use(read_history(layout.volumes), claim, former)})" if is_here else ""
+        warning += f" Its present volume {former}{use} is retained."
     confirm(warning, "Restore the claim?", yes=yes)
 
 
@@ -88,7 +99,9 @@ def _take_directory(layout: Layout, source: Path, target: Target, *, yes: bool) 
     source = source.resolve()
     if not source.name.startswith(_PREFIX) or layout.volumes.resolve().is_relative_to(source):
         raise CommandError(f"{source} is not the directory of one volume: name one that begins with {_PREFIX}")
-    _confirm(target, str(source), read_claims(source.parent).get(source.name), yes=yes)
+    recorded_claim = read_claims(source.parent).get(source.name)
+    use = describe_use(read_history(source.parent), recorded_claim or "", source.name)
+    _confirm(layout, target, f"{source} ({use})", recorded_claim, yes=yes)
     if is_same_place(source.parent, layout.volumes) and source.name not in target.volumes:
         return layout.volumes / source.name
     copy = _make_draft(layout) / source.name
@@ -104,9 +117,9 @@ def _extract(layout: Layout, record: ClusterRecord, archive: Path, target: Targe
     unpack_checked(layout, archive, 0, place_for_packed(layout, record, None))
     saved = Layout(layout.restore_draft)
     claims = saved_claims(saved)
-    name = _select_volume(archive, saved_names(saved), claims, target.claim, chosen)
+    name = _select_volume(archive, saved_names(saved), claims, saved_history(saved), target.claim, chosen)
     made = format_time(saved.record.stat().st_mtime)
-    _confirm(target, f"{name} in the backup (made at {made})", claims.get(name), yes=yes)
+    _confirm(layout, target, f"{name} in the backup (made at {made})", claims.get(name), yes=yes)
     progress(f"unpacking {name}")
     draft = _make_draft(layout)
     with (saved.root / VOLUMES_MEMBER).open("rb", buffering=0) as file, durability.syncing_file_system(draft):
@@ -118,7 +131,9 @@ def _extract(layout: Layout, record: ClusterRecord, archive: Path, target: Targe
     return draft / name
 
 
-def _select_volume(archive: Path, names: Collection[str], claims: Mapping[str, str], claim: Object, chosen: str) -> str:
+def _select_volume(
+    archive: Path, names: Collection[str], claims: Mapping[str, str], history: History, claim: Object, chosen: str
+) -> str:
     """Return the one volume among `names` that the owner has `chosen`, or else that belongs to the claim."""
     volumes = sorted(name for name in names if name.startswith(_PREFIX))
     if not volumes:
@@ -132,8 +147,15 @@ def _select_volume(archive: Path, names: Collection[str], claims: Mapping[str, s
     if len(matches) == 1:
         return matches[0]
     wanted = f"named {chosen}" if chosen else f"of the claim {key}"
-    listed = "".join(f"\n  {name} (claim {claims.get(name, 'unknown')})" for name in matches or volumes)
+    listed = "".join(f"\n  {name} ({_describe_saved(name, claims.get(name), history)})" for name in matches or volumes)
     raise CommandError(f"{archive} has {len(matches) or 'no'} volumes {wanted}: choose one with --from-volume{listed}")
+
+
+def _describe_saved(name: str, claim: str | None, history: History) -> str:
+    if claim is None:
+        return "claim unknown"
+    was_bound = any(each.is_bound and each.directory == name for each in history)
+    return f"claim {claim}, {describe_use(history, claim, name)}{', bound at the time of the backup' * was_bound}"
 
 
 def _make_draft(layout: Layout) -> Path:
@@ -155,11 +177,13 @@ def _check_layout(data: Path, target: Target) -> None:
 def _install(layout: Layout, data: Path, claim: str) -> str:
     """Make the data a volume of this machine, and return its name."""
     VolumeGuard(layout).begin_use()
-    if data.parent == layout.volumes:
-        return data.name
-    name = f"{_PREFIX}{uuid.uuid4()}"  # the original's PersistentVolume may still exist
-    write_claims(layout.volumes, known_claims(layout) | {name: claim}, [name])
-    durability.rename(data, layout.volumes / name)
+    name = data.name
+    if data.parent != layout.volumes:
+        name = f"{_PREFIX}{uuid.uuid4()}"  # the original's PersistentVolume may still exist
+        write_claims(layout.volumes, known_claims(layout) | {name: claim}, [name])
+        durability.rename(data, layout.volumes / name)
+    with editing_history(layout) as history:
+        history[:] = with_choice(history, claim, name)
     return name
 
 

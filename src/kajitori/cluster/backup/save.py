@@ -18,11 +18,12 @@ from typing import BinaryIO
 
 import apsw
 
-from kajitori.cluster.backup.archive import CLAIMS_FIELD, MARK_FIELD, VOLUMES_MEMBER, verify_archive
+from kajitori.cluster.backup.archive import CLAIMS_FIELD, HISTORY_FIELD, MARK_FIELD, VOLUMES_MEMBER, verify_archive
 from kajitori.cluster.backup.coverage import report_saved
 from kajitori.cluster.backup.omissions import omitted_by_backup, read_contents
 from kajitori.cluster.backup.volume_data import read_inventory
 from kajitori.cluster.backup.volumes import pack_volumes
+from kajitori.cluster.datadir.claim_history import encode_history, pruned, read_history
 from kajitori.cluster.datadir.datastore_check import reject_lost_state
 from kajitori.cluster.datadir.failure import ANOTHER_DATA_DIR, about_file
 from kajitori.cluster.datadir.layout import Layout
@@ -116,7 +117,7 @@ def write_backup(
 
 
 def _encode_with_volumes(layout: Layout, record: ClusterRecord, saved: list[Volume]) -> bytes:
-    """Return the record with the mark of the volumes, and the claims of the saved ones."""
+    """Return the record with the mark of the volumes, and the claims of the saved ones with their history."""
     document = json.loads(encode_record(layout, record))
     if expected := read_expected(layout):
         document[MARK_FIELD] = encode_mark(expected)
@@ -124,6 +125,7 @@ def _encode_with_volumes(layout: Layout, record: ClusterRecord, saved: list[Volu
     claims |= {each.name: each.declared.claim for each in saved if each.declared and each.declared.claim}
     if saved:
         document[CLAIMS_FIELD] = {each.name: claims[each.name] for each in saved if each.name in claims}
+        document[HISTORY_FIELD] = encode_history(pruned(read_history(layout.volumes), {each.name for each in saved}))
     return json.dumps(document, indent=2).encode()
 
 

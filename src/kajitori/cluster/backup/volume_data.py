@@ -12,13 +12,16 @@ from kajitori.api.kinds.core import PERSISTENT_VOLUME
 from kajitori.api.meta import Object, annotations_of
 from kajitori.api.objects import local_path
 from kajitori.cluster.credentials.administrator import ask
+from kajitori.cluster.datadir.claim_guard import record_bindings
+from kajitori.cluster.datadir.claim_history import read_history
+from kajitori.cluster.datadir.claim_rule import History
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.datadir.volume_claims import read_claims
 from kajitori.cluster.datadir.volume_disk import purged_volumes
 from kajitori.cluster.datadir.volume_inventory import Volume, VolumeObject, is_same_place, take_inventory
-from kajitori.cluster.datadir.volume_objects import is_own_volume, own_volumes
+from kajitori.cluster.datadir.volume_objects import is_own_volume, own_bindings, own_volumes
 from kajitori.kit.console import progress
 from kajitori.kit.errors import CommandError
 from kajitori.storage.copying import read_records
@@ -43,8 +46,22 @@ def read_inventory(layout: Layout, record: ClusterRecord, store: Path | None = N
 
 def stored_volumes(store: Path, record: ClusterRecord) -> list[VolumeObject] | None:
     """Return this machine's volumes in a SQLite file; None if it is missing or encrypts them. Raises StorageError."""
+    volumes = _read_volumes(store)
+    return None if volumes is None else own_volumes(record, volumes)
+
+
+def update_history(layout: Layout, record: ClusterRecord) -> History:
+    """Record the bindings of a stopped machine's objects, if they can be read, and return the history of its claims.
+    Otherwise, the node does that when it starts. Raises OSError."""
+    volumes = None
+    with suppress(StorageError):
+        volumes = _read_volumes(layout.store)
+    return read_history(layout.volumes) if volumes is None else record_bindings(layout, own_bindings(record, volumes))
+
+
+def _read_volumes(store: Path) -> list[Object] | None:
     volumes = [volume for _, volume in read_objects(store, PERSISTENT_VOLUME.plural)]
-    return own_volumes(record, volumes) if store.exists() and all("spec" in each for each in volumes) else None
+    return volumes if store.exists() and all("spec" in each for each in volumes) else None
 
 
 def read_objects(store: Path, plural: str) -> Iterator[tuple[str, Object]]:

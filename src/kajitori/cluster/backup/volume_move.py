@@ -14,6 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from kajitori.cluster.backup.volumes import release_volumes
+from kajitori.cluster.datadir.claim_history import read_history, write_history
 from kajitori.cluster.datadir.data_dir import remove_entry, volume_directories, volumes_in
 from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.layout import VOLUME_MARK, VOLUMES_ON_DISK, Layout
@@ -79,6 +80,7 @@ def _move_to_free(layout: Layout, entries: Sequence[Path], place: Path | None) -
     # The data directory accepts both the next mark and the original's, until pods use one of the two copies.
     _copy(entries, draft, next_mark(read_mark(layout.volumes), keeps_branch=True) if entries else None)
     write_claims(draft, known_claims(layout))
+    write_history(draft, read_history(layout.volumes) if entries else ())
     if place:
         _set_aside(place, _aside_of(place), "the older volumes on that disk")
         durability.rename(draft, place)

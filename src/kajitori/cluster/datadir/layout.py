@@ -13,6 +13,8 @@ VOLUME_MARK = ".pvc-generation"
 """The mark in each copy of the volumes. With this name, earlier releases move it, and delete it in a purge."""
 VOLUME_CLAIMS = f"{VOLUME_MARK}.claims"
 """Beside the mark: the claim of each volume. Names that contain the mark's are not taken for volumes."""
+CLAIM_HISTORY = f"{VOLUME_MARK}.history"
+"""Beside the mark: the directories that each claim has used, in their order."""
 PACKED_ON_DISK = f".{VOLUMES_ON_DISK}.restore.tar"
 """In a new --volume-dir: the archive of the volumes that a restore is about to unpack there."""
 

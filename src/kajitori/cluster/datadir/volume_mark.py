@@ -7,12 +7,16 @@ chooses a copy with `cp`. All functions raise OSError.
 import json
 import os
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import asdict, dataclass, fields, replace
 from pathlib import Path
 
 from kajitori.cluster.datadir.layout import VOLUME_MARK, Layout
+from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
 from kajitori.kit.system.files import identify_file
+from kajitori.kit.system.locks import locked_directory
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -28,6 +32,8 @@ class Mark:
     """Only for messages, because a clock may be wrong."""
     is_in_use: bool = False
     """Whether pods may have written since."""
+    has_history: bool = False
+    """Whether the history of claims beside the mark is complete. Earlier releases keep none, and omit this field."""
 
     def is_after(self, other: "Mark") -> bool:
         return self.previous_id == other.id or (self.branch == other.branch and self.generation > other.generation)
@@ -70,7 +76,19 @@ def next_mark(mark: Mark | None, *, keeps_branch: bool, is_in_use: bool = False)
         previous_id=mark.id,
         time_s=int(time.time()),
         is_in_use=is_in_use,
+        has_history=True,
     )
+
+
+@contextmanager
+def locking_marks(layout: Layout) -> Iterator[None]:
+    """Exclude the machine's other nodes and commands from changing the marks and the history of claims."""
+    layout.expected_mark.parent.mkdir(exist_ok=True)
+    try:
+        with locked_directory(layout.expected_mark.parent):
+            yield
+    except CommandError as error:
+        raise OSError(str(error)) from error
 
 
 def read_mark(directory: Path) -> MarkFile | None:

@@ -1,16 +1,19 @@
-"""Selects this machine's PersistentVolumes for the inventory (`volume_inventory`), and keeps their list up to date."""
+"""Selects this machine's PersistentVolumes for the inventory (`volume_inventory`) and for the history of claims
+(`claim_guard`), and keeps both up to date."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from kajitori.api.meta import Object, name_of
+from kajitori.api.meta import Object, annotations_of, is_deleting, name_of, status_of, uid_of
 from kajitori.api.objects import local_path
 from kajitori.api.objects.machines import is_of_first_machine
+from kajitori.cluster.datadir.claim_guard import admit_mount, record_bindings
+from kajitori.cluster.datadir.claim_rule import Binding
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord, update_format
 from kajitori.cluster.datadir.volume_claims import known_claims, write_claims
 from kajitori.cluster.datadir.volume_copies import CopyState, copy_state
-from kajitori.cluster.datadir.volume_inventory import VolumeObject, write_volume_list
+from kajitori.cluster.datadir.volume_inventory import VolumeObject, is_same_place, write_volume_list
 
 
 def own_volumes(record: ClusterRecord, volumes: Iterable[Object]) -> list[VolumeObject]:
@@ -36,9 +39,39 @@ def _summarize(volume: Object) -> VolumeObject:
     )
 
 
-def record_volumes(layout: Layout, record: ClusterRecord, volumes: Iterable[Object]) -> None:
+def record_volumes(layout: Layout, record: ClusterRecord, volumes: Sequence[Object]) -> None:
     """Update the lists and the format from all PersistentVolumes of the cluster. Raises OSError."""
     write_volume_list(layout, own_volumes(record, volumes))
     update_format(layout)
     if copy_state(layout) is CopyState.CURRENT:  # any other copy stays as it is
         write_claims(layout.volumes, known_claims(layout))
+    record_bindings(layout, own_bindings(record, volumes))
+
+
+def admit_volume(layout: Layout, volume: Object) -> None:
+    """Call this before a pod gets a provisioned volume. Raises OSError if it must wait."""
+    path = Path(local_path.path_of(volume))
+    if path.name == name_of(volume) and is_same_place(path.parent, layout.volumes):
+        admit_mount(layout, _binding_of(volume))
+
+
+def own_bindings(record: ClusterRecord, volumes: Iterable[Object]) -> list[Binding]:
+    """Return the bindings of this machine's volumes. One that is merely reserved for a name has none."""
+    own = (volume for volume in volumes if is_own_volume(record, volume))
+    return [_binding_of(volume) for volume in own if (volume["spec"].get("claimRef") or {}).get("uid")]
+
+
+def _binding_of(volume: Object) -> Binding:
+    claim, phase = volume["spec"]["claimRef"], status_of(volume).get("phase")
+    is_provisioned_for_claim = name_of(volume) == f"pvc-{claim['uid']}"
+    return Binding(
+        claim=f"{claim.get('namespace')}/{claim.get('name')}",
+        directory=name_of(volume),
+        claim_uid=claim["uid"],
+        volume_uid=uid_of(volume),
+        is_clone=is_provisioned_for_claim and local_path.SOURCE_ANNOTATION in annotations_of(volume),
+        is_sized=local_path.is_sized(volume),
+        is_bound=phase == "Bound",
+        is_used=phase == "Bound" and local_path.NEW_ANNOTATION not in annotations_of(volume),
+        is_retired=phase in ("Released", "Failed") or is_deleting(volume),
+    )

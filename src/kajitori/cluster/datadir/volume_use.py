@@ -6,13 +6,18 @@ import threading
 from contextlib import suppress
 from pathlib import Path
 
-from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.layout import CLAIM_HISTORY, Layout
 from kajitori.cluster.datadir.volume_copies import describe_unusable
 from kajitori.cluster.datadir.volume_disk import forget_move
 from kajitori.cluster.datadir.volume_inventory import check_volume_path
-from kajitori.cluster.datadir.volume_mark import next_mark, read_expected, read_mark, write_expected, write_mark
-from kajitori.kit.errors import CommandError
-from kajitori.kit.system.locks import locked_directory
+from kajitori.cluster.datadir.volume_mark import (
+    locking_marks,
+    next_mark,
+    read_expected,
+    read_mark,
+    write_expected,
+    write_mark,
+)
 
 END_LIMIT_S = 10.0
 
@@ -67,14 +72,10 @@ def end_use(layout: Layout) -> None:
 
 def advance_marks(layout: Layout, *, is_in_use: bool) -> None:
     """Give the copy in place the next generation. Raises OSError, also if it is not the expected copy."""
-    layout.expected_mark.parent.mkdir(exist_ok=True)
-    try:
-        with locked_directory(layout.expected_mark.parent):
-            if problem := describe_unusable(layout):
-                raise OSError(problem)
-            _write_marks(layout, is_in_use=is_in_use)
-    except CommandError as error:
-        raise OSError(str(error)) from error
+    with locking_marks(layout):
+        if problem := describe_unusable(layout):
+            raise OSError(problem)
+        _write_marks(layout, is_in_use=is_in_use)
 
 
 def _write_marks(layout: Layout, *, is_in_use: bool) -> None:
@@ -87,6 +88,8 @@ def _write_marks(layout: Layout, *, is_in_use: bool) -> None:
     else:
         layout.expected_mark.unlink(missing_ok=True)
         layout.volumes.mkdir(mode=0o700, exist_ok=True)
+    if found and not found.has_history:
+        (layout.volumes / CLAIM_HISTORY).unlink(missing_ok=True)  # or the next mark would make it valid again
     mark = next_mark(found, keeps_branch=keeps_branch, is_in_use=is_in_use)
     write_mark(layout.volumes, mark)
     file = read_mark(layout.volumes) if is_in_use else None

@@ -14,7 +14,7 @@ from kajitori.cluster.datadir.node_options import of_node, parse_label, parse_mo
 from kajitori.cluster.datadir.record import SWITCH_PORT, ClusterRecord, update_format
 from kajitori.cluster.datadir.sandbox import PRIVATE_DIRECTORIES, this_sandbox
 from kajitori.cluster.datadir.saved_volumes import saved_annotation
-from kajitori.cluster.datadir.volume_objects import record_volumes
+from kajitori.cluster.datadir.volume_objects import admit_volume, record_volumes
 from kajitori.cluster.datadir.volume_use import VolumeGuard
 from kajitori.cluster.etcd.member import CLIENT_PORT, PEER_PORT
 from kajitori.cluster.host.component_ports import (
@@ -79,6 +79,7 @@ def kubelet_config(layout: Layout, record: ClusterRecord, node: str) -> KubeletC
         provider_id=_provider_id(layout, node),
         owns_volumes_in=partial(owns_volumes_in, layout),
         check_volume_path=VolumeGuard(layout).begin_use_of,
+        admit_volume=partial(admit_volume, layout),
         record_volumes=partial(record_volumes, layout, record),
         shares_machine=partial(_shares_machine, layout, record),
         node_of_init="" if is_first else record.name_of(1),

@@ -2,13 +2,20 @@
 
 import asyncio
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from typing import Protocol
 from weakref import WeakValueDictionary
 
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds.core import PERSISTENT_VOLUME
 from kajitori.api.meta import Object, ObjectKey, annotations_of, name_of
-from kajitori.api.objects.local_path import FAILURE_ANNOTATION, being_cloned, is_local_path
+from kajitori.api.objects.local_path import (
+    FAILURE_ANNOTATION,
+    awaits_cleanup,
+    being_cloned,
+    is_local_path,
+    removes_data,
+)
 from kajitori.client.cache import Cache
 from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Client, Disconnected, WatchEventType
@@ -98,6 +105,11 @@ class VolumeReconciler:
     def _is_being_copied(self, directory: str) -> bool:
         return bool(self._volumes.by_index(BY_SOURCE, directory))
 
+    def _is_leaving_data(self, name: str) -> bool:
+        """Whether this node is about to release a deleted volume whose directory stays."""
+        volume = self._volumes.get(ObjectKey("", name))
+        return volume is not None and awaits_cleanup(volume, self._config.node_name) and not removes_data(volume)
+
     def _changed(self, kind: WatchEventType, volume: Object, old: Object | None) -> None:
         # All nodes of a machine write the same list. If only the volume's node did, a slower one could undo that.
         if is_local_path(volume):
@@ -111,12 +123,16 @@ class VolumeReconciler:
         if record := self._config.record_volumes:
             await self._volumes.synced()
             await asyncio.to_thread(record, list(self._volumes.list()))
-            await self._clock.sleep(RECORD_INTERVAL_S)
 
     async def _reconcile(self, name: str) -> float | None:
         if name == _LIST:
             await self._record()
+            await self._clock.sleep(RECORD_INTERVAL_S)
             return None
+        if self._is_leaving_data(name):
+            # Once the object is gone, only the record shows that the owner has deleted it, and not a restore.
+            with suppress(OSError):  # a failing disk must not prevent the deletion
+                await self._record()
         again_s = None
         async with self._locks.setdefault(name, asyncio.Lock()):
             for handler in self._handlers:

@@ -41,6 +41,7 @@ class VolumeActions:
                 context.config.check_volume_path,
                 lambda reason, message: record_event("Warning", reason, message),
                 context.volume_locks,
+                context.config.admit_volume,
             ),
         )
 

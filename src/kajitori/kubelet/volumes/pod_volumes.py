@@ -58,6 +58,8 @@ class VolumesNode:
     """Records a warning event of the pod."""
     locks: MutableMapping[str, asyncio.Lock] = field(default_factory=dict)
     """Those of the `local` volumes that are being set up, by name."""
+    admit: Callable[[Object], None] = lambda _: None
+    """See `KubeletConfig.admit_volume`."""
 
 
 @dataclass(slots=True)
@@ -92,7 +94,7 @@ class PodVolumes:
         self._directory = directory
         self._source = source
         self._clock = clock
-        self._provisioned = ProvisionedDirectories(node.create, node.check_path)
+        self._provisioned = ProvisionedDirectories(node.create, node.check_path, node.admit)
         self._plugins: dict[str, VolumePlugin] = {
             **{key: in_tree.ContentPlugin(key, contents, clock, node.memory_bytes) for key in in_tree.CONTENT_PLUGINS},
             "emptyDir": in_tree.EmptyDirPlugin(node.memory_bytes),

@@ -1,0 +1,110 @@
+"""Applies `claim_rule` to this machine: where a claim is mounted, and for the commands that report a wait.
+
+All functions raise OSError.
+"""
+
+import shlex
+import time
+from collections import defaultdict
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from kajitori.cluster.datadir.claim_history import (
+    editing_history,
+    pruned,
+    read_history,
+    with_bindings,
+    with_bound,
+    with_mount,
+)
+from kajitori.cluster.datadir.claim_rule import Binding, Directories, History, judge
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.volume_copies import describe_unusable
+from kajitori.cluster.datadir.volume_inventory import take_inventory
+from kajitori.cluster.datadir.volume_mark import format_time
+
+
+@dataclass(frozen=True, slots=True)
+class Wait:
+    """A claim whose pods wait, because it is not bound to its newest data."""
+
+    bound: Binding
+    newer: Binding
+
+
+def admit_mount(layout: Layout, binding: Binding) -> None:
+    """Record that a pod gets this directory, or raise OSError with the owner's choices if it must wait."""
+    directories = list_directories(layout)
+    with editing_history(layout) as history:
+        history[:] = with_bound(history, binding)
+        verdict = judge(binding, history, directories)
+        if not verdict.state.must_wait:
+            history[:] = with_mount(history, binding, int(time.time()))
+            return
+    assert verdict.newer is not None
+    raise OSError(describe_wait(layout, Wait(binding, verdict.newer), history))
+
+
+def record_bindings(layout: Layout, bindings: Iterable[Binding]) -> History:
+    """Record the bindings of all of this machine's PersistentVolumes, and return the history."""
+    if describe_unusable(layout):  # any other copy stays as it is
+        return []
+    with editing_history(layout) as history:
+        directories = list_directories(layout)
+        history[:] = pruned(with_bindings(history, bindings), {*directories.present, *directories.declared})
+    return history
+
+
+def list_directories(layout: Layout) -> Directories:
+    volumes = take_inventory(layout)
+    return Directories(
+        {each.name for each in volumes if each.is_present}, {each.name for each in volumes if each.declared}
+    )
+
+
+def find_waits(history: History, directories: Directories) -> list[Wait]:
+    """Return the claims whose pods wait, or will when they start."""
+    by_claim, by_directory = defaultdict(set), defaultdict(set)
+    for index, each in enumerate(history):
+        by_claim[each.claim].add(index)
+        by_directory[each.directory].add(index)
+    waits = []
+    for bound in (each for each in history if each.is_bound):
+        related = [history[index] for index in sorted(by_claim[bound.claim] | by_directory[bound.directory])]
+        verdict = judge(bound, related, directories)
+        if verdict.newer is not None and verdict.state.must_wait:
+            waits.append(Wait(bound, verdict.newer))
+    return waits
+
+
+def describe_waits(layout: Layout) -> list[str]:
+    """Return the message about each claim whose pods wait."""
+    history = read_history(layout.volumes)
+    return [describe_wait(layout, wait, history) for wait in find_waits(history, list_directories(layout))]
+
+
+def describe_wait(layout: Layout, wait: Wait, history: History) -> str:
+    """Return the message with both copies, and the command that chooses each."""
+    claim, bound, newer = wait.bound.claim, wait.bound.directory, wait.newer.directory
+    message = (
+        f"the claim {claim} is not bound to its newest data: it has {bound} ({describe_use(history, claim, bound)}), "
+        f"but its pods used {newer} later ({describe_use(history, claim, newer)}). To use the newer data, run "
+        f"`{restore_command(layout, claim, newer)}` on the volume's machine"
+    )
+    if not (layout.volumes / bound).is_dir():
+        return message
+    return f"{message}; to continue without it, run `{restore_command(layout, claim, bound)}`. Neither deletes data"
+
+
+def describe_use(history: History, claim: str, directory: str) -> str:
+    """Return when the claim's pods used this directory last."""
+    bindings = [each for each in history if (each.claim, each.directory) == (claim, directory)]
+    if mounted_s := max((each.mounted_s for each in bindings), default=0):
+        return f"last mounted at {format_time(mounted_s)}"
+    return "no mount recorded"
+
+
+def restore_command(layout: Layout, claim: str, directory: str) -> str:
+    """Return the command that gives the data in one of this machine's directories to a claim."""
+    words = ("kajitori", "restore", layout.volumes / directory, "--claim", claim, "--data-dir", layout.root)
+    return shlex.join(map(str, words))

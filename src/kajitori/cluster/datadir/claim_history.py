@@ -1,0 +1,145 @@
+"""The history of a machine's claims (`claim_rule`): its file beside the data, and the changes that events make."""
+
+import errno
+import json
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import contextmanager
+from dataclasses import asdict, fields, replace
+from pathlib import Path
+
+from kajitori.cluster.datadir.claim_rule import Binding, History
+from kajitori.cluster.datadir.layout import CLAIM_HISTORY, Layout
+from kajitori.cluster.datadir.volume_mark import locking_marks, read_mark
+from kajitori.kit.files import replace_file
+
+BINDINGS_MAX = 20
+"""For each claim, beyond the last binding of each directory that still exists."""
+_FIELDS = {each.name: each.type for each in fields(Binding)}
+
+
+def read_history(directory: Path) -> list[Binding]:
+    """Return the history of a copy of the volumes. It is empty if the file is missing or damaged, and if an earlier
+    release has used the copy since, because that has recorded nothing. Raises OSError."""
+    mark = read_mark(directory)
+    if mark is not None and not mark.has_history:
+        return []
+    try:
+        return decode_history(json.loads((directory / CLAIM_HISTORY).read_bytes()))
+    except (FileNotFoundError, NotADirectoryError, ValueError):
+        return []
+
+
+def decode_history(document: object) -> list[Binding]:
+    """Unknown fields and invalid entries are ignored."""
+    history = []
+    for entry in document if isinstance(document, list) else ():
+        if isinstance(entry, dict) and {"claim", "directory"} <= entry.keys():
+            values = {name: value for name, value in entry.items() if name in _FIELDS}
+            if all(type(value) is _FIELDS[name] for name, value in values.items()):
+                history.append(Binding(**values))
+    return history
+
+
+def encode_history(history: History) -> list[dict[str, object]]:
+    return [asdict(each) for each in history]
+
+
+def write_history(directory: Path, history: History) -> None:
+    """Raises OSError, except on a full disk: only a pod or a cleanup may be able to free space."""
+    file = directory / CLAIM_HISTORY
+    lines = ",\n".join(map(json.dumps, encode_history(history)))
+    content = f"[\n{lines}\n]\n".encode()
+    is_unchanged = file.read_bytes() == content if file.exists() else not history
+    if is_unchanged:
+        return
+    try:
+        directory.mkdir(mode=0o700, exist_ok=True)
+        replace_file(file, content, durable=True)
+    except OSError as error:
+        if error.errno not in (errno.ENOSPC, errno.EDQUOT):
+            raise
+
+
+@contextmanager
+def editing_history(layout: Layout) -> Iterator[list[Binding]]:
+    """Yield the history, and write the list's content afterwards. The nodes of a machine take turns. Raises OSError."""
+    with locking_marks(layout):
+        history = read_history(layout.volumes)
+        yield history
+        write_history(layout.volumes, history)
+
+
+def with_bindings(history: History, bindings: Iterable[Binding]) -> list[Binding]:
+    """Return the history after a look at all of the machine's PersistentVolumes.
+
+    In `bindings`, `is_used` says that the volume is bound and has a directory. That counts only for a claim without
+    any history, whose pods an earlier release has started.
+    """
+    current = {each.key: each for each in bindings}
+    updated = []
+    for each in history:
+        if now := current.pop(each.key, None):
+            updated.append(replace(each, is_bound=now.is_bound, is_retired=now.is_retired))
+        else:
+            updated.append(replace(each, is_bound=False))
+    known_claims = {each.claim for each in history}
+    for each in sorted(current.values(), key=lambda each: each.is_bound):  # a released volume is the older one
+        updated.append(replace(each, is_used=each.is_used and each.claim not in known_claims))
+    return updated
+
+
+def with_bound(history: History, binding: Binding) -> list[Binding]:
+    """Return the history in which this is its claim's present binding. A known one keeps its place."""
+    updated = [
+        replace(each, is_bound=each.is_same(binding)) if each.claim == binding.claim else each for each in history
+    ]
+    if not any(map(binding.is_same, history)):
+        updated.append(replace(binding, is_bound=True, is_used=False))
+    return updated
+
+
+def with_mount(history: History, binding: Binding, now_s: int) -> list[Binding]:
+    """Return the history in which this directory has its claim's newest data."""
+    updated = []
+    for each in history:
+        if each.is_same(binding):
+            continue
+        if each.claim == binding.claim:
+            updated.append(replace(each, is_bound=False, is_chosen=False, is_retired=True))
+        elif each.directory == binding.directory:  # it has another claim's data from now on
+            updated.append(replace(each, is_used=False))
+        else:
+            updated.append(each)
+    return [*updated, replace(binding, is_bound=True, is_used=True, mounted_s=now_s, is_chosen=False, is_retired=False)]
+
+
+def with_choice(history: History, claim: str, directory: str) -> list[Binding]:
+    """Return the history in which the owner has chosen this directory for the claim."""
+    updated = [
+        replace(each, is_chosen=each.directory == directory) if each.claim == claim else each for each in history
+    ]
+    if not any(each.claim == claim and each.is_chosen for each in updated):
+        updated.append(Binding(claim=claim, directory=directory, is_chosen=True))
+    return updated
+
+
+def with_earlier(history: History, earlier: History) -> list[Binding]:
+    """Return the history with those bindings of a backup that it lacks."""
+    known = {each.key for each in history}
+    return [*(replace(each, is_bound=False, is_chosen=False) for each in earlier if each.key not in known), *history]
+
+
+def pruned(history: History, directories: Collection[str]) -> list[Binding]:
+    """Return the history without the claims that have none of `directories`, and within `BINDINGS_MAX`."""
+    spare = {each.claim: BINDINGS_MAX for each in history if each.directory in directories}
+    kept: list[Binding] = []
+    seen = set()
+    for each in reversed(history):
+        is_last_of_directory = each.directory in directories and (each.claim, each.directory, each.is_used) not in seen
+        seen.add((each.claim, each.directory, each.is_used))
+        if is_last_of_directory:
+            kept.append(each)
+        elif spare.get(each.claim):
+            spare[each.claim] -= 1
+            kept.append(each)
+    return kept[::-1]
