@@ -4,8 +4,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.support.cluster.own_namespace import Space, container, namespace, obj, pod
-from tools.harness.cluster import Cluster
+from tests.support.cluster.own_namespace import Space, container, namespace, obj, pod, template
+from tools.harness.cluster import ROOT, Cluster
 from tools.harness.named_cluster import NamedCluster
 
 pytestmark = pytest.mark.e2e
@@ -78,3 +78,39 @@ def test_mounts_propagate_below_the_kubelets_directory(space: Space, cluster: Na
     cluster.run(*on_node, "mkdir $0; mount -t tmpfs tmpfs $0; echo seen > $0/file", str(point))
     assert space.sh("driver", "cat /plugins/example/file") == "seen"
     cluster.run(*on_node, "umount $0", str(point))
+
+
+@pytest.mark.parametrize("adviser", ["restore", "move-claim.sh"])
+def test_the_printed_commands_stop_a_stateful_set_and_delete_no_claim(
+    space: Space, notes: Cluster, adviser: str
+) -> None:
+    name = adviser.partition(".")[0]
+    main = container(volumeMounts=[{"name": "data", "mountPath": "/data"}])
+    wanted = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "16Mi"}}}
+    spec = {
+        "replicas": 2,
+        "podManagementPolicy": "Parallel",
+        "persistentVolumeClaimRetentionPolicy": {"whenScaled": "Delete", "whenDeleted": "Delete"},
+        "selector": {"matchLabels": {"app": name}},
+        "template": template({"app": name}, main),
+        "volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": wanted}],
+    }
+    space.apply(obj("StatefulSet", name, "apps/v1", spec=spec))
+    space.until("statefulset", name, "status.readyReplicas", "2")
+    before = space.get("statefulset", name)["spec"]
+    space.sh(f"{name}-1", "echo only copy > /data/rows")
+    as_owner = ("env", f"KUBECONFIG={notes.data_dir / 'kubeconfig'}")
+    if adviser == "restore":
+        command = ("kajitori", "restore", str(notes.data_dir / "volumes"), "--claim", f"volumes/data-{name}-0")
+    else:
+        command = (str(ROOT / "examples" / adviser), "volumes", f"data-{name}-0", "node-1")
+    said = notes.run(*as_owner, *command, check=False).stderr
+    assert "uses the claim" in said
+    stop, wait, start = (line for line in said.splitlines() if line.startswith("  kubectl"))
+    notes.run(*as_owner, "sh", "-ec", f"{stop}\n{wait}")
+    space.gone("pod", f"{name}-1")
+    notes.run(*as_owner, "sh", "-ec", start)
+    space.until("statefulset", name, "status.readyReplicas", "2")
+    assert space.sh(f"{name}-1", "cat /data/rows") == "only copy"
+    assert space.get("statefulset", name)["spec"] == before
+    space.delete("statefulset", name)
