@@ -8,7 +8,7 @@ import pytest
 from kajitori.api.errors import Expired
 from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.api.meta import name_of
-from kajitori.app.components.external_etcd import describe_wrong_etcd
+from kajitori.app.settings.external_etcd import describe_wrong_etcd
 from kajitori.cluster.backup.data_loss import accept_data_loss
 from kajitori.cluster.datadir.etcd_identity import read_identity
 from kajitori.cluster.datadir.record import require_record

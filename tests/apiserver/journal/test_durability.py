@@ -10,7 +10,7 @@ import pytest
 from kajitori.api.kinds import core
 from kajitori.apiserver.journal.config import JournalConfig
 from kajitori.apiserver.journal.file import JournalFile
-from kajitori.app.components.encrypted_store import encrypted_storage
+from kajitori.app.wiring.encrypted_store import encrypted_storage
 from kajitori.history.reading import changes
 from kajitori.kit.clock import VirtualClock
 from kajitori.storage.copying import copy_to_sqlite

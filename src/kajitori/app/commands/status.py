@@ -138,7 +138,7 @@ def _describe_wrong_etcd(layout: Layout, record: ClusterRecord) -> str:
     """Return why the API server rejects the data in external etcd; empty if that is not known to be the cause."""
     if not (record.role.is_server and record.has_external_etcd):
         return ""
-    from kajitori.app.components.external_etcd import describe_wrong_etcd
+    from kajitori.app.settings.external_etcd import describe_wrong_etcd
 
     return asyncio.run(describe_wrong_etcd(layout, record, RESPONSE_LIMIT_S))
 

@@ -25,7 +25,6 @@ from kajitori.app.components.apiserver_links import WorkerLinks
 from kajitori.app.components.apiserver_listening import cannot_listen, log_missing_socket
 from kajitori.app.components.backup_monitor import BackupMonitor, read_status
 from kajitori.app.components.datastore import keep_mark, open_sqlite
-from kajitori.app.components.encrypted_store import encrypted_storage
 from kajitori.app.components.join_check import join_check_paths
 from kajitori.app.components.reloads import Reloads
 from kajitori.app.components.server_address import endpoint_of, place_of
@@ -36,6 +35,7 @@ from kajitori.app.settings.controllers_choice import server_loops
 from kajitori.app.settings.secure_defaults import ENCRYPTION, options_of
 from kajitori.app.settings.server_files import connect_to_etcd, external_store_url, load_security
 from kajitori.app.wiring.component_status import component_checks
+from kajitori.app.wiring.encrypted_store import encrypted_storage
 from kajitori.cluster.component_options import ComponentOptions
 from kajitori.cluster.credentials.prepare import alternative_names
 from kajitori.cluster.datadir.backups import has_schedule
@@ -57,7 +57,7 @@ from kajitori.storage.factory import open_storage
 from kajitori.storage.interface import Storage, StorageError, Unavailable
 
 if TYPE_CHECKING:
-    from kajitori.app.components.external_etcd import ExternalEtcd
+    from kajitori.app.settings.external_etcd import ExternalEtcd
 
 log = logging.getLogger("kajitori.app")
 
@@ -125,7 +125,7 @@ def _external_etcd(
 ) -> "ExternalEtcd | None":
     if not record.has_external_etcd:
         return None
-    from kajitori.app.components.external_etcd import ExternalEtcd
+    from kajitori.app.settings.external_etcd import ExternalEtcd
 
     return ExternalEtcd(layout, url, settings.encryption_file, clock)
 

@@ -7,7 +7,7 @@ continue above all earlier ones, which makes every client list again.
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 
-from kajitori.app.components.external_etcd import ExternalEtcd
+from kajitori.app.settings.external_etcd import ExternalEtcd
 from kajitori.kit.errors import CommandError
 from kajitori.storage.etcd import EtcdStorage
 from kajitori.storage.interface import Storage

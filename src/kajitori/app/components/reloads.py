@@ -8,8 +8,8 @@ from collections.abc import Iterator, Sequence
 from kajitori.apiserver.external.reload import Reload, Reloader, ReloadMetrics
 from kajitori.apiserver.http.tls import ServingTls
 from kajitori.apiserver.wiring import Security
-from kajitori.app.components.encrypted_store import Encrypted
 from kajitori.app.settings.apiserver import ServerSettings
+from kajitori.app.wiring.encrypted_store import Encrypted
 from kajitori.configuration.section import read_file
 from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import Family

@@ -10,10 +10,10 @@ import orjson
 from kajitori.api.kinds.core import NAMESPACE
 from kajitori.api.meta import uid_of
 from kajitori.apiserver.store.documents import key_in_store
-from kajitori.app.components.encrypted_store import encrypted_storage
 from kajitori.app.settings.apiserver import read_settings
 from kajitori.app.settings.secure_defaults import placed
 from kajitori.app.settings.server_files import external_store_url
+from kajitori.app.wiring.encrypted_store import encrypted_storage
 from kajitori.cluster.datadir.etcd_identity import Identity, read_identity, write_identity
 from kajitori.cluster.datadir.flags import Flags
 from kajitori.cluster.datadir.layout import Layout
