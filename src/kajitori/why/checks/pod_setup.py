@@ -14,6 +14,7 @@ _ENDS = {"Evicted": "evicted", "DeadlineExceeded": "deadline", "UnexpectedAdmiss
 _ENDS |= {"SysctlForbidden": "sysctl"}
 _VOLUME_ERRORS = {
     "disk": "the disk of the volumes is|are not the expected copy",
+    "newer_data": "is not bound to its newest data",
     "multi_attach": "Multi-Attach",
     "host_path": "hostPath type check failed",
     "driver": "not found in the list of registered CSI drivers|does not contain driver",
@@ -47,6 +48,7 @@ _ERRORS = {"volume": _VOLUME_ERRORS, "attach": _VOLUME_ERRORS, "sandbox": _SANDB
         "volume",
     ),
     disk=Text("", "{error}", "mount or repair that disk; `kajitori status` on the node shows its state", "volume"),
+    newer_data=Text("", "{error}", "choose one of the two copies, with its command on the pod's machine", "volume"),
     attach=Text("", "{error}", "check the CSI driver and its log", "volume"),
     multi_attach=Text(
         "",
