@@ -77,6 +77,11 @@ async def test_caches_have_neither_content_nor_schemas(cluster):
         assert BULK.encode() not in orjson.dumps(cached)
 
 
+async def test_controllers_start_without_the_thread_for_large_documents(cluster):
+    """A thread would make the order of events in virtual time depend on the machine, and does not survive a fork."""
+    assert cluster.simulated._server.backend.offloader._thread is None
+
+
 async def test_garbage_is_collected_in_every_propagation_policy(cluster):
     for policy in ("Background", "Foreground", "Orphan"):
         owner = await cluster.add(policy.lower())

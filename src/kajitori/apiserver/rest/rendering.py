@@ -52,6 +52,8 @@ def _metadata_only(obj: Object, version: str) -> Object:
 
 _COPY_SPEEDUP = 32
 """The number of bytes that can be copied in the time that it takes to decode and encode one."""
+_METADATA_SPEEDUP = 8
+"""The same for finding the metadata, which takes only the JSON library, and no walk through the object in Python."""
 _COPIED_ITEM = 16
 """The fixed cost of copying one list item, expressed as bytes to decode and encode."""
 
@@ -63,6 +65,9 @@ def bytes_to_render(resource: Resource, bodies: Sequence[bytes], accept: Accepte
     copied, which is much cheaper, but still matters for a list of 50 MB.
     """
     size = sum(map(len, bodies))
+    is_json = not (accept.yaml or accept.protobuf)
+    if accept.form is Form.METADATA_LIST and is_json and (resource.shown_as_stored or _custom(resource)):
+        return size // _METADATA_SPEEDUP
     if not accept.plain:
         return size + resource.weight_bytes
     if not is_copied(resource, accept):
