@@ -45,6 +45,19 @@ def test_the_logins_of_users_and_lost_traces_are_no_failure_of_a_ready_pod(line,
     assert [each.case for each in findings(pod("web", log=f"{line}\n" * 5))] == cases
 
 
+def test_errors_count_although_long_traces_separate_them():
+    trace = "".join(f"\t/usr/lib/ruby/base.rb:{number}:in `call'\n" for number in range(70))
+    log = f"2027-01-04 - Redis::CommandError - NOAUTH Authentication required.:\n{trace}" * 4
+    assert [each.case for each in findings(pod("web", log=log))] == ["credentials"]
+
+
+@pytest.mark.parametrize(("last", "count"), [(500, 1), (200, 0)])
+def test_a_path_that_always_fails_counts_among_others_that_work(last, count):
+    statuses = [("a", 500), ("b", 200), ("a", 500), ("b", 200), ("a", 500), ("a", last), ("b", 200)]
+    log = "".join(f'10.0.0.1 - - "GET /{path} HTTP/1.1" {status} 30\n' for path, status in statuses)
+    assert len(findings(pod("web", log=log))) == count
+
+
 @pytest.mark.parametrize(
     ("log", "is_over", "expected"),
     [("", False, "failing-requests"), ("ERROR no template\n" * 5, False, "logged-errors"), ("", True, None)],

@@ -84,8 +84,16 @@ class Verdict:
     @property
     def allows_command(self) -> bool:
         """Rule 5: of two settings that disagree, no command may choose one."""
-        has_rival = isinstance(self.observation, Fault) and self.observation.rival is not None
-        return self.standing is Standing.CAUSE and not self.lacks_cause and not has_rival
+        return self.standing is Standing.CAUSE and not self.lacks_cause and not self._has_rival
+
+    @property
+    def needs_differences(self) -> bool:
+        """Rule 6: whether the reader has to look for the mistake among the container's settings."""
+        return self.is_unexplained or self._has_rival
+
+    @property
+    def _has_rival(self) -> bool:
+        return isinstance(self.observation, Fault) and self.observation.rival is not None
 
 
 @dataclass(eq=False, slots=True)
@@ -391,7 +399,7 @@ def key_of_finding(cause: Cause) -> Hashable:
 def merge(groups: Iterable[Group]) -> list[Group]:
     """Return one group for each origin, in the order in which a reader should try them."""
     by_strength = sorted(groups, key=lambda each: (*_strength(each), not each.cause.origin.is_of_client, _name(each)))
-    kept = list(_merge_relayed(list(_merge_both_ends(by_strength))))
+    kept = list(_merge_relayed(list(_merge_both_ends(_drop_younger(by_strength)))))
     return sorted(kept, key=lambda each: (*_strength(each), -len(each.affected), _name(each)))
 
 
@@ -402,6 +410,16 @@ def _strength(group: Group) -> tuple[bool, int]:
 
 def _name(group: Group) -> str:
     return str(group.cause.root)
+
+
+def _drop_younger(groups: Sequence[Group]) -> list[Group]:
+    """A step is not in progress if the same step of the same object has already failed, as in an earlier Job."""
+    failed = {(each.cause.check, each.cause.case, each.cause.root) for each in groups if each.cause.state == "broken"}
+    return [
+        each
+        for each in groups
+        if each.cause.state != "progressing" or (each.cause.check, each.cause.case, each.cause.root) not in failed
+    ]
 
 
 def _merge_both_ends(groups: Sequence[Group]) -> Iterator[Group]:

@@ -104,7 +104,7 @@ class _Report:
         if not is_a(obj, core.POD) or not seen.container or verdict.follows or verdict.standing < Standing.POSSIBLE:
             return verdict
         evidence = [*seen.evidence, *await compare_with_template(obj, seen.container, self._view)]
-        if verdict.is_unexplained:
+        if verdict.needs_differences:
             evidence += await compare_with_siblings(obj, seen.container, self._view)
             evidence += list_unusual_settings(obj, seen.container)
         return replace(verdict, observation=replace(seen, evidence=evidence))

@@ -7,12 +7,13 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, namespace_of
 from kajitori.api.objects.pods import is_active
 from kajitori.why.check import Text, check
-from kajitori.why.explanation import Ref
+from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.mounts import mount_at
-from kajitori.why.facts.rbac import DENIAL
+from kajitori.why.facts.names import pairs
+from kajitori.why.facts.rbac import ACCOUNT_PREFIX, DENIAL, Request, is_bound, role_of, visible_bindings
 from kajitori.why.gate.risks import Risk
 from kajitori.why.observations import Fault, Observations
 from kajitori.why.repairs import create_service_account, restart
@@ -20,7 +21,8 @@ from kajitori.why.view import Unreadable, View
 
 _DIRECTORY = "/var/run/secrets/kubernetes.io/serviceaccount"
 _NO_TOKEN = re.compile(r"kubernetes\.io/serviceaccount|(?i:in-?cluster config|service token file)|system:anonymous")
-_API_SERVER = re.compile(r"kubernetes\.default|KUBERNETES_SERVICE_HOST|//kubernetes\b")
+_ROLES_MAX = 3
+_API_SERVER = re.compile(r"kubernetes\.default|KUBERNETES_SERVICE_HOST|//kubernetes\b|(?i:kubernetes api)")
 
 
 @check(
@@ -63,4 +65,16 @@ async def find(pod: Object, view: View) -> Observations:
             and _API_SERVER.search(" ".join([*each.words, failure.line]))
             and not log.search(DENIAL)
         ):
-            yield Fault("forbidden", about, [failure.evidence])
+            yield Fault("forbidden", about, [failure.evidence, *await _quote_rules(account, namespace, view)])
+
+
+async def _quote_rules(account: str, namespace: str, view: View) -> list[Evidence]:
+    """Quote what the account may do, so that the reader sees what is missing."""
+    found = []
+    own = Request(f"{ACCOUNT_PREFIX}{namespace}:{account}", "", "", "")
+    with suppress(Unreadable):
+        for binding in await visible_bindings(view, namespace):
+            is_for_account = any(each["kind"] == "ServiceAccount" for each in binding.get("subjects") or ())
+            if is_for_account and is_bound(binding, own) and (role := await role_of(binding, view)):
+                found.append(Evidence(f"rules of {Ref.of(role)}", "\n".join(map(pairs, role.get("rules") or ()))))
+    return found[:_ROLES_MAX]

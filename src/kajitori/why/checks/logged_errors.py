@@ -4,6 +4,7 @@ from contextlib import suppress
 
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, condition_of, namespace_of
+from kajitori.api.objects.network_failures import FailureType
 from kajitori.api.times import parse_timestamp
 from kajitori.why.check import Text, check
 from kajitori.why.facts.addresses import addresses_of, follow_calls
@@ -14,11 +15,12 @@ from kajitori.why.facts.errors import KNOWN_ERRORS, OF_A_CALL, LoggedError, fail
 from kajitori.why.facts.log_groups import summarize
 from kajitori.why.facts.log_text import REPEATED, Log
 from kajitori.why.facts.logs import NETWORK_ERROR, log_of
-from kajitori.why.facts.network_log import record_of
+from kajitori.why.facts.network_log import RecordedFailure, failures_of, record_of
 from kajitori.why.facts.rbac import DENIAL
 from kajitori.why.facts.services import pods_of
 from kajitori.why.facts.severity import Severity
-from kajitori.why.facts.status import GRACE_S, last_written
+from kajitori.why.facts.status import GRACE_S, is_healthy, last_written
+from kajitori.why.kinds import is_a
 from kajitori.why.observations import ONGOING, Failure, Observation, Observations, Period, Symptom, since
 from kajitori.why.view import Unreadable, View
 
@@ -93,17 +95,28 @@ async def _find_end(container: Container, log: Log, failure: LoggedError, view: 
 
 
 async def _is_accepted_now(container: Container, failure: LoggedError, view: View) -> bool:
-    """Whether a Service has refused it, and its node no longer knows of that. A success deletes such a record."""
+    """Whether a Service has refused it, and its node knows of no attempt that has failed since the servers are ready.
+    A client may repeat its last error for minutes while it waits for its next attempt."""
     if "refused" not in failure.line.lower():
         return False
     with suppress(Unreadable):
-        record = await record_of(container.pod, view)
-        is_clean = record.get("recorded") and not record["incomplete"] and not record["items"]
-        log, addresses = await log_of(container, view), await addresses_of(container.pod, view)
-        is_covered = is_clean and log.times and not log.is_before(failure.line, view.now_s - record["sinceSeconds"])
-        own = (each for each in addresses if each.container.name == container.name)
-        return bool(is_covered) and any(each.service and each.is_logged for each in own)
+        record, log = await record_of(container.pod, view), await log_of(container, view)
+        if not record.get("recorded") or record["incomplete"] or not log.times:
+            return False
+        own = (each for each in await addresses_of(container.pod, view) if each.container.name == container.name)
+        is_covered = not log.is_before(failure.line, view.now_s - record["sinceSeconds"])
+        if is_covered and any(each.service and each.is_logged for each in own):
+            return all([await _precedes_readiness(each, view) for each in await failures_of(container.pod, view) or ()])
     return False
+
+
+async def _precedes_readiness(failure: RecordedFailure, view: View) -> bool:
+    """A success deletes the record of a refusal, but not that of a Service without endpoints."""
+    if not failure.target or not is_a(failure.target, core.SERVICE):
+        return failure.type is FailureType.UNRESOLVED and not failure.is_current
+    ready = [last_written(each) for each in await pods_of(failure.target, view) if is_healthy(each)]
+    changed = max(min(ready, default=""), last_written(failure.target))
+    return bool(ready) and failure.last_s < parse_timestamp(changed) + _RECONNECT_S
 
 
 def _has_connected(container: Container, log: Log, now_s: float) -> bool:

@@ -1,12 +1,14 @@
 """The requests and responses in a server's log. Pure."""
 
 import re
+from collections import defaultdict
 from dataclasses import replace
 
 from kajitori.why.facts.log_text import REPEATED, Log
 
 _RESPONSE = re.compile(r'"[A-Z]+ (?P<path>/[^\s?]*)\S* HTTP/[\d.]+" (?P<status>\d{3})\b')
 _PROBED = re.compile(r"(?i)kube-probe|GET /(\w+/)?(health\w*|ready\w*|live\w*|ping|metrics|favicon\.ico|robots\.txt) ")
+_RESPONSES_JUDGED = 12
 _NOT_OPENED = re.compile(r"open\(\) \S+ failed \(2:|is not found \(2:")
 
 
@@ -26,6 +28,19 @@ def find_failed_request(log: Log) -> str:
         return ""
     own = (each for each in reversed(log.statements) if _NOT_OPENED.search(each) and shown[-1]["path"] in each)
     return next(own, shown[-1].string)
+
+
+def find_failing_path(log: Log) -> str:
+    """Return the last response for a path whose latest requests have all had a server error, if there is one."""
+    by_path: defaultdict[str, list[re.Match[str]]] = defaultdict(list)
+    responses = find_responses(log)
+    for each in responses[-_RESPONSES_JUDGED:]:
+        by_path[each["path"]].append(each)
+    for own in by_path.values():
+        is_frequent = len(own) >= REPEATED and own[-1] in responses[-REPEATED:]
+        if is_frequent and all(each["status"] >= "500" for each in own):
+            return own[-1].string
+    return ""
 
 
 def is_response(line: str) -> bool:

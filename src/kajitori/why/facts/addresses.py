@@ -16,7 +16,7 @@ from kajitori.why.facts.log_text import REPEATED, Log
 from kajitori.why.facts.logs import NETWORK_ERROR, log_of
 from kajitori.why.facts.mounts import mounts_of
 from kajitori.why.facts.names import similar_object
-from kajitori.why.facts.network_log import Failure, with_replicas
+from kajitori.why.facts.network_log import RecordedFailure, with_replicas
 from kajitori.why.facts.services import intended_port, pods_of, port_of, ready_endpoints, selects
 from kajitori.why.facts.status import is_healthy
 from kajitori.why.facts.variables import variables_of
@@ -77,7 +77,7 @@ class Address:
     config_map: Object | None
     is_logged: bool = False
     """An error in the log names this address, so `is_failing` is more than a suspicion."""
-    failure: Failure | None = None
+    failure: RecordedFailure | None = None
     is_only_recorded: bool = False
     """Only the network log shows that this is an address. Without `evidence`, it is configured nowhere."""
 
@@ -226,7 +226,7 @@ async def with_failures(addresses: list[Address], pod: Object, view: View) -> li
     return found
 
 
-async def _locate(failure: Failure, view: View) -> tuple[str, str, Object | None] | None:
+async def _locate(failure: RecordedFailure, view: View) -> tuple[str, str, Object | None] | None:
     """As `_resolve`. None if the destination is outside the cluster, or if a name has been created since."""
     if target := failure.target:
         return (*key_of(target), target) if target["kind"] == "Service" else ("", "", None)

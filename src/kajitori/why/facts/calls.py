@@ -9,7 +9,7 @@ from kajitori.why.explanation import Ref
 from kajitori.why.facts.addresses import Address, addresses_of, follow_calls, with_failures
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.errors import is_about_telemetry
-from kajitori.why.facts.network_log import Failure
+from kajitori.why.facts.network_log import RecordedFailure, failures_of
 from kajitori.why.facts.services import intended_port, may_be_unused, pods_of, selects
 from kajitori.why.facts.sockets import reported_sockets
 from kajitori.why.facts.status import has_lasted
@@ -50,7 +50,7 @@ def call_of(address: Address, now_s: float) -> Call | None:
     )
 
 
-def _is_probe(failure: Failure, now_s: float) -> bool:
+def _is_probe(failure: RecordedFailure, now_s: float) -> bool:
     """Whether a program has tried an address only at its start, and runs without that server."""
     every = list(containers(failure.pod))
     starts_s = [parse_timestamp(each.started_at) for each in every if each.started_at]
@@ -97,7 +97,10 @@ async def find_reach(pod: Object, view: View) -> frozenset[Ref]:
     for container in containers(pod):
         addresses += await follow_calls(container, view)
     found = set()
-    for service in (each.service for each in addresses if each.service and not _is_telemetry(each)):
+    services = [each.service for each in addresses if each.service and not _is_telemetry(each)]
+    # An address may be only in the image. A failure that has ended still shows that the pod uses it.
+    services += [each.target for each in await failures_of(pod, view) or () if each.target and each.protocol == "TCP"]
+    for service in (each for each in services if each["kind"] == "Service"):
         found.add(Ref.of(service))
         for server in (await pods_of(service, view))[:1]:
             found.add(Ref.of((await view.owners(server))[-1]))

@@ -7,6 +7,7 @@ from kajitori.api.meta import uid_of
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.access_log import (
     find_failed_request,
+    find_failing_path,
     is_response,
     without_probes,
 )
@@ -517,7 +518,10 @@ def has_followed_fix(container: Container, failure: LoggedError) -> bool:
 def _find_current_error(container: Container, log: Log, *, is_scan: bool) -> str:
     """From the strongest sign to the weakest. A response says less than the error that has caused it."""
     if is_scan:
-        return log.current_error(is_strict=True) or ("" if is_platform(container.pod) else log.lasting_error())
+        error = log.current_error(is_strict=True)
+        if is_platform(container.pod) or (error and not is_response(error)):
+            return error
+        return log.lasting_error() or error or find_failing_path(log)
     log = without_probes(log)
     error = log.current_error(is_strict=False) or log.lasting_error()
     if is_platform(container.pod) or (error and not is_response(error)):

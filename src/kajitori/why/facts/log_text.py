@@ -14,7 +14,7 @@ _LINES_QUOTED, _LINES_JUDGED, _CONTINUED_MAX = 6, 10, 3
 REPEATED = 3
 """From this count on, an error is no single incident."""
 _SAME_REQUEST_S = 5
-_FRAME = re.compile(r"\s+(at |File \"|\.\.\. )")
+_FRAME = re.compile(r"\s+(at |from \S+:\d+:in |\S+\.rb:\d+:in |File \"|\.\.\. )")
 _GO_FRAME = re.compile(
     r"\t\S+\.(go|s):\d+( |$)|created by \S+|goroutine \d+ .*\]:$|\[signal SIG"
     r"|([\w./@%-]+\.\S+|panic)\((\.\.\.|[{}, ?._]|0x[0-9a-f]+)*\)$"

@@ -26,6 +26,8 @@ class _Extent(NamedTuple):
 
 _GLANCE = _Extent(60, 256 << 10)
 """For a scan, which asks only whether errors go on."""
+_TRACES = _Extent(600, 256 << 10)
+"""For a scan, if a few stack traces fill its glance."""
 _END = _Extent(200, 256 << 10)
 """A stack trace of Java can be this long."""
 _WINDOW = _Extent(100_000, 16 << 20)
@@ -58,6 +60,9 @@ async def log_of(container: Container, view: View, *, with_finished: bool = Fals
         view.spend("logs of failing containers" if is_troubled else "logs of ready containers", _LOGS_MAX)
         extent = _GLANCE if view.is_scan and not has_failed else _END
         end, is_whole = await _read_end(container, source, query, extent, view)
+        if not is_whole and extent is _GLANCE and _is_mostly_traces(end):
+            extent = _TRACES
+            end, is_whole = await _read_end(container, source, query, extent, view)
         if not is_whole and extent is _END and container.is_running and not has_failed:
             with suppress(Unreadable):
                 view.spend("long logs", _WINDOWS_MAX)
@@ -65,7 +70,7 @@ async def log_of(container: Container, view: View, *, with_finished: bool = Fals
                 end = max(window, end, key=lambda each: len(each.lines))
         lines = end.lines
         note = f"only the last {len(lines)} lines of the {source} were read"
-        if extent is _GLANCE:
+        if extent in (_GLANCE, _TRACES):
             note = f"of longer logs, a scan reads only the last {extent.lines} lines: name an object to have more read"
         return Log(source, lines[-_END.lines :], lines[: -_END.lines], end.times), "" if is_whole else note
 
@@ -73,6 +78,10 @@ async def log_of(container: Container, view: View, *, with_finished: bool = Fals
     if note:
         view.note(note)
     return log
+
+
+def _is_mostly_traces(log: Log) -> bool:
+    return 2 * sum(each[0].isspace() for each in log.lines) > len(log.lines)
 
 
 async def _read_end(container: Container, source: str, query: Object, extent: _Extent, view: View) -> tuple[Log, bool]:

@@ -40,7 +40,7 @@ _COUNTED = {
 
 
 @dataclass(frozen=True, slots=True)
-class Failure:
+class RecordedFailure:
     """`target` is the Service or the pod that has the IP, if the user may list it; `host` is then its name."""
 
     pod: Object
@@ -79,7 +79,7 @@ class Failure:
         return Evidence("network log", f"{name_of(self.pod)} -> {self.address}: {counted}, the last {self.age_s} s ago")
 
 
-async def with_replicas(pod: Object, view: View) -> list[Failure]:
+async def with_replicas(pod: Object, view: View) -> list[RecordedFailure]:
     """Return the latest failure for each address. One pod is examined for its replicas, but with long-lived
     connections another may get all requests."""
     failures = None if phase(pod) == "Succeeded" else await failures_of(pod, view)
@@ -87,7 +87,7 @@ async def with_replicas(pod: Object, view: View) -> list[Failure]:
         replicas = (await view.index(core.POD, namespace_of(pod), owner_uids)).get(controller_uid_of(pod), [])
         for other in [each for each in replicas if is_ready(each) and uid_of(each) != uid_of(pod)][:_REPLICAS_MAX]:
             failures += await failures_of(other, view) or []
-    latest: dict[str, Failure] = {}
+    latest: dict[str, RecordedFailure] = {}
     for each in sorted(failures or (), key=lambda one: one.age_s):
         latest.setdefault(each.address, each)
     return list(latest.values())[:_FAILURES_MAX]
@@ -102,7 +102,7 @@ async def note_failures(pod: Object, causes: Sequence[Cause], view: View) -> Non
         view.note(text)
 
 
-async def failures_of(pod: Object, view: View) -> list[Failure] | None:
+async def failures_of(pod: Object, view: View) -> list[RecordedFailure] | None:
     """Return the pod's failures of the last ten minutes, the latest first; None if it has no record to read. A note
     says if the record is incomplete."""
     record = await record_of(pod, view)
@@ -143,7 +143,7 @@ async def _may_record(name: str, view: View) -> bool:
     return True
 
 
-async def _identify(pod: Object, item: NetworkFailure, read_s: float, view: View) -> Failure:
+async def _identify(pod: Object, item: NetworkFailure, read_s: float, view: View) -> RecordedFailure:
     host = item["host"]
     target = await find_by_ip(host, namespace_of(pod), view) if item["port"] else None
     if target is not None:
@@ -151,7 +151,9 @@ async def _identify(pod: Object, item: NetworkFailure, read_s: float, view: View
         host = name_of(target) if is_near else f"{name_of(target)}.{namespace_of(target)}"
     kind = FailureType(item["type"])
     age_s = item["ageSeconds"]
-    return Failure(pod, kind, host, item["port"], item["protocol"], item["count"], age_s, read_s - age_s, target)
+    return RecordedFailure(
+        pod, kind, host, item["port"], item["protocol"], item["count"], age_s, read_s - age_s, target
+    )
 
 
 async def find_by_ip(ip: str, namespace: str, view: View) -> Object | None:
