@@ -228,3 +228,12 @@ def test_a_policy_whose_name_only_begins_like_a_service_is_not_blamed():
     other = policy(server="archive")
     other["metadata"]["name"] = "billing-backup"
     assert cases(*served("billing"), DENY_ALL, other) == ["service-traffic/isolated"]
+
+
+def test_the_fix_for_a_policy_that_denies_everything_covers_egress():
+    sealed = doc("NetworkPolicy", "all", "spec: {podSelector: {matchLabels: {app: billing}}}")
+    sealed["spec"]["policyTypes"] = ["Ingress", "Egress"]
+    failing = pod("web", calling("billing:80"), log="dial tcp billing:80: i/o timeout\n" * 3)
+    for clients in ([], [failing]):
+        (found,) = scan(*served("billing"), sealed, *clients)
+        assert "egress" in found.fix

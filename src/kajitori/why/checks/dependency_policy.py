@@ -15,7 +15,7 @@ from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of, wi
 from kajitori.why.facts.calls import call_of
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.controllers import find_other_policies
-from kajitori.why.facts.denials import find_denial
+from kajitori.why.facts.denials import denies_all_egress, find_denial
 from kajitori.why.facts.names import name_workload, pairs
 from kajitori.why.facts.services import find_dns_service
 from kajitori.why.facts.sockets import find_other_ports
@@ -35,6 +35,12 @@ _DROPPED = re.compile(r"(?i)timed? ?out|EAI_AGAIN|temporary failure")
         "Isolated",
         "container {container} cannot reach {host}: {verdict}",
         "allow this traffic with a further policy",
+        risk=Risk.PROTECTION,
+    ),
+    sealed=Text(
+        "Isolated",
+        "container {container} cannot reach {host}: {verdict}",
+        "allow this traffic with a further policy; {policy} also denies all egress, so allow what its pods call too",
         risk=Risk.PROTECTION,
     ),
     port=Text(
@@ -80,7 +86,7 @@ async def find(pod: Object, view: View) -> Observations:
             yield Suspect("other_plugin", about, each.evidence, stands_out=True)
         return
     policies = [] if pod["spec"].get("hostNetwork") else await view.all(networking.NETWORK_POLICY, namespace)
-    own = [e for e in policies if from_label_selector(e["spec"].get("podSelector") or {}).matches(labels_of(pod))]
+    own = [each for each in policies if _selects(each, pod)]
     isolating = [each for each in own if "Egress" in each["spec"].get("policyTypes", ())]
     rules = [rule for each in isolating for rule in each["spec"].get("egress") or ()]
     lacks_dns = isolating and not any(_may_allow_dns(each, namespace) for each in rules)
@@ -132,7 +138,14 @@ async def _find_blocked(address: Address, view: View) -> Observation | None:
     own_labels = (denial.policy["spec"].get("podSelector") or {}).get("matchLabels") or {}
     is_guess = denial.flaw == "unused" and denial.value == pairs(own_labels)
     about |= {"policy": name_of(denial.policy), "verdict": denial.value}
-    seen = Fault(_CASES[denial.flaw], about, [*address.quotations, rules], root=Ref.of(denial.policy), call=call)
+    is_sealed = not denial.flaw and denies_all_egress(denial.policy) and not _selects(denial.policy, client)
+    seen = Fault(
+        "sealed" if is_sealed else _CASES[denial.flaw],
+        about,
+        [*address.quotations, rules],
+        root=Ref.of(denial.policy),
+        call=call,
+    )
     is_optional = call and call.is_optional and not is_mistyped
     if not is_guess and not is_optional and (_is_expected_to_work(address, view) or (is_denied and is_mistyped)):
         return seen
@@ -140,6 +153,11 @@ async def _find_blocked(address: Address, view: View) -> Observation | None:
     if call and not is_guess and (is_optional or (is_denied and not denial.flaw)):
         return recast(seen, Flaw)
     return as_suspect(seen, stands_out=stands_out)
+
+
+def _selects(policy: Object, pod: Object) -> bool:
+    selector = from_label_selector(policy["spec"].get("podSelector") or {})
+    return namespace_of(policy) == namespace_of(pod) and selector.matches(labels_of(pod))
 
 
 def _is_for_dns(rule: Object) -> bool:

@@ -138,7 +138,7 @@ async def find(pod: Object, view: View) -> Observations:
             if notice := next((each for each in notices if own in (each.get("message") or "")), None):
                 case, error, commands = "playground", quoted(notice), []
             about = {"container": container.name, "image": container.spec.get("image", ""), **details}
-            yield Fault(case, about, [error, quoted(secrets)], commands, reason=reason)
+            yield Fault(case, about, [error, quoted(secrets)], commands, reason=reason, signature=about["image"])
 
 
 async def _cause(container: Container, reason: str, error: str, view: View) -> tuple[str, Object, list[Command]]:

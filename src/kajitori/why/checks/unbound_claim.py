@@ -20,6 +20,7 @@ from kajitori.why.observations import Fault, Observation, Observations, since
 from kajitori.why.repairs import put, recreate
 from kajitori.why.view import View
 
+_OF_A_CLASS = ("no_class", "released", "no_volume", "other_provisioner")
 _UNBOUND = "PersistentVolumeClaim {claim} is not bound: "
 
 
@@ -79,9 +80,10 @@ async def find(obj: Object, view: View) -> Observations:
     for claim in await pending_claims(obj, view):
         if finding := await _cause(claim, view):
             events = [*map(quoted, (await view.warnings(claim))[:1]), *finding.evidence]
-            yield replace(
-                finding, parameters={"claim": name_of(claim), **finding.parameters}, evidence=events, root=Ref.of(claim)
-            )
+            about = {"claim": name_of(claim), **finding.parameters}
+            # A class that lacks its provisioner or its free volumes keeps all its claims waiting.
+            signature = f"class {claim['spec'].get('storageClassName')}" if finding.case in _OF_A_CLASS else ""
+            yield replace(finding, parameters=about, evidence=events, root=Ref.of(claim), signature=signature)
 
 
 async def _cause(claim: Object, view: View) -> Observation | None:
