@@ -28,7 +28,7 @@ def sources(found: Shared) -> dict[str, int]:
 
 def test_sole_gateway_serves_all_its_hosts_on_the_machines_ports() -> None:
     found = shared(gateway(HTTP), http=[route("web"), route("a", hostnames=["a.test"])])
-    assert sources(found) == {"*": 2, "a.test": 2}
+    assert sources(found) == {"*": 3, "a.test": 3}
     assert found.whole == {ObjectKey("shop", "gate")}
 
 
@@ -37,7 +37,7 @@ def test_an_ingress_and_an_older_gateway_keep_their_hosts() -> None:
     newer["metadata"]["creationTimestamp"] = "2026-01-01T00:00:00Z"
     routes = [route("web", hostnames=["shop.test", "b.test"])]
     found = shared(older, newer, others=[ingress("shop", "/", "/a", host="shop.test")], http=routes)
-    assert sources(found) == {"*": 1, "b.test": 2, "shop.test": 2}
+    assert sources(found) == {"*": 1, "b.test": 3, "shop.test": 4}
     assert found.whole == {ObjectKey("shop", "a")}
 
 

@@ -34,4 +34,4 @@ def test_change_recomputes_one_route_among_ten_thousand_invalid_ones(monkeypatch
     assert compiled[COUNT:] == ["good"]
     (routes,) = found.route_configurations.values()
     (good,) = (host for host in routes["virtual_hosts"] if host["name"] == "good.test")
-    assert len(good["routes"]) == 2
+    assert len(good["routes"]) == 3

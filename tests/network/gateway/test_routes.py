@@ -22,9 +22,10 @@ HTTP = listener("http", "HTTP", 80)
 
 
 def hosts(seen: GatewayObjects) -> dict[str, list[Object]]:
-    """The Envoy routes of the only route configuration, by host."""
+    """The Envoy routes of the only route configuration by host, without the copies for idempotent requests."""
     (found,) = compiled(seen).route_configurations.values()
-    return {host["name"]: of_rules(host["routes"]) for host in found["virtual_hosts"]}
+    every = {host["name"]: of_rules(host["routes"]) for host in found["virtual_hosts"]}
+    return {name: [one for one in routes if "x-envoy-retry-on" not in str(one)] for name, routes in every.items()}
 
 
 def only(rule: Object, **more: Any) -> Object:

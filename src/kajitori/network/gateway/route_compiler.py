@@ -12,6 +12,7 @@ from kajitori.network.envoy.resources.certificates import Certificate
 from kajitori.network.envoy.resources.clusters import Upstream
 from kajitori.network.envoy.resources.patterns import literal_start
 from kajitori.network.envoy.resources.request_metrics import RouteLabels
+from kajitori.network.envoy.resources.retries import with_repetition
 from kajitori.network.gateway.actions import NOWHERE, Action, Place, action_of, respond
 from kajitori.network.gateway.attachments import Parent
 from kajitori.network.gateway.authentication import auth_filters, mark_guard
@@ -151,7 +152,10 @@ def _routes(route: Object, kind: str, find: Find, place: Place, summary: _Summar
                     rank, closed = _closed(match, guards)
                     yield (rank, born, number, index), {"name": name, **closed}
                 continue
-            yield (rank, born, number, index), {"name": name, "match": wanted, **action.resource}
+            found = {"name": name, "match": wanted, **action.resource}
+            # A rule's own retries include every method. Sorting keeps the order of routes with the same rank.
+            for each in with_repetition(found) if "route" in found and rule.get("retry") is None else [found]:
+                yield (rank, born, number, index), each
 
 
 def _closed(match: Object, guards: list[Object]) -> tuple[Rank, Resource]:

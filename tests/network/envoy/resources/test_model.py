@@ -83,7 +83,7 @@ def test_missing_service_or_port_is_named_in_the_response_and_reported() -> None
 def test_a_wildcard_host_covers_one_label() -> None:
     host = virtual_host(compiled(host="*.shop.test"), "*.shop.test")
     assert host["domains"] == ["*.shop.test"]
-    pattern = host["routes"][0]["match"]["headers"][0]["string_match"]["safe_regex"]["regex"]
+    pattern = host["routes"][1]["match"]["headers"][0]["string_match"]["safe_regex"]["regex"]
     assert pattern == r"(?i)[^.]+\.shop\.test(:\d*)?"
 
 

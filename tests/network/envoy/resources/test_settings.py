@@ -48,7 +48,7 @@ def test_traefiks_entry_points_separate_the_ports() -> None:
     resources = compiled(entering("a", "web", **{"permanent-redirect": "https://x.test"}), entering("b", "websecure"))
     assert resources.notices == []
     schemes = [route["match"].get("headers", [{}])[0].get("string_match") for route in routes_of(resources)]
-    assert schemes == [{"exact": "http"}, {"exact": "https"}, None]
+    assert schemes == [{"exact": "http"}, {"exact": "https"}, {"exact": "https"}, None]
 
 
 def test_traefik_service_settings_apply_to_its_ingresses() -> None:
@@ -64,7 +64,7 @@ def test_traefik_service_settings_apply_to_its_ingresses() -> None:
 
 def test_an_alias_has_the_rules_of_its_host() -> None:
     resources = compiled(ingress("a", "/x", annotations={"server-alias": "www.shop.test, *.shop.test"}))
-    assert len(routes_of(resources, "www.shop.test")) == len(routes_of(resources)) == 2
+    assert len(routes_of(resources, "www.shop.test")) == len(routes_of(resources)) == 3
     assert not read(server_alias="a b")[0].aliases
 
 
@@ -84,11 +84,11 @@ def test_catch_all_source_range_blocks_nobody() -> None:
 
 def test_implementation_specific_path_is_a_character_prefix() -> None:
     for kind, match in (("ImplementationSpecific", {"prefix": "/api"}), ("Prefix", {"path_separated_prefix": "/api"})):
-        assert routes_of(compiled(ingress("web", "/api", kind=kind)))[0]["match"] == match
+        assert routes_of(compiled(ingress("web", "/api", kind=kind)))[1]["match"] == match
 
 
 def test_streamed_body_size_is_limited() -> None:
-    first, last = routes_of(compiled(ingress("web", "/", annotations={"proxy-body-size": "1k"})))
+    first, *_, last = routes_of(compiled(ingress("web", "/", annotations={"proxy-body-size": "1k"})))
     assert first["direct_response"]["status"] == 413
     assert "'max_request_bytes': 1024" in str(last["typed_per_filter_config"])
 
@@ -115,7 +115,9 @@ def test_canary_gets_its_weight_of_the_requests() -> None:
 
 def test_canary_precedence_is_header_then_cookie_then_weight() -> None:
     found = routes_of(compiled(*canary(canary_by_header="X-New", canary_by_cookie="new"), services=(NEW,)))
-    asked = [(route["match"].get("headers", [{}])[0].get("name"), route["route"]["cluster"][:11]) for route in found]
+    asked = [
+        (route["match"].get("headers", [{}])[0].get("name"), route["route"]["cluster"][:11]) for route in found[1::2]
+    ]
     old, new = "shop/web/80", "shop/new/80"
     assert asked == [("X-New", new), ("X-New", old), ("cookie", new), ("cookie", old), (None, old)]
 

@@ -20,7 +20,7 @@ from kajitori.network.envoy.resources.paths import NO_HIDDEN_SLASH, canonical, f
 from kajitori.network.envoy.resources.patterns import path_pattern
 from kajitori.network.envoy.resources.rate_limits import Buckets
 from kajitori.network.envoy.resources.request_metrics import RouteLabels
-from kajitori.network.envoy.resources.retries import REPEAT_IDEMPOTENT
+from kajitori.network.envoy.resources.retries import with_repetition
 from kajitori.network.envoy.resources.rules import ACME, Rule
 from kajitori.network.envoy.resources.scripts import DISABLED, SCRIPTS, sources
 from kajitori.network.envoy.resources.settings import RateLimit
@@ -42,7 +42,7 @@ OFF_FOR_HOSTS = dict.fromkeys((*SCRIPTS, LIMITS), DISABLED)
 
 def route_configuration(name: str, virtual_hosts: list[Resource], filters: Resource) -> Resource:
     """A route's own changes of headers come after those for all routes."""
-    headers = (*FORWARDED, ("upgrade", f"%REQ({UPGRADE})%"), REPEAT_IDEMPOTENT)
+    headers = (*FORWARDED, ("upgrade", f"%REQ({UPGRADE})%"))
     return {
         "@type": "type.googleapis.com/envoy.config.route.v3.RouteConfiguration",
         "name": name,
@@ -172,7 +172,7 @@ class _HostCompiler:
             found.append({"match": _with(match, condition), **response})
         fields = Location(rule).forward()
         for headers, backends in _backends(rule, target):
-            found.append({**fields, "match": _with(match, *headers), "route": backends | fields["route"]})
+            found += with_repetition({**fields, "match": _with(match, *headers), "route": backends | fields["route"]})
         return found
 
     def _needs_https(self, rule: Rule) -> bool:
