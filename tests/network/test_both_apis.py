@@ -203,6 +203,7 @@ def test_requests_are_counted_for_the_backend_that_served_them(shop):
     for _ in range(3):
         shop.served.ask(headers={"cookie": cookie}, method="POST")
     shop.served.ask(method="PROPFIND")
+    shop.served.ask(method="M-SEARCH")
     shop.served.ask(host="other.test")  # The one worker has counted the others when it responds to this.
     added = {name: count - before.get(name, 0) for name, count in counts().items() if count != before.get(name)}
     if shop.is_ingress:
@@ -211,10 +212,10 @@ def test_requests_are_counted_for_the_backend_that_served_them(shop):
             'controller_pod="kajitori-ingress-n",host="shop.test",ingress="a",method="{}",namespace="shop",path="/",'
             'service="web",status="{}"'
         )
-        expected = {labels.format("shop-other-80", "POST", 200): 3, labels.format("", "OTHER", 501): 1}
+        expected = {labels.format("shop-other-80", "POST", 200): 3, labels.format("", "PROPFIND", 501): 1}
     else:
         labels = 'kind="HTTPRoute",method="{}",namespace="shop",route="a",service="{}",status="{}"'
-        expected = {labels.format("POST", "other", 200): 3, labels.format("OTHER", "web", 501): 1}
+        expected = {labels.format("POST", "other", 200): 3, labels.format("PROPFIND", "web", 501): 1}
     assert added == {f"{family}{{{labels}}}": count for labels, count in expected.items()}
     resources = serve_both(shop.served)
     assert counts() == {}

@@ -31,6 +31,17 @@ SCALARS = {
     FieldDescriptor.TYPE_DOUBLE: "double",
     FieldDescriptor.TYPE_FLOAT: "float",
 }
+NEWER: dict[str, dict[str, list[Any]]] = {
+    "envoy.extensions.access_loggers.stats.v3.Config": {"stats_scope": [6, "envoy.type.v3.Scope"]},
+    "envoy.type.v3.Scope": {
+        "max_counters": [1, "google.protobuf.UInt32Value"],
+        "max_histograms": [3, "google.protobuf.UInt32Value"],
+        "enable_eviction": [4, "number"],
+        "prefix": [5, "string"],
+        "sharing_name": [6, "string"],
+    },
+}
+"""Fields that our Envoy has and xds-protos still lacks."""
 
 
 def names(text: str) -> set[str]:
@@ -93,6 +104,8 @@ def main() -> None:
         name: {field.name: described(field) for field in message.fields if is_known(field, found)}
         for name, message in found.items()
     }
+    for name, fields in NEWER.items():
+        table[name] = fields | table.get(name, {})
     lines = (f"{json.dumps(name)}: {json.dumps(fields)}" for name, fields in sorted(table.items()))
     print("{\n" + ",\n".join(lines) + "\n}")
 

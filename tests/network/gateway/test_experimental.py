@@ -7,6 +7,7 @@ from dataclasses import replace
 import grpc
 import pytest
 
+from kajitori.api.meta import ObjectKey
 from kajitori.network.gateway.ignored_fields import IgnoredFields
 from tests.support.network.both_apis import broken_server, serve_both, shop_route, to
 from tests.support.network.gateways import compiled, gateway, grant, listener, match, of_route, reported, route, world
@@ -18,7 +19,10 @@ def serve(served, *rules):
 
 
 def auth(service="other", protocol="HTTP", **more):
-    return {"type": "ExternalAuth", "externalAuth": {"protocol": protocol, "backendRef": {"name": service, "port": 80}, **more}}
+    return {
+        "type": "ExternalAuth",
+        "externalAuth": {"protocol": protocol, "backendRef": {"name": service, "port": 80}, **more},
+    }
 
 
 def requests_to_web(served):
@@ -144,6 +148,17 @@ def test_a_protected_path_never_falls_to_an_open_rule(served, rule, status):
         status,
         400,
         200,
+    ]
+
+
+def test_the_protected_paths_of_a_route_that_envoy_rejects_stay_closed():
+    rules = [{"matches": [match("/admin")], "filters": [auth("web")]}, {"matches": [match("/open")]}]
+    seen = world(gateway(listener("http", "HTTP", 80)), http=[route("a", *rules), route("b")])
+    seen = replace(seen, rejected={("HTTPRoute", ObjectKey("shop", "a")): "a reason"})
+    (configuration,) = compiled(seen).route_configurations.values()
+    routes = [one for one in configuration["virtual_hosts"][0]["routes"] if "path_separated_prefix" in one["match"]]
+    assert [(one["match"]["path_separated_prefix"], one["direct_response"]["status"]) for one in routes] == [
+        ("/admin", 500)
     ]
 
 

@@ -50,22 +50,31 @@ class Outcome:
 def compile_route(route: Object, kind: str, parents: list[Parent], backends: Backends, rejected: str) -> Outcome:
     """`rejected` is Envoy's reason for rejecting the route; "" when it accepts it."""
     if rejected:
-        return _left_out(parents, f"Envoy rejects it: {rejected}")
+        return _left_out(route, parents, f"Envoy rejects it: {rejected}")
     found = Outcome(())
     try:
         compile_kind = _compile_http if kind in _HTTP_KINDS else _compile_stream
         conditions = compile_kind(route, kind, parents, backends, found)
     except Exception:
         logger.exception("%s %s cannot be compiled", kind, key_of(route))
-        return _left_out(parents, _FAULT)
+        return _left_out(route, parents, _FAULT)
     found.attached = [one.listener for parent in parents for one in parent.attached]
     found.parents = tuple((parent.reference, {"Accepted": parent.accepted, **conditions}) for parent in parents)
     return found
 
 
-def _left_out(parents: Iterable[Parent], why: str) -> Outcome:
+def _left_out(route: Object, parents: Sequence[Parent], why: str) -> Outcome:
+    """The outcome of a route that cannot be served. The paths of its protected rules are closed."""
     conditions = {"Accepted": ("False", "UnsupportedValue", why), "ResolvedRefs": RESOLVED}
-    return Outcome(tuple((parent.reference, conditions) for parent in parents))
+    found = Outcome(tuple((parent.reference, conditions) for parent in parents))
+    closed: list[tuple[Order, Resource]] = []
+    for number, rule in enumerate(route["spec"].get("rules") or ()):
+        for index, match in enumerate(rule.get("matches") or [{}]) if auth_filters(rule) else ():
+            rank, resource = _closed(match, auth_filters(rule))
+            closed.append(((rank, age(route), number, index), resource))
+    if closed:
+        found.routes = [(one.listener, host, closed) for each in parents for one in each.attached for host in one.hosts]
+    return found
 
 
 def _finder(
@@ -159,8 +168,8 @@ def _routes(route: Object, kind: str, find: Find, place: Place, summary: _Summar
 
 
 def _closed(match: Object, guards: list[Object]) -> tuple[Rank, Resource]:
-    """A route that rejects all requests that an invalid match of a protected rule may mean. They must not fall to a
-    rule without protection."""
+    """A route that rejects all requests for the paths of a protected rule that cannot be served. They must not fall to
+    a rule without protection."""
     path = match.get("path") or {}
     try:
         rank, wanted = http_match({"path": path})
@@ -168,7 +177,7 @@ def _closed(match: Object, guards: list[Object]) -> tuple[Rank, Resource]:
         rank, wanted = http_match({"path": {**path, "value": f"{re.escape(literal_start(path['value']))}.*"}})
     route = {
         "match": wanted,
-        **respond(500, "a protected rule has an invalid match; the route's status has the reason"),
+        **respond(500, "a protected rule cannot be served; the route's status has the reason"),
     }
     mark_guard(route, guards)
     return rank, route

@@ -24,6 +24,7 @@ from kajitori.network.envoy.resources.clusters import FROM_AGENT
 from kajitori.network.envoy.resources.listeners import HTTP, HTTPS, STAT_PREFIX, TLS_STAT_PREFIX, ListenConfig
 from kajitori.network.envoy.resources.part_index import PART_PREFIX
 from kajitori.network.envoy.resources.patterns import PROGRAM_SIZE_MAX
+from kajitori.network.envoy.resources.request_metrics import BUCKETS_MS, PREFIX
 from kajitori.network.envoy.xds import SOCKET
 from kajitori.network.errors import AddressTaken, NetworkError
 from kajitori.network.kernel.sysctl import migrating_connections
@@ -99,9 +100,14 @@ def bootstrap(config: EnvoyConfig) -> dict[str, Any]:
         "layered_runtime": runtime(),
         # Histograms change only at a flush, and a query over 30 seconds needs several values.
         "stats_flush_interval": "10s",
+        # A flush visits every metric, so a Service gets most of its own only with its first request.
+        "deferred_stat_options": {"enable_deferred_creation_stats": True},
         # Frees the request metrics of routes that have had no request for this long, such as deleted ones.
-        "stats_eviction_interval": "3600s",
-        "stats_config": {"stats_matcher": {"exclusion_list": {"patterns": of_parts}}},
+        "stats_eviction_interval": f"{6 * 3600}s",
+        "stats_config": {
+            "stats_matcher": {"exclusion_list": {"patterns": of_parts}},
+            "histogram_bucket_settings": [{"match": {"prefix": f"{PREFIX}."}, "buckets": list(BUCKETS_MS)}],
+        },
     }
 
 

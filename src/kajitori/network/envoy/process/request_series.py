@@ -10,14 +10,12 @@ from dataclasses import dataclass, field
 
 from kajitori.api.kinds.networking import INGRESS
 from kajitori.network.envoy.resources.model import EnvoyResources
-from kajitori.network.envoy.resources.request_metrics import DURATION, PREFIX, REQUESTS, TAG, labels_of
+from kajitori.network.envoy.resources.request_metrics import BUCKETS_MS, DURATION, PREFIX, REQUESTS, TAG, labels_of
 
 _OF_ENVOY = f"envoy_{PREFIX}_"
 _SAMPLE = re.compile(rf'{_OF_ENVOY}(\w+){{{TAG}="([^"]*)"(?:,le="([^"]*)")?}} (\S+)')
-_BUCKETS = {str(ms): f"{ms / 1000:g}" for ms in (5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000)} | {
-    "+Inf": "+Inf"
-}
-"""Those of Envoy's buckets that ingress-nginx has too, each with its bound in seconds."""
+_BUCKETS = {str(ms): f"{ms / 1000:g}" for ms in BUCKETS_MS} | {"+Inf": "+Inf"}
+"""The bound of each bucket in seconds."""
 _CLIENT_CLOSED = "499"
 """nginx's status for a request whose client left before the response. Envoy has 0."""
 

@@ -54,9 +54,8 @@ def _with_routes(listener: Resource, routes: dict[str, Resource]) -> Resource:
         else:
             continue
         settings["route_config"] = routes.pop(name, {"name": name})
-        for log in settings["access_log"]:
-            if "path" in log["typed_config"]:  # Envoy opens the log file even for a trial.
-                log["typed_config"]["path"] = os.devnull
+        # Envoy would open the log file even for a trial, and crashes at its end if it has the shared request metrics.
+        settings["access_log"] = []
     return listener
 
 

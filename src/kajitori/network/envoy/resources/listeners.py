@@ -10,7 +10,7 @@ from kajitori.network.envoy.resources.filters import SCOPE, connection_filters, 
 from kajitori.network.envoy.resources.forwarded import PROXY_HOST, PROXY_PORT
 from kajitori.network.envoy.resources.location import set_header
 from kajitori.network.envoy.resources.misdirected import SHARED_TLS
-from kajitori.network.envoy.resources.request_metrics import request_counters
+from kajitori.network.envoy.resources.request_metrics import request_counter
 from kajitori.network.envoy.resources.routes import ROUTES, UPGRADE
 from kajitori.network.envoy.resources.rules import PassthroughHost
 from kajitori.network.envoy.resources.settings import ClientAuth
@@ -204,7 +204,7 @@ def http_manager(stat_prefix: str, routes_name: str, trust: str = "") -> Resourc
         stream_idle_timeout=_STREAM_IDLE_TIMEOUT,
         request_headers_timeout=_HEADERS_TIMEOUT,
         http_filters=[*(part_filters() if has_parts else ()), *filter_chain()],
-        access_log=[access_log(), *request_counters()],
+        access_log=[access_log(), request_counter()],
         local_reply_config={"mappers": [_unavailable()]},
     )
 

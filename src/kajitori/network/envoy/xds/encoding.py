@@ -13,6 +13,8 @@ from functools import cache, lru_cache
 from pathlib import Path
 from typing import Any
 
+import orjson
+
 from kajitori.api.protobuf import wire
 from kajitori.api.protobuf.wire import bytes_field, double_field, encoded_varint, number_field
 
@@ -21,6 +23,7 @@ Encoder = Callable[[Any], bytes]
 
 TYPE_PREFIX = "type.googleapis.com/"
 _STRUCT = f"{TYPE_PREFIX}xds.type.v3.TypedStruct"
+_HTTP_MANAGER = "envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager"
 
 
 def encode(kind: str, document: Document) -> bytes:
@@ -40,10 +43,18 @@ def encode_any(document: Document) -> bytes:
         return b""
     url = document["@type"]
     kind = url.removeprefix(TYPE_PREFIX)
+    if kind == _HTTP_MANAGER:
+        return any_of(url, _encode_http_manager(orjson.dumps(document).decode()))
     if kind in _table():
         return any_of(url, encode(kind, document))
     values = _struct({name: value for name, value in document.items() if name != "@type"})
     return any_of(_STRUCT, bytes_field(1, url.encode()) + bytes_field(2, values))
+
+
+@lru_cache(maxsize=64)
+def _encode_http_manager(text: str) -> bytes:
+    """A listener has one for each certificate, and nearly all are equal. It is given as JSON, to be a key."""
+    return encode(_HTTP_MANAGER, orjson.loads(text))
 
 
 def any_of(url: str, body: bytes) -> bytes:
