@@ -11,14 +11,13 @@ from kajitori.api.kinds import apps, core
 from kajitori.api.meta import Object, annotations_of, controller_uid_of, labels_of, name_of, namespace_of, uid_of
 from kajitori.api.objects.pods import containers_of, is_ready
 from kajitori.api.values import quantity
-from kajitori.api.well_known import LABEL_CONTROLLER_REVISION_HASH
+from kajitori.api.well_known import ANNOTATION_REVISION, LABEL_CONTROLLER_REVISION_HASH
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.credentials import mask_for
 from kajitori.why.kinds import is_a
 from kajitori.why.repairs import template_of
 from kajitori.why.view import Unreadable, View
 
-_REVISION = "deployment.kubernetes.io/revision"
 _OF_A_POD = ("securityContext", "dnsPolicy", "dnsConfig", "hostAliases", "hostNetwork", "runtimeClassName")
 _OF_A_CONTAINER = (
     "image",
@@ -79,7 +78,7 @@ async def _find_previous_revision(pod: Object, view: View) -> Object | None:
 
 
 def _revision(replica_set: Object) -> int:
-    text = annotations_of(replica_set).get(_REVISION, "")
+    text = annotations_of(replica_set).get(ANNOTATION_REVISION, "")
     return int(text) if text.isdecimal() else 0
 
 
