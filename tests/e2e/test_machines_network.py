@@ -160,3 +160,22 @@ def test_pod_connectivity_is_restored_after_routes_are_removed(web: Web) -> None
         eventually(
             lambda: all(web.ask("on-b1", *targets, limit_s=2).values()), f"the way after `{' '.join(command)}`", 30
         )
+
+
+def test_every_machine_trusts_the_proxies_in_the_config_map(web: Web) -> None:
+    web.service("staff", {"on": "a2"})
+    allowlist = "nginx.ingress.kubernetes.io/allowlist-source-range=203.0.113.7/32"
+    web.first.kubectl("create", "ingress", "staff", "--rule=staff.test/*=staff:80", f"--annotation={allowlist}")
+
+    def statuses() -> set[str]:
+        headers = ("-H", "Host: staff.test", "-H", "X-Forwarded-For: 203.0.113.7")
+        options = (*headers, "-o", os.devnull, "-w", "%{http_code}")
+        return {curl(web.machines[name].command, "127.0.0.1", *options) for name in NODES}
+
+    eventually(lambda: statuses() == {"403"}, "the header ignored on every machine")
+    config_map = ("--namespace=kube-system", "configmap", "trusted-proxies")
+    web.first.kubectl("create", *config_map, "--from-literal=forwarded-headers=127.0.0.1")
+    eventually(lambda: statuses() == {"200"}, "the header trusted on every machine")
+    web.first.kubectl("delete", *config_map)
+    eventually(lambda: statuses() == {"403"}, "the trust withdrawn on every machine")
+    web.first.kubectl("delete", "ingress/staff")

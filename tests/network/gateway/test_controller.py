@@ -1,6 +1,7 @@
 """Gateways beside the Ingresses, over a whole API server, in virtual time, with an Envoy that serves nobody."""
 
 import asyncio
+import copy
 import json
 from collections.abc import AsyncIterator, Iterable
 from contextlib import asynccontextmanager
@@ -18,6 +19,7 @@ from kajitori.api.kinds.networking import INGRESS, INGRESS_CLASS
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.api.objects.ingresses import CONTROLLER
 from kajitori.api.resource import Resource
+from kajitori.api.shapes import definition, version
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client
 from kajitori.kit.clock import VirtualClock
@@ -115,6 +117,30 @@ async def test_a_changed_ingress_does_not_bring_back_old_endpoints(
         await plane.virtual.advance(5)
         await make(plane, INGRESS, {"metadata": {"name": "i"}, "spec": {"defaultBackend": BACKEND}})
         assert "10.244.0.9" in json.dumps([item.source for item in held(tmp_path)[ENDPOINTS].values()])
+
+
+async def test_the_experimental_channel_is_noticed_when_it_is_installed(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with running_controller(tmp_path, monkeypatch) as (plane, _):
+        await make(plane, kinds.GATEWAY, gateway(HTTP))
+        await make(plane, kinds.HTTP_ROUTE, route("web"))
+        assert "HTTPRouteRetry" not in str(await plane.client.get(kinds.GATEWAY_CLASS, kinds.CLASS))
+        anything = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
+        found = copy.deepcopy(await plane.client.get(CRD, f"httproutes.{kinds.GROUP}"))
+        spec = found["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]
+        spec["properties"]["rules"]["items"]["properties"]["retry"] = anything
+        await plane.client.update(CRD, found)
+        policy = kinds.UNSUPPORTED[0]
+        approval = {"annotations": {"api-approved.kubernetes.io": "unapproved"}}
+        shape = {"type": "object", "properties": {"spec": anything}}
+        await plane.client.create(CRD, definition(policy, [version(policy, policy.version, shape, [])], approval))
+        await plane.virtual.advance(5)
+        for service in ("web", "of-others"):
+            await make(plane, policy, {"metadata": {"name": service}, "spec": {"targetRefs": [{"name": service}]}})
+        assert "HTTPRouteRetry" in str(await plane.client.get(kinds.GATEWAY_CLASS, kinds.CLASS))
+        events = (await plane.client.list(EVENT)).items
+        assert [each["involvedObject"]["name"] for each in events if each["reason"] == "Unsupported"] == ["web"]
 
 
 async def test_a_gateway_of_another_controller_gets_no_address(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

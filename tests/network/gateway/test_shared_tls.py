@@ -73,6 +73,14 @@ def test_a_route_keeps_its_host_when_an_ingress_has_the_same_wildcard(served):
     check(served, {"old.a.test": "old.a.test", "new.a.test": "new", "x.a.test": None})
 
 
+def test_a_route_takes_no_host_from_a_more_specific_listener_of_its_gateway(served):
+    port = served.envoy.listen.https_port
+    gateways = [gateway(listener("wide", "HTTPS", port, "*.test"), listener("narrow", "HTTPS", port, "*.a.test"))]
+    routes = [marked("wide", "gate", "wide", "x.a.test", "b.test"), marked("narrow", "gate", "narrow")]
+    serve_both(served, gateways=gateways, routes=routes)
+    check(served, {"x.a.test": "narrow", "b.test": "wide"})
+
+
 def test_a_listener_without_a_host_name_serves_all_hosts_that_no_ingress_has(served):
     listen = served.envoy.listen
     gateways = [gateway(listener("http", "HTTP", listen.http_port), listener("https", "HTTPS", listen.https_port))]

@@ -67,7 +67,7 @@ def share_ports(
         return Shared(resources)
     last, *named = resources.routes["virtual_hosts"]
     http, https = (next(each for each in resources.listeners if each["name"] == name) for name in ("http", "https"))
-    own = {name: chain for chain in https["filter_chains"] for name in chain["filter_chain_match"]["server_names"]}
+    own = _server_names(https)
     taken = set() if _is_empty(last) else {EVERY_HOST}
     plain, secure = _SharedPort(named, taken), _SharedPort(named, taken | set(own))
     whole = _let_in(found, {(HTTP, listen.http_port): plain, (TLS, listen.https_port): secure})
@@ -115,16 +115,24 @@ def _offered(found: Compiled, name: str) -> Iterator[tuple[str, Resource]]:
             yield host["name"], host
         return
     listener = found.listeners[name]
-    for chain in listener["filter_chains"]:
-        yield chain["filter_chain_match"]["server_names"][0], chain
+    chains = _server_names(listener)
+    yield from chains.items()
     if default := listener.get("default_filter_chain"):
-        yield from ((host, default) for host in _hosts_with_routes(found, default))
+        yield from ((host, default) for host in _hosts_with_routes(found, default, chains))
 
 
-def _hosts_with_routes(found: Compiled, chain: Resource) -> list[str]:
+def _server_names(listener: Resource) -> dict[str, Resource]:
+    """The filter chains of a TLS port by host."""
+    return {name: chain for chain in listener["filter_chains"] for name in chain["filter_chain_match"]["server_names"]}
+
+
+def _hosts_with_routes(found: Compiled, chain: Resource, chains: Mapping[str, Resource]) -> list[str]:
+    """The hosts of a chain's routes, without those that belong to another of its Gateway's `chains`."""
     name = _routes_name(chain)
-    hosts = found.route_configurations[name]["virtual_hosts"] if name else ()
-    return [host["name"] for host in hosts if has_rules(host)]
+    hosts = (
+        (host["name"] for host in found.route_configurations[name]["virtual_hosts"] if has_rules(host)) if name else ()
+    )
+    return [host for host in hosts if chains.get(closest_name(host, chains), chain) is chain]
 
 
 def _routes_name(chain: Resource) -> str:
@@ -141,10 +149,12 @@ def _add_route_hosts(found: Compiled, port: int, secure: _SharedPort, of_ingress
     wildcards = {host["name"]: host for host in takewhile(lambda host: host["name"][0] == "*", secure.of_ingresses)}
     chains = ChainMap(secure.added, dict(of_ingresses), wildcards)
     for key, entrance in found.entrances.items():
-        if entrance.is_internal or (TLS, port) not in entrance.served():
+        listener = found.listeners.get(safe_name(*key, port))
+        if listener is None or entrance.is_internal or (TLS, port) not in entrance.served():
             continue
-        for chain in found.listeners.get(safe_name(*key, port), {}).get("filter_chains", ()):
-            for host in _hosts_with_routes(found, chain):
+        own = _server_names(listener)
+        for chain in own.values():
+            for host in _hosts_with_routes(found, chain, own):
                 if chains[closest_name(host, chains)] is chain:
                     secure.taken.add(host)
                 else:
