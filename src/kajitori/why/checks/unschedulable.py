@@ -1,7 +1,6 @@
 """No node fits a pod. The fix is the smallest change that clears every obstacle on the nearest node."""
 
 import json
-import re
 
 from kajitori.api.kinds import core
 from kajitori.api.kinds.pod_groups import pod_group_of
@@ -13,7 +12,7 @@ from kajitori.why.explanation import Evidence
 from kajitori.why.facts.names import listed, pairs
 from kajitori.why.facts.placement import outranking, placement
 from kajitori.why.facts.preemption import find_preemption, has_preempted
-from kajitori.why.facts.scheduling import ask_scheduler, decision_of, is_unscheduled, rejection_of
+from kajitori.why.facts.scheduling import ask_scheduler, decision_of, is_unscheduled, rejection_of, without_noise
 from kajitori.why.facts.status import quoted
 from kajitori.why.gate.risks import Risk
 from kajitori.why.observations import (
@@ -34,8 +33,6 @@ _SCALE_UP_S = 900
 """The time that Cluster Autoscaler and Karpenter give a new node."""
 _DEMANDS = {"nodeSelector": "affinity/selector", "affinity": "affinity", "topologySpreadConstraints": "topology spread"}
 _QUOTED_MAX = 500
-_UNHELPFUL = re.compile(r" no new claims to deallocate,?")
-"""The scheduler says this about every pod, also about one without ResourceClaims."""
 _SCALING = ("TriggeredScaleUp", "Nominated")
 _NOT_SCALING = ("NotTriggerScaleUp", "FailedScaleUp")
 
@@ -123,7 +120,7 @@ async def _ask_autoscaler(pod: Object, error: str, view: View) -> Observation | 
 async def _find_change(pod: Object, error: str, period: Period, view: View) -> Observation:
     decision = await decision_of(pod, view)
     change, commands = await placement(pod, decision, view)
-    error = _UNHELPFUL.sub("", error)
+    error = without_noise(error)
     about = {"error": error, "change": change}
     if "Insufficient" in error and (preemption := await find_preemption(pod, view)):
         about |= {"victim": preemption.victim, "preemptor": preemption.preemptor}

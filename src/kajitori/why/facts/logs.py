@@ -72,7 +72,8 @@ async def log_of(container: Container, view: View, *, with_finished: bool = Fals
         note = f"only the last {len(lines)} lines of the {source} were read"
         if extent in (_GLANCE, _TRACES):
             note = f"of longer logs, a scan reads only the last {extent.lines} lines: name an object to have more read"
-        return Log(source, lines[-_END.lines :], lines[: -_END.lines], end.times), "" if is_whole else note
+        judged = max(extent.lines, _END.lines)
+        return Log(source, lines[-judged:], lines[:-judged], end.times), "" if is_whole else note
 
     log, note = await view.once_or_note(("log", uid_of(container.pod), source), read) or (Log(source), "")
     if note:

@@ -20,7 +20,12 @@ def rejection_of(pod: Object) -> str:
 
 
 def rejection_evidence(pod: Object) -> Evidence:
-    return Evidence("condition PodScheduled", rejection_of(pod).partition(" preemption:")[0])
+    return Evidence("condition PodScheduled", without_noise(rejection_of(pod)).partition(" preemption:")[0])
+
+
+def without_noise(message: str) -> str:
+    """Remove what the scheduler says about ResourceClaims for every pod, also for one that has none."""
+    return message.replace(" no new claims to deallocate,", "")
 
 
 async def ask_scheduler(pod: Object, view: View) -> Object | None:
