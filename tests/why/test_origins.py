@@ -45,6 +45,12 @@ def test_the_logins_of_users_and_lost_traces_are_no_failure_of_a_ready_pod(line,
     assert [each.case for each in findings(pod("web", log=f"{line}\n" * 5))] == cases
 
 
+@pytest.mark.parametrize(("variable", "count"), [("TRACE_URL", 0), ("ORDERS_URL", 1)])
+def test_a_ready_pod_does_without_a_collector_whose_absence_it_logs(variable, count):
+    web = pod("web", f"env: [{{name: {variable}, value: 'http://sink:81'}}]", log="wget: bad address 'sink:81'\n" * 5)
+    assert len(findings(web)) == count
+
+
 def test_errors_count_although_long_traces_separate_them():
     trace = "".join(f"\t/usr/lib/ruby/base.rb:{number}:in `call'\n" for number in range(70))
     log = f"2027-01-04 - Redis::CommandError - NOAUTH Authentication required.:\n{trace}" * 4

@@ -19,7 +19,10 @@ from kajitori.why.observations import Blocker
 from kajitori.why.related import can_do_without
 from kajitori.why.view import View
 
-_NOTES = {Standing.HISTORY: "{owner}, earlier: {message}", Standing.NOTE: "{owner}: no failure was seen, but {message}"}
+_NOTES = {
+    Standing.HISTORY: "{owner}, earlier: {message}",
+    Standing.NOTE: "{owner}: {message} (not seen to break anything)",
+}
 
 
 class Examination:

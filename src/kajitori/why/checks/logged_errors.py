@@ -8,6 +8,7 @@ from kajitori.api.objects.network_failures import FailureType
 from kajitori.api.times import parse_timestamp
 from kajitori.why.check import Text, check
 from kajitori.why.facts.addresses import addresses_of, follow_calls
+from kajitori.why.facts.calls import list_failing_calls
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.context import context_of
 from kajitori.why.facts.credentials import mask_for
@@ -66,6 +67,8 @@ async def _judge_log(container: Container, log: Log, view: View) -> Observation 
         return None
     if view.is_scan and NETWORK_ERROR.search(failure.line) and _has_connected(container, log, view.now_s):
         return None
+    if view.is_scan and is_ready and is_connection and await _names_optional_call(container, failure, view):
+        return None  # dependency-address has a note
     is_of_call = failure.known in ("", *OF_A_CALL)
     about = {"container": container.name, "gist": failure.line, "variable": failure.variable}
     if is_of_call and (ended_s := await _find_end(container, log, failure, view)):
@@ -86,6 +89,13 @@ async def _judge_log(container: Container, log: Log, view: View) -> Observation 
         [log.evidence(line=failure.line) if is_single else log.summary(), *context.evidence],
         period=ONGOING if is_ready else since(container.started_at),
     )
+
+
+async def _names_optional_call(container: Container, failure: LoggedError, view: View) -> bool:
+    with suppress(Unreadable):
+        named = [each for each in await list_failing_calls(container.pod, view) if each.host in failure.line]
+        return bool(named) and all(each.is_optional for each in named)
+    return False
 
 
 async def _find_end(container: Container, log: Log, failure: LoggedError, view: View) -> float | None:

@@ -2,6 +2,7 @@
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, condition_is, condition_of, is_deleting, name_of, status_of
+from kajitori.api.objects.pods import node_name
 from kajitori.api.times import parse_timestamp
 from kajitori.api.well_known import FINALIZER_PV_PROTECTION, FINALIZER_PVC_PROTECTION
 from kajitori.why.check import Text, check
@@ -13,7 +14,7 @@ from kajitori.why.facts.operators import operators_of
 from kajitori.why.facts.status import GRACE_S, describe_age, listed_conditions
 from kajitori.why.gate.risks import Risk
 from kajitori.why.kinds import is_a, is_custom
-from kajitori.why.observations import ONGOING, UNDER_WAY, Fault, Observation, Observations, Symptom, since
+from kajitori.why.observations import ONGOING, UNDER_WAY, Fault, Observation, Observations, Period, Symptom, since
 from kajitori.why.view import View, read_each
 
 _OWN = {
@@ -81,9 +82,19 @@ async def find(obj: Object, view: View) -> Observations:
         found = _find_stop_hooks(obj, view.now_s)
     if not found:
         case = "stopping" if is_a(obj, core.POD) else "waiting"
-        found.append(Symptom(case, {"time": time, "finalizers": finalizers}, period=since(time)))
+        found.append(Symptom(case, {"time": time, "finalizers": finalizers}, period=await _find_period(obj, view)))
     for finding in found:
         yield finding
+
+
+async def _find_period(obj: Object, view: View) -> Period:
+    """A kubelet that has been down gives its pods their whole grace period again."""
+    time = obj["metadata"]["deletionTimestamp"]
+    node = await view.find(core.NODE, node_name(obj)) if is_a(obj, core.POD) else None
+    ready_at = (condition_of(node, "Ready") or {}).get("lastTransitionTime") or "" if node else ""
+    if node and condition_is(node, "Ready") and ready_at > time:
+        return since(ready_at, GRACE_S + obj["metadata"].get("deletionGracePeriodSeconds", 0))
+    return since(time)
 
 
 def _find_stop_hooks(pod: Object, now_s: float) -> list[Observation]:
