@@ -120,12 +120,13 @@ def test_a_flaw_of_a_server_needs_a_call_to_that_port_and_protocol(port, is_fail
     ("scope", "expected"),
     [
         (Scope.SCAN, {"no_pods": "note", "port": "note"}),
-        (Scope.OBJECT, {"no_pods": "cause", "port": "possible", "odd": "possible"}),
+        (Scope.OBJECT, {"no_pods": "cause", "port": "note", "odd": "possible"}),
         (Scope.ALL_SETTINGS, {"no_pods": "cause", "port": "cause", "odd": "possible"}),
     ],
 )
 def test_the_question_shows_what_is_needed(scope, expected):
-    subjects = [service(Flaw("no_pods")), service(Flaw("port", port=("TCP", 8400))), service(Suspect("odd"))]
+    spare = Flaw("port", port=("TCP", 8400), is_spare=True)
+    subjects = [service(Flaw("no_pods")), service(spare), service(Suspect("odd"))]
     assert outcome(*subjects, scope=scope) == expected
 
 

@@ -38,11 +38,15 @@ def test_a_go_panic_is_quoted_by_its_message():
         ("ERROR login failed for user bob: invalid password", []),
         ("ERROR authentication failed for alice from 10.1.2.3", []),
         ('ERROR pq: password authentication failed for user "shop"', ["credentials"]),
+        ("ERROR authentication failed for user shop", ["credentials"]),
+        ("ERROR authentication failed", ["credentials"]),
         ("ERROR traces export: dial tcp: lookup otel-collector: no such host", []),
     ],
 )
 def test_the_logins_of_users_and_lost_traces_are_no_failure_of_a_ready_pod(line, cases):
-    assert [each.case for each in findings(pod("web", log=f"{line}\n" * 5))] == cases
+    assert [
+        each.case for each in findings(pod("web", "env: [{name: USER, value: shop}]", log=f"{line}\n" * 5))
+    ] == cases
 
 
 @pytest.mark.parametrize(("variable", "count"), [("TRACE_URL", 0), ("ORDERS_URL", 1)])

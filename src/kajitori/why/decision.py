@@ -276,8 +276,8 @@ def _weigh_flaw(flaw: Flaw, subject: Subject, needs: _Needs) -> Standing:
     """Rule 2 for what a server lacks: it is a cause if a call to that port and protocol fails."""
     if needs.scope is Scope.ALL_SETTINGS or any(_hits(each, flaw) for each in needs.missed.get(subject.ref, ())):
         return Standing.CAUSE
-    if subject in needs.asked:
-        return Standing.POSSIBLE if flaw.port else Standing.CAUSE
+    if subject in needs.asked and not flaw.is_spare:
+        return Standing.CAUSE
     if any(_hits(each, flaw) for each in needs.tried.get(subject.ref, ())):
         return Standing.POSSIBLE
     return Standing.POSSIBLE if needs.scope is Scope.OBJECT and not flaw.port else Standing.NOTE

@@ -109,6 +109,8 @@ class Flaw(Observation):
 
     port: tuple[str, int] | None = None
     """The protocol and the port of a Service, if its other ports are not affected."""
+    is_spare: bool = False
+    """The port is one that programs open only on demand: its pod declares it, or it is for metrics."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,10 +14,19 @@ from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of
 from kajitori.why.facts.calls import all_addresses, call_of
-from kajitori.why.facts.containers import containers
+from kajitori.why.facts.containers import containers, declared_ports
 from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.logs import NETWORK_ERROR
-from kajitori.why.facts.names import closest, elsewhere, is_typo, listed, pairs, services_elsewhere, similar_object
+from kajitori.why.facts.names import (
+    closest,
+    elsewhere,
+    is_typo,
+    listed,
+    pairs,
+    services_elsewhere,
+    similar_object,
+    stem,
+)
 from kajitori.why.facts.network_log import failures_of
 from kajitori.why.facts.services import (
     intended_port,
@@ -216,11 +225,18 @@ async def _find_meant(address: Address, view: View) -> Observation:
 
 
 async def _find_orphan(address: Address, services: list[Object], view: View) -> Ref | None:
-    """Return the workload or pod of that name, if it lacks a Service. The address is then hardly an optional one."""
-    for resource in (apps.DEPLOYMENT, apps.STATEFUL_SET, core.POD):
-        if server := await view.find(resource, address.name, address.namespace):
-            labels = labels_of(template_of(server))
-            return None if any(selects(each, address.namespace, labels) for each in services) else Ref.of(server)
+    """Return a workload or pod that looks like the server, and lacks a Service. The address is then hardly optional."""
+    candidates = [
+        each for kind in (apps.DEPLOYMENT, apps.STATEFUL_SET) for each in await view.some(kind, address.namespace)
+    ]
+    candidates += filter(None, [await view.find(core.POD, address.name, address.namespace)])
+    for server in candidates:
+        template = template_of(server)
+        labels = labels_of(template)
+        has_name = stem(name_of(server)) == stem(address.name) or address.name in labels.values()
+        ports = {each["containerPort"] for each in declared_ports(template)} - set(_COMMON_PORTS)
+        if (has_name or address.port in ports) and not any(selects(e, address.namespace, labels) for e in services):
+            return Ref.of(server)
     return None
 
 

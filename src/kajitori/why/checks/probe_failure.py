@@ -225,6 +225,12 @@ class _Probe:
         grace_s = self.spec.get("initialDelaySeconds", 0) + max(GRACE_S, failing_s)
         return ONGOING if self.is_killing else since(self.container.started_at, grace_s)
 
+    @property
+    def period_of_slowness(self) -> Period:
+        """On a busy node, a correct probe may time out and restart its container once."""
+        is_single = self.is_killing and self.container.restarts == 1 and self.container.is_running
+        return since(self.container.started_at) if is_single else self.period
+
     async def set_field(self, path: str, value: object, view: View) -> list[Command]:
         return await self.container.edit(view, partial(put, path=f"{self.field}.{path}", value=value))
 
@@ -309,7 +315,11 @@ async def _read_error(probe: _Probe, view: View) -> Observation:
         case = "scheme"
     if case == "timeout" and "grpc" in probe.spec and "failed to connect" in probe.error:
         # A server that is merely slow, such as a JVM that starts under a CPU limit, gives the same error.
-        return Failure("grpc") if probe.is_killing else Suspect("grpc", period=probe.period, stands_out=True)
+        return (
+            Failure("grpc", period=probe.period_of_slowness)
+            if probe.is_killing
+            else Suspect("grpc", period=probe.period, stands_out=True)
+        )
     if case == "timeout" and await _has_one_worker(probe.container, view):
         return Fault("one_worker", period=probe.period)
     if case == "timeout":
@@ -327,8 +337,9 @@ async def _read_error(probe: _Probe, view: View) -> Observation:
         if not probe.is_waiting and await _may_be_starting(probe.container, view):
             return Hint(named, period=period)
         return Symptom(named, period=period)
-    # A timeout names no setting. It also occurs in a correct workload on a busy node.
-    return (Failure if case == "timeout" else Fault)(named, commands=commands, period=period)
+    if case == "timeout":  # it names no setting
+        return Failure(case, commands=commands, period=probe.period_of_slowness)
+    return Fault(named, commands=commands, period=period)
 
 
 async def _may_be_starting(container: Container, view: View) -> bool:

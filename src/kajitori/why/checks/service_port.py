@@ -81,16 +81,20 @@ async def find(service: Object, view: View) -> Observations:
         # A Service works for its clients as long as they use another port. A gateway opens one only for a route.
         is_useless = all(found) and not may_be_unused(service)
         for port, seen in zip(ports, found, strict=True):
-            if seen is None:
-                continue
-            if is_useless:
+            if seen and is_useless:
                 yield seen
             elif isinstance(seen, Suspect):
                 yield replace(seen, stands_out=False)
-            else:
-                yield replace(
-                    recast(seen, Flaw), port=None if all(found) else (port.get("protocol", "TCP"), port["port"])
-                )
+            elif seen and all(found):
+                yield recast(seen, Flaw)
+            elif seen:
+                is_spare = seen.case == "closed" and _is_spare(port, tops[workload])
+                yield replace(recast(seen, Flaw), port=(port.get("protocol", "TCP"), port["port"]), is_spare=is_spare)
+
+
+def _is_spare(port: Object, pod: Object) -> bool:
+    is_declared = any(each["containerPort"] == target_port(port, pod) for each in declared_ports(pod))
+    return is_declared or bool(AUXILIARY_PORT.search(port.get("name", "")))
 
 
 async def _check_port(

@@ -18,6 +18,7 @@ from kajitori.why.facts.log_text import REPEATED, Log
 from kajitori.why.facts.logs import NETWORK_ERROR, log_of
 from kajitori.why.facts.mounts import mount_at
 from kajitori.why.facts.severity import Severity
+from kajitori.why.facts.variables import variables_of
 from kajitori.why.view import View
 
 
@@ -439,6 +440,7 @@ _TELEMETRY = re.compile(
     r"|(export|send|upload|report|flush)\w* (\w+ )?(spans?|traces|metrics)\b|(traces|span|metrics) export"
 )
 _LOGIN = re.compile(r"(?i)\b(log.?in|sign.?in|password|authentication)\b")
+_WHO = re.compile(r"""(?i)\b(?:(?:for|of) (?:user(?:name)? )?|user(?:name)?\W{1,3}|from |ip\W{1,3})['"]?([\w.@-]+)""")
 _OF_A_SERVER = re.compile(
     r"(?i)postgres|psycopg|\bpq:|\bPG::|password authentication failed for|mysql|maria|mongo|redis|valkey|amqp|rabbit"
     r"|kafka|sasl|ldap|smtp|database|\bdb\b|sql|connect|dial|server|broker|upstream|access denied for user|WRONGPASS"
@@ -478,7 +480,7 @@ async def _find_failure(container: Container, log: Log, view: View) -> LoggedErr
     if not (error := _find_current_error(container, log, is_scan=view.is_scan)):
         return None
     failure = recognized(log.source, [log.continued(error)])
-    if container.status.get("ready") and _is_login_of_a_user(failure.line):
+    if container.status.get("ready") and await _is_login_of_a_user(container, failure.line, view):
         return None
     if not view.is_scan or not container.status.get("ready"):
         return failure
@@ -497,10 +499,13 @@ def is_about_telemetry(text: str) -> bool:
     return bool(_TELEMETRY.search(text))
 
 
-def _is_login_of_a_user(line: str) -> bool:
-    """Whether a server has turned away one of its users. That is its job."""
+async def _is_login_of_a_user(container: Container, line: str, view: View) -> bool:
+    """Whether a server has turned away one of its users. That is its job. The line then names no server, but a user
+    or a client that is not in the container's own variables."""
     is_rejection = _LOGIN.search(line) and (_PATTERNS["credentials"].search(line) or "failed" in line.lower())
-    return bool(is_rejection) and not _OF_A_SERVER.search(line)
+    if not is_rejection or _OF_A_SERVER.search(line) or not (names := set(_WHO.findall(line))):
+        return False
+    return names.isdisjoint(each.value for each in (await variables_of(container, view, with_secrets=True)).values())
 
 
 def has_followed_fix(container: Container, failure: LoggedError) -> bool:
