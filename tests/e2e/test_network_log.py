@@ -63,7 +63,7 @@ def test_failures_of_a_silent_client_are_recorded_and_explained(new_cluster):
         client = container(SILENT_CLIENT, image=IMAGE, env=[{"name": "TO", "value": ADDRESSES}])
         space.apply(pod("checkout", client, labels={"app": "checkout"}, nodeName=here))
         names = {each["spec"]["clusterIP"]: each["metadata"]["name"] for each in space.all("service")}
-        eventually(lambda: sum(each["count"] > 1 for each in read()["items"]) >= 9, "nine failures", 30)
+        eventually(lambda: sum(each["count"] > 2 for each in read()["items"]) >= 9, "nine failures", 30)
         record = read()
         assert record["incomplete"] == []
         assert {(each["type"], names.get(each["host"], each["host"]), each["port"]) for each in record["items"]} == {

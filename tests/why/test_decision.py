@@ -155,6 +155,7 @@ def test_a_client_that_starts_before_its_server_is_in_progress():
     [
         ([Fault("setting", APP), BUG, Suspect("odd", APP)], {"setting": "cause"}),
         ([Fault("setting", {"container": "other"}), BUG], {"setting": "cause", "bug": "cause"}),
+        ([Fault("typo", call=TO_NOWHERE), Symptom("down", call=TO_DB)], {"typo": "cause", "down": "cause"}),
         ([Suspect("odd", APP), BUG], {"odd": "possible", "bug": "cause"}),
         ([Blocker("node"), Fault("setting", APP)], {"node": "cause", "setting": "follows"}),
         ([Wait("turn"), Failure("no_fit")], {"turn": "in_progress"}),

@@ -68,7 +68,8 @@ class Bench:
                 self._send(namespace, "replace", [original])
             except Rejected:  # the field is immutable
                 self._send(namespace, "replace --force", [original])
-        if original["kind"] in ("ConfigMap", "Secret"):  # running containers keep their variables
+        # Running containers keep their variables, also those that the kubelet has set for Services.
+        if original["kind"] in ("ConfigMap", "Secret") or not self.wait_until_working(namespace):
             self.roll_out(namespace)
 
     def roll_out(self, namespace: str) -> None:

@@ -348,6 +348,9 @@ def _explains(verdict: Verdict, other: Observation) -> bool:
 
 
 def _overlap(one: Observation, other: Observation) -> bool:
+    """Whether both may be about the same failure."""
+    if one.call and other.call and one.call != other.call:
+        return False
     return one.container == other.container or "" in (one.container, other.container)
 
 
