@@ -22,6 +22,16 @@ def anyio_backend():
     return "asyncio"
 
 
+@pytest.fixture(scope="session", autouse=True)
+def _hide_the_developers_clusters(tmp_path_factory):
+    """A command that names no cluster would otherwise take one of them, or mention kubectl's context."""
+    absent = tmp_path_factory.getbasetemp() / "absent"
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("KAJITORI_CLUSTERS_DIR", str(absent / "clusters"))
+        patch.delenv("KUBECONFIG", raising=False)
+        yield
+
+
 def _only_log_late_grpc_results(report):
     def report_unless_late(loop, context):
         is_from_grpc = "PollerCompletionQueue" in context.get("message", "")

@@ -66,7 +66,7 @@ def test_stopped_cluster_is_distinguished_from_a_missing_one(plane: ControlPlane
     status = plane.kajitori("status", check=False)
     assert status.returncode == 1
     assert "stopped" in status.stdout
-    assert "is not running: start it with `kajitori up`" in plane.rejection("image", "load", __file__)
+    assert "is not running: start it with `kajitori up --data-dir " in plane.rejection("image", "load", __file__)
 
 
 def test_images_need_a_node(plane: ControlPlane) -> None:

@@ -48,7 +48,7 @@ def test_record_with_a_gap_round_trips(tmp_path: Path) -> None:
 def test_missing_cluster_is_distinguished_from_a_corrupt_one(tmp_path: Path) -> None:
     layout = Layout(tmp_path)
     assert read_record(layout) is None
-    with pytest.raises(CommandError, match="start one with `kajitori up`"):
+    with pytest.raises(CommandError, match=r"there is no cluster in .* `kajitori up --data-dir "):
         require_record(layout)
     layout.record.write_text("{")
     with pytest.raises(CommandError, match="cannot be used"):

@@ -44,9 +44,9 @@ def test_a_root_shell_is_not_its_sudo_user(monkeypatch, uid, command, expected):
 @pytest.mark.parametrize(
     ("fields", "names"),
     [
-        ({}, ["scheduler", "controller-manager"]),
-        ({"disable": ("controllers",)}, ["scheduler"]),
-        ({"disable": ("scheduler",)}, ["controller-manager"]),
+        ({}, ["apiserver", "scheduler", "controller-manager"]),
+        ({"disable": ("controllers",), "store": "etcd"}, ["etcd", "apiserver", "scheduler"]),
+        ({"disable": ("scheduler",), "store": "memory"}, ["controller-manager"]),
         ({"control_plane": False}, []),
     ],
 )
@@ -55,7 +55,7 @@ def test_only_components_that_run_here_can_be_stopped(tmp_path, fields, names):
         ClusterRecord(nodes=1, **fields),
         Layout(write_files(tmp_path, {"parts/kubelet@node-1.stopped": ""})),
     )
-    assert [each.name for each in stoppable_components(record)] == [*names, "kubelet"]
+    assert [each.name for each in stoppable_components(record)] == [*names, "node", "kubelet"]
     assert stopped_components(layout, record) == [("kubelet", "node-1")]
 
 

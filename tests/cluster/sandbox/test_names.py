@@ -10,9 +10,10 @@ import pytest
 
 from kajitori.app.test_cluster.environment import environment_for
 from kajitori.cli.main import build_cli
+from kajitori.cluster.datadir.known_clusters import registered
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord, write_record
-from kajitori.cluster.sandbox.registry import register, registered, unregister
+from kajitori.cluster.sandbox.registry import register, unregister
 from kajitori.cluster.sandbox.unsupported import reject_unsupported
 from kajitori.kit.errors import CommandError
 from tests.support.command_line import kajitori

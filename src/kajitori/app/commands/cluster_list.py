@@ -3,12 +3,12 @@
 from contextlib import suppress
 from pathlib import Path
 
+from kajitori.cluster.datadir.known_clusters import registered
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locations import clusters_dir, default_data_dir, usual_data_dir
 from kajitori.cluster.datadir.locks import is_running, last_on_host
 from kajitori.cluster.datadir.record import read_record
 from kajitori.cluster.reports import ClusterSummary, ForwardedPort
-from kajitori.cluster.sandbox.registry import registered
 from kajitori.kit.errors import CommandError
 
 

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from kajitori.cluster.datadir import data_dir
 from kajitori.cluster.datadir.failure import one_line
+from kajitori.cluster.datadir.known_clusters import describe_clusters, existing_clusters
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import (
     LOOKING_S,
@@ -127,7 +128,9 @@ def _stop_deleted(layout: Layout, grace_s: float) -> None:
     """Stop the nodes of a cluster whose data directory was deleted while they ran. Raises CommandError."""
     nodes = [path.name for path in layout.runtime.glob("*/")] if is_root() else []
     if not nodes:
-        raise CommandError(f"there is no cluster in {layout.root}, so there is nothing to stop: check --data-dir")
+        others = existing_clusters()
+        advice = f"choose one of yours with {describe_clusters(others)}" if others else "check --data-dir"
+        raise CommandError(f"there is no cluster in {layout.root}, so there is nothing to stop: {advice}")
     if last_on_host() == layout.root and (pid := host_holder()) is not None:
         _end_supervisor(pid, 2 * STOP_LIMIT_S + POD_STOP_LIMIT_S)  # in the foreground, it stops the pods first
     if failure := _stop_nodes(layout, ClusterRecord(), nodes, grace_s, purge=False):

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
 from kajitori.cluster.datadir import data_dir
+from kajitori.cluster.datadir.known_clusters import describe_absence
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.host.log_reader import LogReader
 from kajitori.kit.errors import CommandError
@@ -21,7 +22,7 @@ _TIMESTAMP = re.compile(r"\d{4}-\d\d-\d\dT[\d:.]+Z ")
 def component_logs(layout: Layout) -> dict[str, Path]:
     """The logs of the supervisor and its processes, by name. Raises CommandError without a cluster."""
     if not data_dir.entries(layout) or not data_dir.is_ours(layout):
-        raise CommandError(f"there is no cluster in {layout.root}: start one with `kajitori up`")
+        raise CommandError(describe_absence(layout.root))
     # A process that fails at once leaves only its standard error. Rotated audit logs have a time in their names.
     names = {path.stem for pattern in ("*.log", "*.err") for path in layout.logs.glob(pattern)}
     is_audit = re.compile(r"audit-\d{4}-\d\d-\d\dT").match

@@ -21,6 +21,7 @@ from kajitori.cluster.credentials.administrator import ask
 from kajitori.cluster.credentials.prepare import prepare
 from kajitori.cluster.datadir.cluster_network import cluster_network
 from kajitori.cluster.datadir.failure import last_words, one_line
+from kajitori.cluster.datadir.known_clusters import up_command
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running, supervisor_of
 from kajitori.cluster.datadir.network_options import reject_copy, reject_further_nodes
@@ -86,7 +87,9 @@ def _reject_what_cannot_change(layout: Layout, before: ClusterRecord, after: Clu
     if after.nodes:
         reject_copy(after)
     if not is_running(layout):
-        raise CommandError(f"the cluster in {layout.root} is not running: start it with `kajitori up --nodes N`")
+        raise CommandError(
+            f"the cluster in {layout.root} is not running: start it with `{up_command(layout.root)} --nodes N`"
+        )
     if before.role.has_joined:
         raise CommandError(
             f"this machine joined as {before.joined_as} and can run only that node: add machines with `kajitori token "

@@ -17,6 +17,7 @@ from kajitori.app.settings.machine_addresses import reject_isolating_move
 from kajitori.app.wiring.version_skew import reject_skew
 from kajitori.cluster.datadir.cluster_network import reject_wrong_network
 from kajitori.cluster.datadir.datastore_check import reject_lost_state
+from kajitori.cluster.datadir.known_clusters import up_command
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running, supervisor_of
 from kajitori.cluster.datadir.record import require_record
@@ -29,7 +30,7 @@ def restart(data_dir: Path, given: Mapping[str, Any]) -> None:
     layout = Layout(data_dir)
     record = require_record(layout)
     if not is_running(layout):
-        raise CommandError(f"the cluster in {data_dir} is not running: start it with `kajitori up --detach`")
+        raise CommandError(f"the cluster in {data_dir} is not running: start it with `{up_command(data_dir)} --detach`")
     if _is_in_foreground(layout):
         raise CommandError(
             f"the cluster in {data_dir} runs in the foreground, where stopping it also stops its containers: restart "

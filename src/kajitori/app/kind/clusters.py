@@ -15,12 +15,12 @@ from dataclasses import dataclass
 
 from kajitori.app.kind.plan import Plan, as_text
 from kajitori.cluster.datadir import data_dir
+from kajitori.cluster.datadir.known_clusters import registered
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locations import clusters_dir, is_cluster_name, named_data_dir
 from kajitori.cluster.datadir.locks import is_running, is_starting
 from kajitori.cluster.datadir.record import read_record, require_record
 from kajitori.cluster.datadir.sandbox import HOST_ADDRESS
-from kajitori.cluster.sandbox.registry import registered
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.console import progress, warn
 from kajitori.kit.errors import CommandError

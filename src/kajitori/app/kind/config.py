@@ -123,7 +123,8 @@ def _read_version(plan: Plan, chosen: str) -> str:
             )
         if match[2] not in RELEASES:
             raise BadConfiguration(
-                f"image {image}: Kubernetes {match[2]} is not supported: choose {', '.join(RELEASES)}"
+                f"image {image}: Kubernetes {match[2]} is not supported: omit the image, or choose one of "
+                f"{', '.join(RELEASES)}"
             )
         if not match[1].endswith("kindest/node"):
             plan.ignore(f"the content of the image {image}", "only its tag is used, as the Kubernetes version")

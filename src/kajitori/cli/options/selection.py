@@ -7,7 +7,12 @@ from pathlib import Path
 import click
 
 from kajitori.app.commands.options import WhyOptions
-from kajitori.cluster.datadir.locations import default_data_dir, named_data_dir, reject_two_defaults
+from kajitori.cli.options.cluster_choice import Reason
+from kajitori.cluster.datadir.locations import (
+    default_data_dir,
+    named_data_dir,
+    reject_two_defaults,
+)
 from kajitori.kit.console import warn
 
 _VARIABLE = "KAJITORI_NAME"
@@ -23,6 +28,8 @@ class Selection:
     data_dir_option: Path | None = None
     name: str = ""
     """The name that applies, from the option or the variable."""
+    is_only_cluster: bool = False
+    """Whether the cluster was taken because the user has no other, and kubectl does not use it."""
 
     @property
     def has_option(self) -> bool:
@@ -66,6 +73,13 @@ def select_cluster(context: click.Context, parameter: click.Parameter, given: Pa
     chosen.name = name or ""
     if os.environ.get(_VARIABLE, name) != name:
         del os.environ[_VARIABLE]  # the processes of this cluster must not inherit another one's name
+    is_named = chosen.is_explicit or os.environ.get("KAJITORI_DATA_DIR")
+    if not is_named and not context.resilient_parsing:
+        from kajitori.cli.options.unnamed_cluster import choose_unnamed  # slow to import
+
+        choice = choose_unnamed(context.command_path.partition(" ")[2], context.params, found.resolve())
+        found = choice.data_dir
+        chosen.is_only_cluster = choice.reason is Reason.ONLY_CLUSTER
     data_dir: Path = parameter.type.convert(given or found, parameter, context)
     return data_dir
 
@@ -80,4 +94,5 @@ def select_access(
             raise click.UsageError("--name and --kubeconfig each select a cluster: omit one")
         warn("--data-dir is ignored, because --kubeconfig selects the cluster")
     is_explicit = chosen.has_option if context_name else chosen.is_explicit
+    is_explicit = is_explicit or chosen.is_only_cluster
     return WhyOptions(data_dir, is_explicit, kubeconfig, context_name, user, namespace)

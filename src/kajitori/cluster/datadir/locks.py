@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from kajitori.cluster.datadir.failure import about_file
+from kajitori.cluster.datadir.known_clusters import up_command
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.kit.console import progress
 from kajitori.kit.errors import CommandError
@@ -188,7 +189,7 @@ def is_starting(layout: Layout) -> bool:
 
 def require_running(layout: Layout) -> None:
     if not is_running(layout):
-        raise CommandError(f"the cluster in {layout.root} is not running: start it with `kajitori up`")
+        raise CommandError(f"the cluster in {layout.root} is not running: start it with `{up_command(layout.root)}`")
 
 
 def supervisor_of(layout: Layout) -> int | None:

@@ -12,6 +12,7 @@ from typing import Any
 
 from kajitori.cluster.datadir.address_ranges import Ranges, ranges_of
 from kajitori.cluster.datadir.flags import Flags
+from kajitori.cluster.datadir.known_clusters import describe_absence, up_command
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.options import NODE_FIELDS, NODE_NETWORK, ClusterOptions
 from kajitori.cluster.datadir.volume_format import (
@@ -83,7 +84,7 @@ class UnfinishedRestore(BrokenRecord):
     """A restore has begun to replace the cluster's files. `record` applies when `moves` are complete."""
 
     def __init__(self, layout: Layout, record: "ClusterRecord", moves: Moves) -> None:
-        super().__init__(f"a restore in {layout.root} has not finished: `kajitori up` completes it")
+        super().__init__(f"a restore in {layout.root} has not finished: `{up_command(layout.root)}` completes it")
         self.record = record
         self.moves = moves
 
@@ -345,9 +346,11 @@ def require_record(layout: Layout) -> ClusterRecord:
             "kubectl, and for more nodes run `kajitori test` again with --nodes"
         )
     if record is None and layout.revision_mark.exists():
-        raise CommandError(f"{layout.record} is missing: run `kajitori up`, which names the ways to recover")
+        raise CommandError(
+            f"{layout.record} is missing: run `{up_command(layout.root)}`, which names the ways to recover"
+        )
     if record is None:
-        raise CommandError(f"there is no cluster in {layout.root}: start one with `kajitori up`")
+        raise CommandError(describe_absence(layout.root))
     return record
 
 

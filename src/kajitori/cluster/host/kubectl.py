@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from itertools import takewhile
 from pathlib import Path
 
+from kajitori.cluster.datadir.known_clusters import describe_next_step
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.kit.errors import CommandError
 from kajitori.kit.installation import extra_command
@@ -37,7 +38,9 @@ def replace_with_kubectl(data_dir: Path, arguments: Sequence[str], *, is_explici
     if kubeconfig.exists():
         environment["KUBECONFIG"] = str(kubeconfig)
     elif _needs_cluster(arguments) and (is_explicit or not _has_another(environment)):
-        raise CommandError(f"there is no cluster in {data_dir} ({kubeconfig} is missing): start one with `kajitori up`")
+        raise CommandError(
+            f"there is no cluster in {data_dir} ({kubeconfig} is missing): {describe_next_step(data_dir)}"
+        )
     from kajitori.kit.system.foreground import replace_process
 
     replace_process(kubectl_path(), ["kubectl", *arguments], environment)

@@ -8,13 +8,13 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from kajitori.cluster.datadir.known_clusters import registered
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.node_options import parse_port, split_node
 from kajitori.cluster.datadir.record import ClusterRecord, read_record
 from kajitori.cluster.datadir.sandbox import this_sandbox
 from kajitori.cluster.sandbox.control import request
 from kajitori.cluster.sandbox.ports import Wanted, bind_loopback
-from kajitori.cluster.sandbox.registry import registered
 from kajitori.kit.console import warn
 from kajitori.kit.errors import CommandError
 

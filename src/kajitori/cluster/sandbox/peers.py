@@ -5,12 +5,12 @@ import socket
 from concurrent.futures import Executor
 from pathlib import Path
 
+from kajitori.cluster.datadir.known_clusters import registered
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import require_record
 from kajitori.cluster.datadir.sandbox import HOST_ADDRESS
 from kajitori.cluster.sandbox.control import connect
 from kajitori.cluster.sandbox.network import ADDRESS, redirect
-from kajitori.cluster.sandbox.registry import registered
 from kajitori.cluster.sandbox.relay import connected, relay_tcp
 from kajitori.kit.errors import CommandError
 

@@ -4,9 +4,9 @@ import json
 from collections.abc import Iterable
 from pathlib import Path
 
+from kajitori.cluster.datadir.known_clusters import registered
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.sandbox import Forward
-from kajitori.cluster.sandbox.registry import registered
 from kajitori.kit.files import replace_file
 
 CHOICES_MAX = 4096

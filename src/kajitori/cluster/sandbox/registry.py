@@ -3,20 +3,10 @@
 from contextlib import suppress
 from pathlib import Path
 
+from kajitori.cluster.datadir.known_clusters import registered
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locations import cluster_name, clusters_dir
 from kajitori.kit.errors import CommandError
-
-
-def registered(clusters: Path) -> dict[Path, str]:
-    """The data directories, each with its cluster's name or ""."""
-    found: dict[Path, str] = {}
-    with suppress(FileNotFoundError):
-        for entry in sorted(clusters.iterdir()):  # the hidden links come first, so a name replaces ""
-            with suppress(OSError):
-                if entry.is_dir():
-                    found[entry.resolve()] = "" if entry.name.startswith(".") else entry.name
-    return found
 
 
 def is_named(data_dir: Path) -> bool:
