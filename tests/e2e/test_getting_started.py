@@ -16,7 +16,9 @@ BLOCK = re.compile(
 """The link to a file, if there is one above the block; the block's language; and its text."""
 
 
-def test_first_application_rolls_out_and_back(cluster: Cluster, tmp_path: Path) -> None:
+def test_first_application_rolls_out_and_back(new_cluster: Cluster, tmp_path: Path) -> None:
+    cluster = new_cluster  # not the shared one, because the tutorial stops the node
+    cluster.up()
     script = ["set -e", f"cd {tmp_path}"]
     for file, language, text in BLOCK.findall(PAGES):
         if file:
@@ -24,12 +26,9 @@ def test_first_application_rolls_out_and_back(cluster: Cluster, tmp_path: Path) 
         elif language == "sh":
             with_port = text.replace("//hello.localhost/", f"//hello.localhost:{cluster.http_port}/")
             script.append(with_port.replace("kajitori up --detach --wait\n", ""))
-    try:
-        printed = cluster.run("sh", "-c", "\n".join(script)).stdout
-        assert re.findall(r"^(\w+) from hello-", printed, re.MULTILINE) == ["Hello", "Ahoy", "Hello", "Hello"]
-        assert "+    lesson: etcd" in printed and "\nkonnichiwa\n" in printed
-        counts = [int(count) for count in re.findall(r"^ +(\d+) Hello from hello-", printed, re.MULTILINE)]
-        assert sum(counts) == 20 and len(counts) > 1
-    finally:
-        cluster.kubectl("delete", "deployment,service,ingress", "hello", "--ignore-not-found")
-        cluster.kubectl("delete", "pod/needs-ssd", "pod/greeter", "configmap/greeting", "--ignore-not-found")
+    printed = cluster.run("sh", "-c", "\n".join(script)).stdout
+    assert re.findall(r"^(\w+) from hello-", printed, re.MULTILINE) == ["Hello", "Ahoy", *["Hello"] * 4]
+    assert "\nkubectl has failed\nHello from" in printed and "\nthe application is down\n" in printed
+    assert "+    lesson: etcd" in printed and "\nkonnichiwa\n" in printed
+    counts = [int(count) for count in re.findall(r"^ +(\d+) Hello from hello-", printed, re.MULTILINE)]
+    assert sum(counts) == 20 and len(counts) > 1

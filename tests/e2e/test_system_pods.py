@@ -1,6 +1,7 @@
 """The mirror pods of a real node, and `kajitori component`."""
 
 import json
+from pathlib import Path
 
 import pytest
 
@@ -70,3 +71,57 @@ def test_components_are_listed_stopped_and_started_around_running_containers(new
     assert cluster.status()["stopped"] == []
     eventually(lambda: not cluster.pods("!disguised", "kube-system"), "the removal of the mirror pods")
     cluster.kubectl("exec", "kube-dns-node-1", "--", "ls", "/kept")
+
+
+SERVER = "echo own >/index.html; exec httpd -f -h /"
+CLIENT = "while sleep 0.2; do nslookup -type=a {name} >/dev/null && wget -qO- {address} || echo failed; done"
+STATIC_POD = {
+    "apiVersion": "v1",
+    "kind": "Pod",
+    "metadata": {"name": "static"},
+    "spec": {"containers": [{"name": "main", "image": IMAGE, "command": ["sleep", "999"]}]},
+}
+
+
+def test_the_application_outlives_the_api_server_and_static_pods_outlive_their_node(new_cluster):
+    cluster = new_cluster
+    cluster.up("--nodes=2")
+    cluster.kajitori("image", "load", str(busybox_archive()))
+    on_second = '--overrides={"spec": {"nodeName": "node-2"}}'
+    cluster.kubectl(
+        "run", "web", f"--image={IMAGE}", "--port=80", "--expose", on_second, "--command", "--", "sh", "-c", SERVER
+    )
+    shell = ("kajitori", "node", "exec", "node-2", "--", "sh", "-c")
+    cluster.run(*shell, "cat >/etc/kubernetes/manifests/static.json", stdin=json.dumps(STATIC_POD))
+    assert not Path("/etc/kubernetes/manifests/static.json").exists()
+    refused = cluster.run(*shell, "systemctl stop kubelet", check=False)
+    assert refused.returncode and "kajitori component stop kubelet node-2" in refused.stderr
+    eventually(lambda: {"web", "static-node-2"} <= set(cluster.ready_pods("!none", "default")), "the ready pods")
+
+    address = cluster.get("service", "web")["spec"]["clusterIP"]
+    script = CLIENT.format(name="web.default.svc.cluster.local", address=address)
+    on_first = on_second.replace("node-2", "node-1")
+    cluster.kubectl("run", "client", f"--image={IMAGE}", on_first, "--command", "--", "sh", "-c", script)
+    eventually(lambda: cluster.kubectl("logs", "client").endswith("own\n"), "the first response")
+    log = next(cluster.data_dir.glob("nodes/node-1/**/default_client_*/client/0.log"))
+
+    cluster.kajitori("component", "stop", "apiserver")
+    before = len(log.read_text().splitlines())
+    assert cluster.run(*cluster.kubectl_command, "get", "pods", check=False).returncode
+    assert "component start apiserver" in cluster.kajitori("why", check=False).stderr
+    later = eventually(lambda: len(lines := log.read_text().splitlines()[before:]) >= 20 and lines, "more requests")
+    assert {line.split()[-1] for line in later} == {"own"}
+
+    cluster.kajitori("component", "stop", "node", "node-2")
+    assert cluster.status()["stopped"] == ["apiserver", "node node-2"]
+    eventually(lambda: log.read_text().endswith("failed\n"), "the end of the server")
+    cluster.kajitori("component", "start", "node", "node-2")
+    cluster.kajitori("component", "start", "apiserver")
+
+    def restart_counts():
+        pods = cluster.ready_pods("!none", "default")
+        return {name: pod["status"]["containerStatuses"][0]["restartCount"] for name, pod in pods.items()}
+
+    eventually(lambda: restart_counts() == {"client": 0, "web": 1, "static-node-2": 1}, "the restarted containers")
+    eventually(lambda: log.read_text().endswith("own\n"), "the server's return")
+    eventually(lambda: "kube-apiserver" in cluster.kubectl("top", "pods", "-n=kube-system"), "the components' usage")

@@ -30,6 +30,8 @@ def find_cases(*objects):
         ("FailedMount", "the disk of the volumes is read-only (/mnt/ssd)", "disk"),
         ("FailedMount", "the volumes in /mnt/ssd are not the expected copy", "disk"),
         ("FailedMount", "the claim shop/data is not bound to its newest data: it has pvc-1", "newer_data"),
+        ("FailedMount", "a rootless node cannot use an NFS volume, because", "unsupported"),
+        ("FailedMount", "no volume plugin matched: volumes of type gitRepo are not supported", "unsupported"),
         ("FailedMount", "mounting /dev/sdb failed: Resource busy", "busy"),
         ("FailedMount", "mkfs.xfs: executable file not found in $PATH", "tool"),
         ("FailedMount", "rpc error: code = Internal desc = lost", "attach"),

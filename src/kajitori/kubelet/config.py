@@ -78,6 +78,8 @@ class KubeletConfig:
     max_pods: int = MAX_PODS
     restart_backoff_max_s: float = 300.0
     static_pod_path: Path | None = None
+    manifests_dir: Path | None = None
+    """The node's own directory of static pods, which its shell shows as /etc/kubernetes/manifests."""
     """A file, or a directory of files, with pods that this node runs whatever the API server says."""
     static_pod_url: str = ""
     """The URL of a page with such pods."""

@@ -410,6 +410,7 @@ class Kubelet:
             self._start_worker,
             self._node_as_seen,
             self._orphans.end_earlier_versions,
+            config.manifests_dir,
         )
 
     def _new_shutdown(self) -> Shutdown:

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 import orjson
 
 from kajitori.api.meta import Object, annotations_of, condition_of, name_of, owner_reference, status_of
-from kajitori.api.objects.components import KUBELET_STOPPED
+from kajitori.api.objects.components import KUBELET_STOPPED, NODE_STOPPED
 from kajitori.api.objects.csi import MANAGED_ANNOTATION
 from kajitori.api.objects.machines import SIMULATED, SIMULATED_FAILURE
 from kajitori.api.objects.node_fit import declared_features
@@ -24,7 +24,8 @@ LEASE_DURATION_S = 40
 FAILURE = SIMULATED_FAILURE
 """The annotation that makes a node fail until it is removed. Its value is one of FAILURES, in any case."""
 UNREACHABLE, NOT_READY = FAILURES = ("Unreachable", "NotReady")
-_SPELLINGS = {each.lower(): each for each in FAILURES} | {"not-ready": NOT_READY, KUBELET_STOPPED.lower(): UNREACHABLE}
+_SPELLINGS = {each.lower(): each for each in FAILURES} | {"not-ready": NOT_READY}
+_SPELLINGS |= {each.lower(): UNREACHABLE for each in (KUBELET_STOPPED, NODE_STOPPED)}
 """The names of the taints are accepted too."""
 
 

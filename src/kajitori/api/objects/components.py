@@ -11,10 +11,16 @@ INGRESS = "kajitori-ingress"
 _CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 
 SCHEDULER, CONTROLLER_MANAGER, KUBELET = STOPPABLE = ("scheduler", "controller-manager", "kubelet")
+"""The components that stop within their process."""
+APISERVER, ETCD, WHOLE_NODE = "apiserver", "etcd", "node"
+"""The whole processes that can be stopped."""
+OF_NODE = (KUBELET, WHOLE_NODE)
+"""The components that are named together with their node."""
 STOPPED = "kajitori.io/stopped-components"
-"""The annotation of a Node with the stopped ones of STOPPABLE, separated by commas."""
-KUBELET_STOPPED = "KubeletStopped"
-"""The simulated failure that stands for a stopped kubelet."""
+"""The annotation of a Node with its stopped components, separated by commas. Only the playground lists APISERVER."""
+KUBELET_STOPPED, NODE_STOPPED = "KubeletStopped", "NodeStopped"
+"""The simulated failures that stand for a stopped kubelet, and for a stopped node."""
+_SIMULATED_STOPS = {KUBELET: KUBELET_STOPPED, WHOLE_NODE: NODE_STOPPED}
 STOPPED_MESSAGE = "stopped by `kajitori component stop`"
 STALLED = "Stalled"
 """The reason that a mirror pod and a ComponentStatus give for a process that does not respond."""
@@ -40,14 +46,14 @@ def no_container_message(pod: Object) -> str:
 def stopped_on(node: Object) -> list[str]:
     annotations = annotations_of(node)
     names = annotations.get(STOPPED, "").split(",")
-    if annotations.get(SIMULATED_FAILURE) == KUBELET_STOPPED:
-        names.append(KUBELET)
-    return [name for name in STOPPABLE if name in names]
+    names += [name for name, failure in _SIMULATED_STOPS.items() if annotations.get(SIMULATED_FAILURE) == failure]
+    return [name for name in (APISERVER, *STOPPABLE, WHOLE_NODE) if name in names]
 
 
-def simulated_kubelet_patch(*, is_stopped: bool) -> Object:
-    return {"metadata": {"annotations": {SIMULATED_FAILURE: KUBELET_STOPPED if is_stopped else None}}}
+def simulated_stop_patch(component: str, *, is_stopped: bool) -> Object:
+    """Return the patch of a simulated Node that stops or starts one of OF_NODE."""
+    return {"metadata": {"annotations": {SIMULATED_FAILURE: _SIMULATED_STOPS[component] if is_stopped else None}}}
 
 
 def start_command(component: str, node: str) -> str:
-    return f"kajitori component start {component}" + (f" {node}" if component == KUBELET else "")
+    return f"kajitori component start {component}" + (f" {node}" if component in OF_NODE else "")

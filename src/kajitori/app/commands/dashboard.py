@@ -12,7 +12,7 @@ from pathlib import Path
 
 from kajitori.api.errors import StatusError
 from kajitori.app.commands.options import WhyOptions
-from kajitori.app.commands.why import kubeconfig_files
+from kajitori.app.commands.why import describe_stopped_api, find_local_cluster, kubeconfig_files
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import (
     ClusterAccess,
@@ -57,7 +57,10 @@ def serve_dashboard(
         return replace(access, impersonated=Impersonation(options.user)) if options.user else access
 
     def connect(context: str) -> RemoteCluster:
-        return RemoteCluster(read_access(context), partial(read_access, context), SystemClock())
+        cluster = RemoteCluster(read_access(context), partial(read_access, context), SystemClock())
+        if layout := find_local_cluster(replace(options, context=context)):
+            cluster.describe_stop = partial(describe_stopped_api, layout)
+        return cluster
 
     try:
         first = options.context or current_context(files)

@@ -8,6 +8,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import NoReturn
 
+from kajitori.app.commands.node_shell import MS_RDONLY, MS_REMOUNT, replace_systemd_programs, show_static_pods
+from kajitori.app.settings.kubelet import read_settings
+from kajitori.app.settings.secure_defaults import kubelet_settings_file
+from kajitori.cluster.datadir.known_clusters import option_unless_default
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import require_running
 from kajitori.cluster.datadir.record import require_record
@@ -26,7 +30,7 @@ from kajitori.network.errors import NetworkError
 from kajitori.network.kernel.netns import enter_netns, take_hostname
 from kajitori.network.layout import netns_of
 
-_CLONE_NEWNS, _MS_RDONLY, _MS_REMOUNT = 1 << 17, 1, 1 << 5
+_CLONE_NEWNS = 1 << 17
 _ROOT = HOST / ".node"
 _PROGRAMS = ("/bin", "/sbin", "/lib", "/lib64", "/usr", "/nix", "/etc/alternatives")
 """A node without the host's files borrows these."""
@@ -40,11 +44,12 @@ def exec_on_node(data_dir: Path, node: str, command: Sequence[str]) -> NoReturn:
         raise CommandError(f"this machine has no node {node}; its nodes: {', '.join(record.node_names) or 'none'}")
     require_running(layout)
     reset_umask()
-    config = kubelet_config(layout, record, node)
+    settings = read_settings(kubelet_settings_file(layout, record), in_use=True)
+    config = settings.applied(kubelet_config(layout, record, node))
     try:
         enter_netns(netns_of(record.number_of(node)))
         take_hostname(node)
-        _enter_files(config)
+        _enter_files(config, layout)
     except (NetworkError, OSError) as error:
         raise CommandError(f"cannot enter {node}: {error}") from error
     socket = "/run/containerd/containerd.sock" if config.files else str(config.containerd.socket)
@@ -78,18 +83,26 @@ def _with_programs(config: KubeletConfig) -> KubeletConfig:
     )
 
 
-def _enter_files(config: KubeletConfig) -> None:
-    if (files := node_files(_with_programs(config))) is None:
-        return
-    mounts = views(config, list(files.expand(Path("/"), Mount(str(_ROOT), ""), writable=True)))
+def _enter_files(config: KubeletConfig, layout: Layout) -> None:
+    files = node_files(_with_programs(config))
+    mounts = views(config, list(files.expand(Path("/"), Mount(str(_ROOT), ""), writable=True))) if files else []
     if ctypes.CDLL(None, use_errno=True).unshare(_CLONE_NEWNS):
         raise OSError(os.strerror(ctypes.get_errno()))
     mount("none", Path("/"), flags=MS_SLAVE | MS_REC)
+    if files:
+        _mount_root(mounts)
+    root, shell_dir = _ROOT if files else Path("/"), layout.node(config.node_name).root / "shell"
+    replace_systemd_programs(shell_dir / "bin", root, config.node_name, option_unless_default(layout.root))
+    show_static_pods(config, files, root, shell_dir / "view")
+    if files:
+        os.chroot(_ROOT)
+        os.chdir("/")
+
+
+def _mount_root(mounts: Sequence[Mount]) -> None:
     _ROOT.mkdir(exist_ok=True)
     for each in mounts:
         mount(each.host_path, target := Path(each.container_path), flags=MS_BIND | MS_REC)
         if each.read_only:  # a user namespace must keep the mount's other restrictions
             kept = os.statvfs(target).f_flag & (os.ST_NOSUID | os.ST_NODEV | os.ST_NOEXEC)
-            mount("none", target, flags=_MS_REMOUNT | MS_BIND | _MS_RDONLY | kept)
-    os.chroot(_ROOT)
-    os.chdir("/")
+            mount("none", target, flags=MS_REMOUNT | MS_BIND | MS_RDONLY | kept)

@@ -10,6 +10,7 @@ from typing import NoReturn
 
 from kajitori.app.commands.options import UpOptions
 from kajitori.cluster.datadir import data_dir
+from kajitori.cluster.datadir.known_clusters import registered
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locations import clusters_dir
 from kajitori.cluster.datadir.locks import is_running, is_starting
@@ -63,7 +64,7 @@ def enter_new(root: Path, name: str, has_nodes: Callable[[], bool]) -> None:
     layout, clusters = Layout(root), clusters_dir()
     if this_sandbox():
         return
-    if name and registry.registered(clusters).get(root) != name:  # otherwise, another `up` may be writing there
+    if name and registered(clusters).get(root) != name:  # otherwise, another `up` may be writing there
         data_dir.reject_foreign(layout)
         data_dir.make(layout, with_runtime=False)
         registry.register(clusters, root, name)

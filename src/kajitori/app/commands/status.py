@@ -10,7 +10,7 @@ from pathlib import Path
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds import core
 from kajitori.api.meta import condition_is, name_of
-from kajitori.api.objects.components import KUBELET, stopped_on
+from kajitori.api.objects.components import APISERVER, OF_NODE, stopped_on
 from kajitori.app.commands.machines import disagreements_of, machine_status, read_rolling_status, survey_machines
 from kajitori.app.commands.volume_place import check_volumes
 from kajitori.app.settings.features import features_of
@@ -32,7 +32,7 @@ from kajitori.cluster.datadir.volume_copies import describe_unusable
 from kajitori.cluster.host.clock_skew import skewed_clocks
 from kajitori.cluster.host.processes import components_of, is_component, read_state, workers_of
 from kajitori.cluster.host.saturation import describe_saturation, find_saturated
-from kajitori.cluster.host.stopped import stopped_components
+from kajitori.cluster.host.stopped import Stoppable, stopped_components
 from kajitori.cluster.reports import ClusterStatus, ComponentStatus
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.errors import CommandError
@@ -54,7 +54,8 @@ def cluster_status(data_dir: Path, *, needs_server: bool = False) -> ClusterStat
     working = [each for each in components if each.running and not each.stall]
     serving = {each.name: each.pid for each in working if each.name in (workers or ["apiserver"])}
     saturated = asyncio.run(find_saturated(serving, SystemClock())) if serving else []
-    api, nodes = asyncio.run(ask_api(layout)) if running else ("stopped", {})
+    is_serving = running and not Stoppable(APISERVER, APISERVER).is_stopped(layout)
+    api, nodes = asyncio.run(ask_api(layout)) if is_serving else ("stopped", {})
     unregistered = [name for name in record.node_names if api == "ok" and name not in nodes]
     for name in record.node_names:
         nodes.setdefault(name, "unknown")
@@ -106,14 +107,16 @@ def _with_machines(status: ClusterStatus, layout: Layout) -> ClusterStatus:
 
 
 def _stopped(layout: Layout, record: ClusterRecord, nodes: Mapping[str, str]) -> list[str]:
-    """The kubelets of simulated nodes and of other machines are known only from their Nodes."""
+    """Simulated nodes and those of other machines are known only from their Nodes."""
     own = stopped_components(layout, record)
-    kubelets = {each.process for each in own if each.name == KUBELET}
+    of_nodes = {each.arguments for each in own if each.name in OF_NODE}
     if record.role.is_server and "NotReady" in nodes.values():
         with suppress(CommandError):
             listed = ask(layout, lambda client: client.list(core.NODE)).items
-            kubelets.update(name_of(node) for node in listed if KUBELET in stopped_on(node))
-    return [*(each.name for each in own if each.name != KUBELET), *(f"{KUBELET} {node}" for node in sorted(kubelets))]
+            of_nodes.update(
+                f"{name} {name_of(node)}" for node in listed for name in stopped_on(node) if name in OF_NODE
+            )
+    return [*(each.name for each in own if each.name not in OF_NODE), *sorted(of_nodes)]
 
 
 def _data_status(layout: Layout, record: ClusterRecord) -> str:
@@ -162,7 +165,8 @@ async def ask_api(layout: Layout) -> tuple[str, dict[str, str]]:
         async with asyncio.timeout(RESPONSE_LIMIT_S):
             code, _, body = await client.raw("GET", "/readyz")
             if code != 200:
-                return f"not ready: {body.decode(errors='replace').strip().splitlines()[0]}", {}
+                lines = body.decode(errors="replace").strip().splitlines() or [f"status {code}"]
+                return f"not ready: {next((each for each in lines if each.startswith('[-]')), lines[0])}", {}
             nodes = await client.list(core.NODE)
     except (Disconnected, StatusError) as error:
         return str(error), {}

@@ -35,6 +35,7 @@ from kajitori.cluster.datadir.sandbox import this_sandbox
 from kajitori.cluster.etcd.member import member_address, member_name, peer_url, write_initial_cluster
 from kajitori.cluster.host.linux_features import require_linux, require_linux_for_nodes
 from kajitori.cluster.host.service_unit import WITHIN_SERVICE, Service
+from kajitori.cluster.host.stopped import stopped_components
 from kajitori.configuration.option import renewed
 from kajitori.kit.console import progress, warn
 from kajitori.kit.errors import CommandError
@@ -95,6 +96,16 @@ def _up(layout: Layout, options: UpOptions, *, in_place: bool) -> None:
         from kajitori.app.commands.nodes import change_nodes
 
         change_nodes(layout, before, record)
+        return
+    if (
+        before is not None
+        and is_running(layout)
+        and stopped_components(layout, before)
+        and _runs_as_wanted(layout, options)
+    ):
+        from kajitori.app.commands.component import start_all
+
+        start_all(layout, before)
         return
     if not options.accept_data_loss and data_dir.entries(layout) and data_dir.is_ours(layout):
         reject_lost_files(layout, read_record(layout))

@@ -12,14 +12,17 @@ from kajitori.api.errors import StatusError, Unauthorized
 from kajitori.api.times import timestamp
 from kajitori.app.commands.options import WhyOptions
 from kajitori.client.interface import Client, Disconnected
-from kajitori.client.kubeconfig import ClusterAccess, KubeconfigError, read_user_kubeconfig
+from kajitori.client.kubeconfig import ClusterAccess, KubeconfigError, read_kubeconfig, read_user_kubeconfig
 from kajitori.client.transport import TransportSettings
 from kajitori.client.user_transport import UserTransport
 from kajitori.client.verbs import WireClient
+from kajitori.cluster.datadir.known_clusters import describe_next_step, existing_clusters, option_unless_default
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running
 from kajitori.cluster.datadir.record import require_record
+from kajitori.cluster.etcd.member import known_members
 from kajitori.cluster.host.processes import read_stalls
+from kajitori.cluster.host.stopped import Stoppable, stopped_api
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.console import warn
 from kajitori.kit.errors import CommandError
@@ -54,18 +57,47 @@ def ask_cluster(options: WhyOptions, question: Question) -> Response:
         view = View(WireClient(transport), upgrade=upgrade, kubectl=_kubectl(options))
         return await _respond(question, view, namespace, groups)
 
-    _warn_of_stalls(options)
+    _check_local_cluster(options)
     return _connected(options, ask)
 
 
-def _warn_of_stalls(options: WhyOptions) -> None:
-    """Name the stalled processes of a cluster on this machine. The API cannot show those that it depends on."""
+def _check_local_cluster(options: WhyOptions) -> None:
+    """Name the stalled and stopped processes of a cluster on this machine, if the API depends on them and so cannot
+    show them. Raises ReadFailed."""
+    if (layout := find_local_cluster(options)) is None:
+        return
     with suppress(CommandError, OSError):
-        layout = Layout(kubeconfig_files(options)[0].parent)
-        stalls = read_stalls(layout, require_record(layout))
-        if stalls and is_running(layout):
-            for name, stall in stalls.items():
-                warn(f"{name} is stalled: {stall}; see `kajitori logs {name}`")
+        for name, stall in read_stalls(layout, require_record(layout)).items():
+            warn(f"{name} is stalled: {stall}; see `kajitori logs {name}`")
+    if problem := describe_stopped_api(layout):
+        raise ReadFailed(f"the state is unknown, because {problem}")
+
+
+def find_local_cluster(options: WhyOptions) -> Layout | None:
+    """Return the running cluster on this machine that the kubeconfig leads to; None for any other."""
+    with suppress(CommandError, OSError, KubeconfigError, ValueError):
+        files = kubeconfig_files(options)
+        server = user_access(options).server
+        for layout in map(Layout, (*(each.parent for each in files), *existing_clusters())):
+            if (
+                os.access(layout.record, os.R_OK)
+                and is_running(layout)
+                and read_kubeconfig(layout.kubeconfig).server == server
+            ):
+                return layout
+    return None
+
+
+def describe_stopped_api(layout: Layout) -> str:
+    """Return which stopped component keeps the API server from responding, with its fix; empty if none does."""
+    stopped = stopped_api(layout)
+    has_other_members = len(known_members(layout)) > 1
+    if stopped == "etcd" and has_other_members:  # the API server continues with those
+        stopped = "apiserver" if Stoppable("apiserver", "apiserver").is_stopped(layout) else ""
+    if not stopped:
+        return ""
+    title = "the API server" if stopped == "apiserver" else stopped
+    return f"{title} is stopped: run `kajitori component start {stopped}{option_unless_default(layout.root)}`"
 
 
 def ask_dump(path: Path, question: Question) -> Response:
@@ -157,7 +189,7 @@ def kubeconfig_files(options: WhyOptions) -> list[Path]:
     if found or (options.overrides.server and not options.is_data_dir_explicit):
         return found
     missing = ", ".join(map(str, candidates))
-    raise CommandError(f"found no kubeconfig ({missing}): give --kubeconfig, or start a cluster with `kajitori up`")
+    raise CommandError(f"found no kubeconfig ({missing}): give --kubeconfig, or {describe_next_step(options.data_dir)}")
 
 
 def query_cluster(options: WhyOptions, question: Callable[[Client, str], Awaitable[T]]) -> T:

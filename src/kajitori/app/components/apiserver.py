@@ -49,6 +49,7 @@ from kajitori.cluster.datadir.record import ETCD, MASTERS, ClusterRecord, requir
 from kajitori.cluster.etcd.member import store_url
 from kajitori.cluster.host.processes import is_component, process_end, read_state
 from kajitori.cluster.host.readiness import notify_ready
+from kajitori.cluster.host.stopped import Stoppable
 from kajitori.cluster.host.worker import this_worker
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import Clock, SystemClock
@@ -174,7 +175,8 @@ async def _leases_given_back(layout: Layout) -> None:
     """All components get the stop signal at the same time. The controllers still give their leases back, so that those
     of another machine take over at once."""
     state = read_state(layout, "controllers")
-    if state is not None and is_component(state, layout):
+    is_stopped_alone = Stoppable("apiserver", "apiserver").is_stopped(layout)
+    if state is not None and is_component(state, layout) and not is_stopped_alone:
         await process_end(state.pid, LEASES_S)
 
 

@@ -20,7 +20,7 @@ from kajitori.cluster.datadir.volume_copies import CopyState, copy_state, descri
 from kajitori.cluster.datadir.volume_inventory import describe_missing_disk, take_inventory
 from kajitori.cluster.etcd.member import member_name
 from kajitori.cluster.host.processes import components_of, is_component, read_stalls, read_state
-from kajitori.cluster.host.stopped import stopped_components
+from kajitori.cluster.host.stopped import is_held, stopped_components
 from kajitori.cluster.virtual_ip.keepalived import is_held_here
 from kajitori.kit.clock import Clock
 from kajitori.kit.errors import CommandError
@@ -100,7 +100,9 @@ class MachineReport:
             addresses=list(filter(None, (record.address, record.second_machine_ip))),
             holds_virtual_ip=is_held_here(record),
             stopped=[each.arguments for each in stopped_components(layout, record)],
-            not_running=[each.name for each in components_of(record) if self._has_ended(each.name)],
+            not_running=[
+                each.name for each in components_of(record) if self._has_ended(each.name) and not is_held(layout, each)
+            ],
             stalled=list(read_stalls(layout, record)),
         )
         with suppress(OSError):

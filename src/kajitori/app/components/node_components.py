@@ -12,7 +12,7 @@ from pathlib import Path
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import ObjectKey, annotations_of
-from kajitori.api.objects.components import KUBELET, STOPPED
+from kajitori.api.objects.components import OF_NODE, STOPPED
 from kajitori.api.objects.forwarded_ports import FORWARDED_PORTS, INGRESS_PORTS
 from kajitori.app.components.component_logs import read_component_log
 from kajitori.app.components.machine_report import MachineReport
@@ -22,7 +22,7 @@ from kajitori.cluster.datadir.failure import one_line
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.datadir.sandbox import Forward
-from kajitori.cluster.host.processes import components_of, is_component, read_state, workers_of
+from kajitori.cluster.host.processes import components_of, is_component, read_state, running_pids, workers_of
 from kajitori.cluster.host.stopped import Stoppable, stoppable_components
 from kajitori.cluster.sandbox.object_ports import HOST_PORT, describe_forwards
 from kajitori.kit.clock import Clock
@@ -50,6 +50,12 @@ _LOGGERS = {
     "kajitori-network": ("network.podnet", "network.policy"),
 }
 """The components within the node agent."""
+
+
+def _children_of(pid: int) -> list[int]:
+    with suppress(OSError):
+        return list(map(int, Path(f"/proc/{pid}/task/{pid}/children").read_text().split()))
+    return []
 
 
 class _Service:
@@ -138,9 +144,9 @@ class NodeComponents:
         for process in (each.name for each in components_of(self._record)):
             if self._is_first and process in _PROCESSES:
                 workers = [layout.log(each) for each in workers_of(self._record) if process == "apiserver"]
-                yield component(_PROCESSES[process], process, partial(self._observe_process, process), "", workers)
+                yield component(_PROCESSES[process], process, partial(self._observe_whole, process), "", workers)
         for each in self._stoppable:
-            if each.name != KUBELET:
+            if each.name not in OF_NODE:
                 loggers = "scheduler" if each.name == "scheduler" else "(?!scheduler)"
                 yield component(f"kube-{each.name}", each.process, partial(self._observe_stoppable, each), loggers)
 
@@ -161,6 +167,14 @@ class NodeComponents:
             return Run()
         is_running = is_component(state, self._layout)
         return Run(state.started, state.restarts, is_running, is_running and state.is_ready)
+
+    def _observe_whole(self, name: str) -> Run:
+        """Observe a component that has its process to itself. etcd and keepalived run as children of theirs."""
+        names = (name, *workers_of(self._record)) if name == "apiserver" else (name,)
+        pids = running_pids(self._layout, names)
+        if name in ("etcd", "keepalived"):
+            pids += [child for pid in pids for child in _children_of(pid)]
+        return self._observe_process(name)._replace(pids=tuple(pids))
 
     def _observe_stoppable(self, component: Stoppable) -> Run:
         run = self._observe_process(component.key)

@@ -9,14 +9,22 @@ from kajitori.cli.help import Group
 from kajitori.cli.options.shared import data_dir_option
 from kajitori.kit.console import progress
 
-_COMPONENT = click.Choice(("scheduler", "controller-manager", "kubelet"))
+_OF_NODE = ("kubelet", "node")
+_COMPONENT = click.Choice(("apiserver", "etcd", "scheduler", "controller-manager", *_OF_NODE))
 
 
-@click.group(cls=Group, examples=("kajitori component stop scheduler", "kajitori component start kubelet node-2"))
+@click.group(
+    cls=Group,
+    examples=(
+        "kajitori component stop apiserver",
+        "kajitori component stop node node-2",
+        "kajitori component start kubelet node-2",
+    ),
+)
 def component() -> None:
-    """Stop or start the scheduler, the controller manager or a kubelet.
+    """Stop or start a component of the control plane, a kubelet or a whole node.
 
-    Containers keep running. `kajitori restart` and `kajitori up` start the components of this machine again.
+    `kajitori restart` and `kajitori up --detach` start the components of this machine again.
     """
 
 
@@ -27,8 +35,9 @@ def component() -> None:
 def stop(data_dir: Path, which: str, node: str) -> None:
     """Stop a component on this machine.
 
-    COMPONENT is scheduler, controller-manager, or kubelet with its NODE. That node becomes NotReady, and its pods are
-    evicted five minutes later.
+    COMPONENT is apiserver, etcd, scheduler or controller-manager; or kubelet or node, each with its NODE. Containers
+    keep running, except on a stopped node, where they end as in a power failure. A node without its kubelet becomes
+    NotReady, and its pods are evicted five minutes later.
     """
     _set_stopped(data_dir, which, node, is_stopped=True)
 
@@ -40,16 +49,17 @@ def stop(data_dir: Path, which: str, node: str) -> None:
 def start(data_dir: Path, which: str, node: str) -> None:
     """Start a stopped component.
 
-    COMPONENT is scheduler, controller-manager, or kubelet with its NODE.
+    COMPONENT is apiserver, etcd, scheduler or controller-manager; or kubelet or node, each with its NODE.
     """
     _set_stopped(data_dir, which, node, is_stopped=False)
 
 
 def _set_stopped(data_dir: Path, name: str, node: str, *, is_stopped: bool) -> None:
-    if (name == "kubelet") != bool(node):
+    if (name in _OF_NODE) != bool(node):
         raise click.UsageError(f"the {name} takes no NODE" if node else "name the NODE: see `kajitori node list`")
     enter_sandbox(data_dir)
     from kajitori.app.commands.component import set_stopped
 
     set_stopped(data_dir, name, node, is_stopped=is_stopped)
-    progress(f"{name}{f' of {node}' if node else ''} {'stopped' if is_stopped else 'started'}")
+    title = f"kubelet of {node}" if name == "kubelet" else f"{name} {node}".strip()
+    progress(f"{title} {'stopped' if is_stopped else 'started'}")

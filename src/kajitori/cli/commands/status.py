@@ -13,8 +13,10 @@ import click
 
 from kajitori.app.commands.entering import enter_sandbox
 from kajitori.cli.help import Command
+from kajitori.cli.options.selection import selection
 from kajitori.cli.options.shared import data_dir_option, output_option
 from kajitori.cli.output import print_json
+from kajitori.cluster.datadir.known_clusters import option_unless_default
 from kajitori.cluster.host.linux_features import require_linux
 
 if TYPE_CHECKING:
@@ -66,7 +68,8 @@ def _print_status(found: ClusterStatus) -> None:
         holder = "held" if found.holds_virtual_ip else "not held"
         virtual = f"; virtual IP {found.virtual_ip}, {holder} by this server" if found.virtual_ip else ""
         cluster.append(("address", found.address + virtual))
-    cluster += [("stopped", f"{each}: run `kajitori component start {each}`") for each in found.stopped]
+    option = option_unless_default(Path(found.data_dir)) if selection().has_option else ""
+    cluster += [("stopped", f"{each}: run `kajitori component start {each}{option}`") for each in found.stopped]
     for name in found.unregistered:
         cluster.append(("node", f"{name} is not registered: if its Node was deleted, run `kajitori restart`"))
     if found.saturation:

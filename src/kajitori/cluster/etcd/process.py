@@ -23,6 +23,7 @@ from kajitori.cluster.etcd.member import (
 from kajitori.cluster.etcd.trust import note_trusted, turn_to_restart
 from kajitori.cluster.host.processes import is_component, process_end, read_state, stop_limit_s
 from kajitori.cluster.host.readiness import notify_ready
+from kajitori.cluster.host.stopped import Stoppable
 from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.errors import CommandError
@@ -160,7 +161,8 @@ async def _other_address(layout: Layout, address: str) -> str:
 async def _last_request(layout: Layout, record: ClusterRecord) -> None:
     """All components get the stop signal at the same time, but the API server still finishes requests."""
     state = read_state(layout, "apiserver")
-    if state is not None and is_component(state, layout):
+    is_stopped_alone = Stoppable("etcd", "etcd").is_stopped(layout)
+    if state is not None and is_component(state, layout) and not is_stopped_alone:
         await process_end(state.pid, stop_limit_s(record) - OWN_STOP_S)
 
 

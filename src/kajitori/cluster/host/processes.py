@@ -60,6 +60,10 @@ class ComponentState:
     """Why the process does not respond now."""
     last_stall: str = ""
     """The stall for which the previous run was killed."""
+    can_be_held: bool = False
+    """Whether the supervisor obeys `component stop` for a whole process. That of an earlier release does not."""
+    is_held: bool = False
+    """Whether the process has ended, and waits for `component start`."""
 
 
 _SHUTDOWN = ("delay-duration", "watch-termination-grace-period")
@@ -127,7 +131,7 @@ def _identity(pid: int, layout: Layout) -> str:
 
 
 def started_now(pid: int, layout: Layout, restarts: int, last_stall: str = "") -> ComponentState:
-    return ComponentState(pid, time.time(), restarts, _identity(pid, layout), last_stall=last_stall)
+    return ComponentState(pid, time.time(), restarts, _identity(pid, layout), last_stall=last_stall, can_be_held=True)
 
 
 def write_state(layout: Layout, component: str, state: ComponentState) -> None:
@@ -155,6 +159,8 @@ def read_state(layout: Layout, component: str) -> ComponentState | None:
             bool(found.get("is_ready")),
             found.get("stall", ""),
             found.get("last_stall", ""),
+            bool(found.get("can_be_held")),
+            bool(found.get("is_held")),
         )
     except (OSError, ValueError, KeyError, TypeError):
         return None

@@ -1,12 +1,17 @@
-"""The components that `kajitori component stop` stops. Each shares its process with others.
+"""The components that `kajitori component stop` stops.
 
-The command writes a request, and signals the process. That confirms it in the component's state.
+The command writes a request. The supervisor does not restart a whole process while that exists. A component that shares
+its process with others reads the request itself. Both confirm it in the component's state.
 """
 
 from typing import NamedTuple
 
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.cluster.host.processes import Component
+
+_OF_THE_API = ("etcd", "apiserver")
+"""In the order of their start."""
 
 
 class Stoppable(NamedTuple):
@@ -19,23 +24,42 @@ class Stoppable(NamedTuple):
         return f"{self.name}@{self.process}"
 
     @property
+    def is_whole_process(self) -> bool:
+        return self.name in (*_OF_THE_API, "node")
+
+    @property
     def arguments(self) -> str:
         """The words after `kajitori component start` that name it."""
-        return f"{self.name} {self.process}" if self.name == "kubelet" else self.name
+        return f"{self.name} {self.process}" if self.name in ("kubelet", "node") else self.name
 
     def is_stopped(self, layout: Layout) -> bool:
         return layout.stop_request(self.key).exists()
 
 
 def stoppable_components(record: ClusterRecord) -> list[Stoppable]:
-    """Those of this machine."""
+    """Those of this machine. Each comes after those that it needs."""
+    found = [Stoppable("etcd", "etcd")] if record.runs_etcd else []
+    if record.role.is_server and record.store != "memory":
+        found.append(Stoppable("apiserver", "apiserver"))
     options = {"scheduler": "scheduler", "controller-manager": "controllers"} if record.role.is_server else {}
-    control_plane = [Stoppable(name) for name, option in options.items() if option not in record.disable]
-    return [*control_plane, *(Stoppable("kubelet", node) for node in record.node_names)]
+    found += [Stoppable(name) for name, option in options.items() if option not in record.disable]
+    return [*found, *(Stoppable(name, node) for name in ("node", "kubelet") for node in record.node_names)]
 
 
 def stopped_components(layout: Layout, record: ClusterRecord) -> list[Stoppable]:
     return [each for each in stoppable_components(record) if each.is_stopped(layout)]
+
+
+def stopped_api(layout: Layout) -> str:
+    """Return the first stopped component without which this machine's API server cannot respond; empty if none is."""
+    return next((name for name in _OF_THE_API if Stoppable(name, name).is_stopped(layout)), "")
+
+
+def is_held(layout: Layout, process: Component) -> bool:
+    """Whether the supervisor must not start this process."""
+    command = process.arguments[0] if process.arguments else ""
+    component = Stoppable(command, process.name)
+    return component.is_whole_process and component.is_stopped(layout)
 
 
 def forget_stops(layout: Layout, process: str = "*") -> None:

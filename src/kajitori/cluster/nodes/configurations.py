@@ -59,6 +59,7 @@ def kubelet_config(layout: Layout, record: ClusterRecord, node: str) -> KubeletC
         node_name=node,
         node_ips=record.node_addresses(node),
         root_dir=layout.node(node).root / "kubelet",
+        manifests_dir=layout.node(node).root / "manifests",
         containerd=containerd,
         serving_certificate=stem.with_name(f"{stem.name}.crt"),
         serving_key=stem.with_name(f"{stem.name}.key"),

@@ -24,7 +24,9 @@ from kajitori.kubelet.node.purge import has_processes, purge_node, release_node
 from kajitori.kubelet.plugins.paths import STANDARD_ROOT
 from kajitori.kubelet.plugins.root import other_kubelet_conflict, release_root
 from kajitori.kubelet.pods.log_links import purge_logs
+from kajitori.network.kernel.command import ip_batch
 from kajitori.network.kernel.netns_mounts import tidy_netns_mounts
+from kajitori.network.layout import netns_of
 from kajitori.network.podnet.cni_results import read_results
 from kajitori.network.podnet.removal import remove_all, remove_node_network, remove_pod_networks
 
@@ -89,6 +91,16 @@ async def stop_node(layout: Layout, record: ClusterRecord, node: str, *, purge: 
     finally:
         await remove_pod_networks(list(read_results(pod_network_config(layout, record, node).ipam_dir)))
     release_root(kubelet.root_dir, kubelet.root_links)
+
+
+async def power_off_node(layout: Layout, record: ClusterRecord, node: str) -> None:
+    """Kill a node's containers, and take it off the network. Its agent must have ended; the next one restores the link.
+
+    The first node has the machine's own network, which the others need.
+    """
+    if (number := record.number_of(node)) > 1:
+        await ip_batch(["link set eth0 down"], netns_of(number))
+    await stop_node(layout, record, node, purge=False)
 
 
 def _note_killed(kubelet: KubeletConfig) -> None:

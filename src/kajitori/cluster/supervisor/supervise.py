@@ -29,7 +29,7 @@ from kajitori.cluster.host.processes import (
     started_now,
     stop_limit_s,
 )
-from kajitori.cluster.host.stopped import forget_stops
+from kajitori.cluster.host.stopped import forget_stops, is_held
 from kajitori.cluster.stalls.suspects import Suspects
 from kajitori.cluster.stalls.verdict import LIMIT_S
 from kajitori.cluster.stalls.watchdog import Watchdog
@@ -84,6 +84,8 @@ class Supervisor:
         self._limits = limits
         self._ended = asyncio.Event()
         """Set when no component is left."""
+        self._notified = asyncio.Event()
+        """Set and replaced when a command has changed the record, or a request to stop a process."""
         self._fault: BaseException | None = None
         self._states: dict[str, ComponentState] = {}
         self._adopted: dict[str, ComponentState] = {}
@@ -166,6 +168,8 @@ class Supervisor:
         """Start the components that are new in the record, and end those that it no longer has. All others continue."""
         if self._stopping:
             return
+        self._notified.set()
+        self._notified = asyncio.Event()
         self._components = components_of(record)
         names = {component.name for component in self._components}
         for name in self._leaving.keys() - names:
@@ -270,6 +274,9 @@ class Supervisor:
                 break
             self._update_state(component, is_ready=False, stall="")
             restarts += 1
+            if await self._hold(component, leaving):
+                failures = 0
+                continue
             failures = 1 if time.monotonic() - started > STABLE_AFTER_S else failures + 1
             delay_s = 0.0 if failures == 1 else self._backoff.delay_s(failures - 1)
             logger.warning("%s exited (%s); restarting it in %.1f s", component.name, why, delay_s)
@@ -277,6 +284,23 @@ class Supervisor:
                 self._check_start(component, why, restarts)
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(leaving.wait(), delay_s)
+            await self._hold(component, leaving)
+
+    async def _hold(self, component: Component, leaving: asyncio.Event) -> bool:
+        """Wait while `component stop` keeps an ended process stopped. Returns whether it has done so."""
+
+        def must_wait() -> bool:
+            return is_held(self._layout, component) and not leaving.is_set()
+
+        if not must_wait():
+            return False
+        logger.warning("%s is stopped until `kajitori component start`", component.name)
+        self._update_state(component, is_held=True)
+        while must_wait():
+            notified = asyncio.ensure_future(self._notified.wait())  # the event is taken now, so no change is missed
+            await _ended_before(leaving, notified)
+            notified.cancel()
+        return True
 
     def _check_start(self, component: Component, why: str, deaths: int) -> None:
         """Called when a component has ended that was never ready."""
@@ -368,7 +392,7 @@ def _signal_name(number: int) -> str:
     return next((known.name for known in signal.Signals if known == number), f"signal {number}")
 
 
-async def _ended_before(leaving: asyncio.Event, exited: asyncio.Future[int]) -> bool:
+async def _ended_before(leaving: asyncio.Event, exited: asyncio.Future[Any]) -> bool:
     reported = asyncio.ensure_future(leaving.wait())
     waited: set[asyncio.Future[Any]] = {exited, reported}
     await asyncio.wait(waited, return_when=asyncio.FIRST_COMPLETED)

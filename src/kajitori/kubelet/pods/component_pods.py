@@ -54,6 +54,8 @@ class Run(NamedTuple):
     last_stall: str = ""
     """The stall for which its process was last killed."""
     killed_s: float = 0.0
+    pids: tuple[int, ...] = ()
+    """Its processes, unless it shares them with other components."""
 
 
 class LogQuery(NamedTuple):
@@ -201,6 +203,11 @@ class ComponentPods:
 
     def owns(self, pod: Object) -> bool:
         return key_of(pod) in self.components and is_component_pod(pod)
+
+    def mirrored(self) -> list[tuple[Object, MirroredComponent]]:
+        """Return the mirror pods that exist, each with its component."""
+        pods = ((self._pods.get(key), component) for key, component in self.components.items())
+        return [(pod, component) for pod, component in pods if pod is not None and self.owns(pod)]
 
     def find(self, namespace: str, name: str) -> MirroredComponent | None:
         """Return the component that this pod mirrors; None for any other pod, even one with a component's name."""

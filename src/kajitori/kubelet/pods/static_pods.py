@@ -21,6 +21,7 @@ from kajitori.api.objects.pods import SOURCE, is_static
 from kajitori.api.well_known import ANNOTATION_MIRROR_POD
 from kajitori.client.interface import Client, Disconnected, WatchEventType
 from kajitori.kit.clock import Clock, within
+from kajitori.kit.inotify import DirectoryWatch
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.node_files import STATIC_PODS
 from kajitori.kubelet.plugins.paths import node_files
@@ -47,8 +48,26 @@ ListFiles = Callable[[], list[Path]]
 def manifest_files(config: KubeletConfig) -> ListFiles | None:
     """Return a function that lists the static pod manifests, or None if the node has no directory for them.
 
-    They are in `staticPodPath`, or else among the files that are mounted into the node's default manifest directory.
+    They are in the node's own directory, and in those places that the user has configured.
     """
+    configured, own = _configured_files(config), config.manifests_dir
+    if own is None:
+        return configured
+
+    def list_files() -> list[Path]:
+        files = configured() if configured else []
+        # The shell shows a mounted manifest on an empty file of the same name.
+        mounted = node_files(config)
+        return [
+            *files,
+            *(each for each in sorted(own.glob("*")) if not (mounted and mounted.mounted(STATIC_PODS / each.name))),
+        ]
+
+    return list_files
+
+
+def _configured_files(config: KubeletConfig) -> ListFiles | None:
+    """These are in `staticPodPath`, or else among the files that are mounted into the default manifest directory."""
     if (path := config.static_pod_path) is not None:
         return lambda: sorted(path.iterdir()) if path.is_dir() else [path]
     if (files := node_files(config)) is not None and files.has_mounts(STATIC_PODS):
@@ -70,13 +89,15 @@ class StaticPods:
         start: Callable[[Object], PodWorker],
         node: Callable[[], Object | None],
         end_earlier_versions: Callable[[Collection[Object]], Awaitable[None]],
+        watched_dir: Path | None = None,
     ) -> None:
         """Set up the sync, which `run` starts.
 
         `workers` has the workers of all pods by uid, and `start` starts a new one. `end_earlier_versions` stops what is
         left of older pods with the same names as the given ones. Without files and a URL, only leftover mirror pods are
-        removed.
+        removed. A change in `watched_dir` is noticed at once.
         """
+        self._watched_dir = watched_dir
         self._list_files = list_files
         self._manifest_url = manifest_url
         self._node_name = node_name
@@ -103,6 +124,8 @@ class StaticPods:
         async with asyncio.TaskGroup() as group:
             group.create_task(self._keep_pods(), name="static pods")
             group.create_task(self._keep_mirrors(), name="mirror pods")
+            if self._watched_dir is not None:
+                group.create_task(self._watch_files(self._watched_dir), name="static pod files")
             if self._manifest_url is not None:
                 group.create_task(self._follow_url(self._manifest_url), name="static pod URL")
 
@@ -111,6 +134,15 @@ class StaticPods:
             self._pods_changed.clear()
             await self._sync()
             await self._wait(self._pods_changed, CHECK_INTERVAL_S if self._list_files else None)
+
+    async def _watch_files(self, directory: Path) -> None:
+        """Without a free inotify instance, only the periodic check remains."""
+        with contextlib.suppress(OSError):
+            directory.mkdir(mode=0o755, exist_ok=True)  # noqa: ASYNC240 - once, at the start
+            with DirectoryWatch(directory) as watch:
+                while True:
+                    self._pods_changed.set()
+                    await watch.wait()
 
     async def _follow_url(self, manifest_url: ManifestUrl) -> None:
         while True:

@@ -22,6 +22,7 @@ from kajitori.kubelet.node.volume_stats import VolumeStats, disk_stats, usage_of
 from kajitori.kubelet.runtime.cgroup_names import container_cgroup
 from kajitori.kubelet.runtime.interface import RuntimeFailure
 from kajitori.kubelet.server.agent_metrics import agent_families
+from kajitori.kubelet.server.component_usage import measure_components
 from kajitori.kubelet.server.node_view import NodeView
 from kajitori.kubelet.server.own_usage import OwnUsage
 from kajitori.kubelet.server.stats import (
@@ -92,6 +93,9 @@ class Measurements:
         usage, pods = await self._node.runtime.usage(), await self._pods()
         around = OtherStats() if only_cpu_and_memory else await self._other_stats(pods)
         all_pods = self._cgroup_usage(class_cgroup(self._config.cgroup, GUARANTEED), node.timestamp_s)
+        if components := self._node.component_pods:
+            for pod, used in measure_components(components, node.timestamp_s):
+                pods, usage = [*pods, pod], [*usage, used]
         return summary(self._config.node_name, node, pods, usage, self._rates, around, all_pods)
 
     async def _other_stats(self, pods: list[PodContainers]) -> OtherStats:

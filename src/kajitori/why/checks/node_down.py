@@ -4,7 +4,7 @@ import re
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, annotations_of, condition_is, condition_of, is_deleting, labels_of, name_of
-from kajitori.api.objects.components import KUBELET, stopped_on
+from kajitori.api.objects.components import OF_NODE, stopped_on
 from kajitori.api.objects.machines import MACHINE_IP, SIMULATED, is_adoptable
 from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
@@ -66,7 +66,7 @@ async def find(obj: Object, view: View) -> Observations:
         return
     if (node := await view.get(core.NODE, name)) is None:
         yield Blocker("absent", {"node": name})
-    elif not condition_is(node, "Ready") and KUBELET not in stopped_on(node):
+    elif not condition_is(node, "Ready") and not set(OF_NODE) & set(stopped_on(node)):
         error = (condition_of(node, "Ready") or {}).get("message") or "it has reported no status"
         case = next((case for case, words in _ERRORS.items() if re.search(words, error)), "not_ready")
         is_server = LABEL_ROLE_CONTROL_PLANE in labels_of(node) and MACHINE_IP in annotations_of(node)

@@ -1,5 +1,5 @@
-"""The scheduler, the controller manager or a kubelet was stopped with `kajitori component stop`, or another of
-Kajitori's components is stalled or not ready.
+"""The scheduler, the controller manager, a kubelet or a node was stopped with `kajitori component stop`, or another
+of Kajitori's components is stalled or not ready.
 
 With several servers, a workload is affected only if the component is stopped or stalled on all of them."""
 
@@ -10,8 +10,9 @@ from kajitori.api.errors import Forbidden, NotFound, StatusError
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, annotations_of, condition_is, condition_of, is_deleting, labels_of, name_of
 from kajitori.api.objects.components import (
+    APISERVER,
     CONTROLLER_MANAGER,
-    KUBELET,
+    OF_NODE,
     PROCESS,
     SCHEDULER,
     STALLED,
@@ -57,6 +58,8 @@ _RECENT_S = 600.0
         "workload",
     ),
     kubelet=Text("ComponentStopped", "the kubelet of node {node} is stopped, so no pod starts or ends there", _FIX),
+    node=Text("ComponentStopped", "node {node} is stopped, so its containers have ended", _FIX),
+    joined_node=Text("ComponentStopped", "node {node} is stopped, so its containers have ended", _FIX + " on {node}"),
     on_one_server=Text(
         "ComponentStopped", "the {component} is stopped on {node}, but runs on another server", _FIX + " on {node}"
     ),
@@ -72,7 +75,7 @@ _RECENT_S = 600.0
 )
 async def find(obj: Object, view: View) -> Observations:
     if is_a(obj, core.NODE):
-        for component in stopped_on(obj):
+        for component in (each for each in stopped_on(obj) if each != APISERVER):  # that has just responded
             yield await _stopped_on_node(component, obj, view)
     elif found := await (_of_pod(obj, view) if is_a(obj, core.POD) else _of_cluster(CONTROLLER_MANAGER, view)):
         yield found
@@ -89,9 +92,9 @@ async def _stopped_on_node(component: str, node: Object, view: View) -> Observat
     found = _stopped(component, node)
     if MACHINE_IP not in annotations_of(node):
         return found
-    if component == KUBELET:
+    if component in OF_NODE:
         has_joined = not OF_FIRST_MACHINE.fullmatch(name_of(node)) and FACTS in annotations_of(node)
-        return replace(found, case="joined_kubelet") if has_joined else found
+        return replace(found, case=f"joined_{component}") if has_joined else found
     if await _of_cluster(component, view):
         return found
     return replace(found, case="on_one_server", parameters={**found.parameters, "component": component})
@@ -110,7 +113,7 @@ async def _of_pod(pod: Object, view: View) -> Observation | None:
         if node is None:
             return None
         for component in stopped_on(node):
-            if component in (own, KUBELET):
+            if component in (own, *OF_NODE):
                 return await _stopped_on_node(component, node, view)
         if not condition_is(node, "Ready"):
             return None
