@@ -12,6 +12,7 @@ from kajitori.testing.nursery import Nursery
 from kajitori.api.yaml_documents import dump_yaml
 from kajitori.apiserver.extension import ADMIN
 from kajitori.apiserver.http.listener import HttpServer
+from kajitori.kit.wrapping import display_width
 from kajitori.testing.report import sections
 from kajitori.testing.simulated import simulated_cluster
 from tests.support.command_line import kajitori
@@ -155,3 +156,24 @@ async def test_the_mcp_server_only_reads_and_has_the_same_gate_and_masking(tmp_p
     assert mistake.is_error and "KIND/NAME" in mistake.content[0].text
     others = [each for each in requests if each.method != "GET" or "exec" in each.path]
     assert all(each.path.endswith(("/explanations", "reviews")) or each.query.get("dryRun") == "All" for each in others)
+
+
+@pytest.mark.unsampled
+def test_the_text_follows_the_locale_but_commands_and_json_do_not(cluster, capsys, monkeypatch):
+    misspell_a_secret(cluster)
+
+    def printed(*options, **variables):
+        with monkeypatch.context() as patch:
+            for name, value in {"LC_ALL": "", "LC_MESSAGES": "", "LANGUAGE": "", "COLUMNS": "50", **variables}.items():
+                patch.setenv(name, value)
+            kajitori("why", "deployment/web", "--kubeconfig", cluster.kubeconfig, *options)
+        return capsys.readouterr().out
+
+    japanese = printed(LANG="ja_JP.UTF-8")
+    assert "原因" in japanese and FIX in japanese
+    sentences = [line for line in japanese.splitlines() if not line.isascii() and FIX not in line and "`" not in line]
+    assert 40 < max(map(display_width, sentences)) <= 50
+    assert "原因" in printed("--lang", "ja", LANG="C")
+    assert printed("--lang", "en", LANG="ja_JP.UTF-8").isascii()
+    assert printed(LANG="ja_JP.UTF-8", LC_ALL="C.UTF-8", LANGUAGE="ja").isascii()
+    assert printed("-o", "json", LANG="ja_JP.UTF-8").isascii()

@@ -73,3 +73,8 @@ def test_the_english_message_is_repeated_only_for_a_detail_that_the_translation_
 def test_a_fix_of_several_steps_is_translated_whole_or_not_at_all():
     assert translate_sentence("to fit on a, add a node", "ja") == "aに配置するには、ノードを追加してください。"
     assert translate_sentence("add a node; and hope", "ja") == "add a node; and hope"
+
+
+def test_every_case_of_every_check_has_a_japanese_text():
+    cases = {f"{check.id}/{name}" for check in all_checks() for name in check.cases}
+    assert sorted(cases - read_table("findings", "ja").keys()) == []

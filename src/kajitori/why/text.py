@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from kajitori.api.meta import Object
 from kajitori.kit.tables import aligned
 from kajitori.kit.terminal import printable
+from kajitori.kit.wrapping import wrap
 from kajitori.why.explanation import Cause, Explanation, Ref
 from kajitori.why.facts.names import listed
 from kajitori.why.translations import translate_finding, translate_note, translate_sentence
@@ -31,7 +32,7 @@ def _lines(found: Explanation, language: str) -> Iterator[str]:
         [line for cause in found.causes for line in cause_lines(cause, language)],
     ]
     if found.decision:
-        sections += [list(_rejections(found.decision)), list(_misses(found.decision)), list(_scores(found.decision))]
+        sections += [list(lines(found.decision, language)) for lines in (_rejections, _misses, _scores)]
     sections.append(note_lines(found.notes, language))
     sections += [list(_lines(child, language)) for child in found.children]
     for section in filter(None, sections):
@@ -47,22 +48,36 @@ def _scan_lines(scan: "Scan", language: str) -> Iterator[str]:
     yield translate_sentence(scan.summary, language)
     yield from (label_line("Unknown", each, language) for each in scan.failures[:_NOTES_MAX])
     if scan.ignored:
-        yield f"{len(scan.ignored)} ignored."
+        yield translate_sentence(f"{len(scan.ignored)} ignored.", language)
     for group in scan.findings[:_GROUPS_MAX]:
         pods = sum(group.pods.values())
-        affected = listed(group.affected) + (f" ({pods} pod{'s' if pods > 1 else ''})" if pods else "")
+        counted = translate_sentence(f" ({pods} pod{'s' if pods > 1 else ''})", language) if pods else ""
+        affected = listed(group.affected) + counted
         yield from ("", f"{group.cause.root} [{group.cause.check}]")
         yield f"  {label_line('Affects', affected, language)}"
         yield from (f"  {line}" for line in cause_lines(group.cause, language))
     left_out = len(scan.findings) - _GROUPS_MAX
-    rest = [f"... and {left_out} more findings: see -o json."] if left_out > 0 else []
+    rest = [translate_sentence(f"... and {left_out} more findings: see -o json.", language)] if left_out > 0 else []
     for group in scan.progressing[:_NOTES_MAX]:
         message = translate_finding(group.cause.document(), language)["message"]
         rest.append(label_line("In progress", f"{group.cause.root}: {message}", language))
     rest += note_lines(scan.notes[:_NOTES_MAX], language)
     if max(len(scan.notes), len(scan.progressing), len(scan.failures)) > _NOTES_MAX:
-        rest.append("... and more notes: see -o json.")
+        rest.append(translate_sentence("... and more notes: see -o json.", language))
     yield from ("", *rest) if rest else ()
+
+
+def wrap_sentences(text: str, columns: int, language: str) -> str:
+    """Wrap the translated lines of a rendered result. Quotations, tables and commands stay as they are."""
+    verbatim = ("|", *(label_line(label, "", language) for label in ("Run", "Undo", "File")))
+    lines = []
+    for line in text.split("\n"):
+        content = line.lstrip(" ")
+        if content.isascii() or content.startswith(verbatim):
+            lines.append(line)
+        else:
+            lines += wrap(line, columns, indent=" " * (len(line) - len(content) + 4))
+    return "\n".join(lines)
 
 
 def label_line(label: str, text: str, language: str) -> str:
@@ -110,10 +125,10 @@ def _placement(fit: Object) -> Iterator[str]:
         yield f"and {more} more nodes"
 
 
-def _rejections(decision: Object) -> Iterator[str]:
+def _rejections(decision: Object, language: str) -> Iterator[str]:
     if decision["result"] == "scheduled":
         feasible = f"{decision['feasible']} of {decision['nodes']} nodes were feasible"
-        yield f"Scheduled at {decision['time'][:19]}Z: {feasible}."
+        yield translate_sentence(f"Scheduled at {decision['time'][:19]}Z: {feasible}.", language)
     rows = [
         [each["plugin"], str(each["nodes"]), ", ".join(f"{n} {reason}" for reason, n in each["reasons"].items())]
         for each in decision["rejections"]
@@ -122,25 +137,26 @@ def _rejections(decision: Object) -> Iterator[str]:
         yield from _table(["FILTER", "REJECTED", "REASONS" if any(row[2] for row in rows) else ""], rows)
 
 
-def _misses(decision: Object) -> Iterator[str]:
+def _misses(decision: Object, language: str) -> Iterator[str]:
     if decision.get("nearMisses"):
-        yield "Nearest misses:"
+        yield translate_sentence("Nearest misses:", language)
     for miss in decision.get("nearMisses") or ():
         nominated = ", counting the pods nominated for it" if miss["nominated"] else ""
         yield f"  {miss['node']} {' and '.join(each['problem'] for each in miss['obstacles'])}{nominated}"
 
 
-def _scores(decision: Object) -> Iterator[str]:
+def _scores(decision: Object, language: str) -> Iterator[str]:
     ranking = decision["ranking"]
     if not ranking:
         if decision["result"] == "scheduled":
-            yield "The pod was nominated for this node, so no nodes were scored."
+            yield translate_sentence("The pod was nominated for this node, so no nodes were scored.", language)
         return
     rows = [[plugin, *(str(each["scores"][plugin]) for each in ranking)] for plugin in ranking[0]["scores"]]
     rows.append(["Total", *(str(each["total"]) for each in ranking)])
     yield from _table(["WEIGHTED SCORE", f"{ranking[0]['node']} (chosen)", *(e["node"] for e in ranking[1:])], rows)
     if decision["ties"] > 1:
-        yield f"{decision['ties']} nodes had the best total; the tie-breaking rule chose among them."
+        tie = f"{decision['ties']} nodes had the best total; the tie-breaking rule chose among them."
+        yield translate_sentence(tie, language)
 
 
 def _table(header: Sequence[str], rows: Sequence[Sequence[str]]) -> Iterator[str]:

@@ -1,5 +1,7 @@
 """`kajitori why`."""
 
+import os
+import shutil
 import sys
 from collections.abc import Callable
 from dataclasses import replace
@@ -12,6 +14,7 @@ from kajitori.app.commands.options import WhyOptions
 from kajitori.app.flags.table import SectionOption
 from kajitori.cli.help import Command
 from kajitori.cli.options.connection import connection_options, read_overrides
+from kajitori.cli.options.language import language_option
 from kajitori.cli.options.selection import select_access, selection
 from kajitori.cli.options.shared import data_dir_option, user_kubeconfig_options
 from kajitori.cli.output import print_json
@@ -89,6 +92,7 @@ def _filter_option(*names: str, metavar: str, text: str) -> Callable[[Callable[.
     metavar="FORMAT",
     help="Output format: text, json or, for a scan, junit. [default: text]",
 )
+@language_option
 @_filter_option("--check", metavar="ID[/CASE]", text="Only those of this check.")
 @_filter_option("--kind", metavar="KIND", text="Only those that concern this kind.")
 @_filter_option("-l", "--selector", metavar="LABELS", text="Only those of objects with these labels.")
@@ -122,6 +126,7 @@ def print_response(
     dump: Path | None,
     fail_on: str | None,
     output: str,
+    language: str,
     **filters: tuple[str, ...],
 ) -> None:
     from kajitori.app.commands.why import ask_cluster, ask_dump, has_kubeconfig
@@ -130,6 +135,7 @@ def print_response(
     from kajitori.why.junit import render_junit
     from kajitori.why.questions import Question
     from kajitori.why.scan import Scan
+    from kajitori.why.text import wrap_sentences
 
     options = replace(options, may_exec=not no_exec, overrides=read_overrides())
     try:
@@ -169,7 +175,10 @@ def print_response(
     elif output == "junit" and isinstance(scan := response.rehearsal or response.result, Scan):
         click.echo(render_junit(scan, level))
     else:
-        click.echo(response.text())
+        # A terminal would break a Japanese sentence anywhere, even inside a command. English stays as scripts know it.
+        is_wrapped = language != "en" and (sys.stdout.isatty() or "COLUMNS" in os.environ)
+        text = response.text(language)
+        click.echo(wrap_sentences(text, shutil.get_terminal_size().columns, language) if is_wrapped else text)
     if code := response.exit_code(level):
         sys.exit(code)
 

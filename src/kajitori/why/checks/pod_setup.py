@@ -15,6 +15,7 @@ _ENDS |= {"SysctlForbidden": "sysctl"}
 _VOLUME_ERRORS = {
     "disk": "the disk of the volumes is|are not the expected copy",
     "newer_data": "is not bound to its newest data",
+    "unsupported": "a rootless node cannot use|no volume plugin matched",
     "multi_attach": "Multi-Attach",
     "host_path": "hostPath type check failed",
     "driver": "not found in the list of registered CSI drivers|does not contain driver",
@@ -49,6 +50,7 @@ _ERRORS = {"volume": _VOLUME_ERRORS, "attach": _VOLUME_ERRORS, "sandbox": _SANDB
     ),
     disk=Text("", "{error}", "mount or repair that disk; `kajitori status` on the node shows its state", "volume"),
     newer_data=Text("", "{error}", "choose one of the two copies, with its command on the pod's machine", "volume"),
+    unsupported=Text("", "{error}", "use another type of volume, or do what the message says", "volume"),
     attach=Text("", "{error}", "check the CSI driver and its log", "volume"),
     multi_attach=Text(
         "",

@@ -3,7 +3,8 @@
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import zip_longest
-from unicodedata import combining, east_asian_width
+
+from kajitori.kit.wrapping import display_width
 
 _NUMERIC = {20, 21, 23, 26, 28, 29, 700, 701, 790, 1700}
 _LINE_MAX, _AFTER_CURSOR = 60, 10
@@ -26,16 +27,12 @@ class Table:
     """The default is the number of rows."""
 
 
-def _width(text: str) -> int:
-    return len(text) if text.isascii() else sum(1 + (east_asian_width(c) in "WF") for c in text if not combining(c))
-
-
 def _lines(cell: str) -> list[str]:
     return cell.replace("\r", "\\r").expandtabs().split("\n")
 
 
 def _center(text: str, width: int) -> str:
-    spare = max(0, width - _width(text))
+    spare = max(0, width - display_width(text))
     return " " * (spare // 2) + text + " " * (spare - spare // 2)
 
 
@@ -46,14 +43,15 @@ def _format_row(row: list[str], widths: list[int], at_right: list[bool]) -> Iter
         for place, text in enumerate(texts):
             mark = "+" if number < len(cells[place]) else " " * (place < len(cells) - 1)
             is_padded = mark or (at_right[place] and number == 1)
-            padding = " " * (widths[place] - _width(text)) if is_padded else ""
+            padding = " " * (widths[place] - display_width(text)) if is_padded else ""
             parts.append(f" {padding}{text}{mark}" if at_right[place] else f" {text}{padding}{mark}")
         yield "|".join(parts)
 
 
 def _aligned(table: Table, names: list[str], style: Style) -> Iterator[str]:
     widths = [
-        max(_width(line) for cell in cells for line in _lines(cell)) for cells in zip(names, *table.rows, strict=True)
+        max(display_width(line) for cell in cells for line in _lines(cell))
+        for cells in zip(names, *table.rows, strict=True)
     ]
     if not style.has_only_rows:
         rule = "+".join("-" * (each + 2) for each in widths)
@@ -67,7 +65,10 @@ def _aligned(table: Table, names: list[str], style: Style) -> Iterator[str]:
 
 
 def _expanded(table: Table, names: list[str], style: Style) -> Iterator[str]:
-    widths = [max(map(_width, names)), max(_width(line) for row in table.rows for cell in row for line in _lines(cell))]
+    widths = [
+        max(map(display_width, names)),
+        max(display_width(line) for row in table.rows for cell in row for line in _lines(cell)),
+    ]
     rule = "-" * widths[0] + "-+-" + "-" * widths[1]
     for number, row in enumerate(table.rows, 1):
         label = "" if style.has_only_rows or not style.is_aligned else f"-[ RECORD {number} ]"
@@ -97,7 +98,7 @@ def _point_at(sql: str, position: int) -> str:
     last = min(end, max(start + _LINE_MAX, position + _AFTER_CURSOR))
     first = max(start, last - _LINE_MAX)
     before = f"LINE {sql.count(chr(10), 0, position) + 1}: {'...' * (first > start)}{sql[first:position]}"
-    return f"{before}{sql[position:last]}{'...' * (last < end)}\n{' ' * _width(before)}^\n".replace("\t", " ")
+    return f"{before}{sql[position:last]}{'...' * (last < end)}\n{' ' * display_width(before)}^\n".replace("\t", " ")
 
 
 def format_error(fields: Mapping[str, str], sql: str) -> str:
