@@ -12,13 +12,15 @@ from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.params import Params, Target
 from kajitori.dashboard.permissions import is_allowed
 from kajitori.kit.clock import within
-from kajitori.learn.shell.components import set_stopped
+from kajitori.learn.shell.components import is_apiserver_stopped, set_stopped
 
 PING_S = 5.0
 _NAMES = {"scheduler": "scheduler", "controllers": "controller-manager"}
 
 
 async def ping(cluster: Cluster, _: Params) -> Object:
+    if problem := cluster.describe_stop():
+        raise Disconnected(problem)
     try:
         return {"version": (await within(cluster.clock, PING_S, cluster.json("/version"))).get("gitVersion", "")}
     except TimeoutError:
@@ -43,6 +45,8 @@ async def components(cluster: Cluster, _: Params) -> dict[str, bool | None]:
         "apiserver": ready.status < 500,
         "store": True if b"[+]etcd " in ready.body else False if b"[-]etcd " in ready.body else None,
     }
+    if cluster.containers and await is_apiserver_stopped(cluster.client):
+        found["apiserver"] = False
     statuses: dict[str, bool] = {}
     with suppress(StatusError):
         for each in (await cluster.json("/api/v1/componentstatuses"))["items"] or ():

@@ -131,7 +131,7 @@ export interface PrecedingChange {
   type: Change["type"];
   time: string;
   user: string;
-  fields: { path: string }[];
+  fields: { path: string; old?: unknown; new?: unknown }[];
 }
 
 /** A text without a translation is the same as in English. */

@@ -60,9 +60,12 @@ export function Finding({ cause }: { cause: Cause }) {
   );
 }
 
+const VALUE_MAX = 100;
+const shownValue = (value: unknown) => JSON.stringify(value)?.slice(0, VALUE_MAX) ?? t("none", "なし");
+
 function Preceding({ change: { object, type, time, user, fields } }: { change: PrecedingChange }) {
   const [subject, at] = [`${object.kind} ${object.name}`, clockTime(time)];
-  const paths = fields.map((field) => field.path).join(", ");
+  const paths = fields.map((field) => `${field.path} (${shownValue(field.old)} → ${shownValue(field.new)})`).join(", ");
   const verb = { created: "作成", updated: "変更", deleted: "削除" }[type];
   return (
     <p>

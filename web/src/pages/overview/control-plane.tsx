@@ -11,7 +11,11 @@ import { Icon } from "../../ui/icon";
 import { presses, StopButton } from "./stop-button";
 
 const ACTIVE_MS = 3000;
-const STOPPABLE: Partial<Record<ComponentName, string>> = { controller: "controller-manager", scheduler: "scheduler" };
+const STOPPABLE: Partial<Record<ComponentName, string>> = {
+  apiserver: "apiserver",
+  controller: "controller-manager",
+  scheduler: "scheduler",
+};
 
 export function Wire({ name, latest }: { name: string; latest: Change | undefined }) {
   const isActive = latest !== undefined && now.value - Date.parse(latest.time) < ACTIVE_MS;

@@ -15,7 +15,7 @@ import { Wire } from "./control-plane";
 import { StopButton } from "./stop-button";
 
 const NODES_MAX = 12;
-/** Up to this many pods of a node are shown with their names, and up to PODS_MAX as symbols. */
+/** Up to this many pods of a node are shown with their names, the unhealthy ones first, and up to PODS_MAX as symbols. */
 const NAMED_MAX = 7;
 const PODS_MAX = 40;
 /** In a low window, more names would push the nodes behind the terminal. */
@@ -79,16 +79,20 @@ export function Nodes({ latest }: { latest: Change | undefined }) {
   );
 }
 
+function urgency(pod: Row): number {
+  if (pod.health === "bad") return 0;
+  return isUnhealthy(pod.health) ? 1 : 2;
+}
+
 function Pods({ pods, node }: { pods: Row[]; node: string }) {
-  const isNamed = pods.length <= (innerHeight < LOW_WINDOW_PX ? NAMED_IN_LOW_WINDOW_MAX : NAMED_MAX);
-  const shown = sortedBy(pods, (pod) => `${pods.length > PODS_MAX && !isUnhealthy(pod.health)}${pod.name}`).slice(
-    0,
-    PODS_MAX,
-  );
+  const namedMax = innerHeight < LOW_WINDOW_PX ? NAMED_IN_LOW_WINDOW_MAX : NAMED_MAX;
+  const shown = sortedBy(pods, (pod) => `${urgency(pod)}${pod.name}`).slice(0, PODS_MAX);
+  // However full the node is, the names go to the pods that need attention.
+  const isNamed = (pod: Row, place: number) => place < namedMax && (pods.length <= namedMax || isUnhealthy(pod.health));
   return (
-    <ul class={isNamed ? "pods named" : "pods"}>
-      {shown.map((pod) => (
-        <li key={pod.id}>
+    <ul class="pods">
+      {shown.map((pod, place) => (
+        <li key={pod.id} class={isNamed(pod, place) ? "named" : ""}>
           <a
             class={`pod ${pod.health}`}
             href={objectUrl(pod)}
@@ -96,7 +100,7 @@ function Pods({ pods, node }: { pods: Row[]; node: string }) {
             aria-label={`${pod.name}: ${healthText(pod.health)}`}
           >
             <HealthMark health={pod.health} />
-            {isNamed && <span class="name">{pod.name}</span>}
+            {isNamed(pod, place) && <span class="name">{pod.name}</span>}
           </a>
         </li>
       ))}

@@ -10,6 +10,7 @@ import { UsageCard } from "../../parts/usage";
 import { HealthBadge } from "../../ui/health";
 import { Card, PageHeader } from "../../ui/layout";
 import { Await } from "../../ui/status";
+import { Broken } from "./broken";
 import { ControlPlane } from "./control-plane";
 import { Nodes } from "./nodes";
 
@@ -30,6 +31,7 @@ export function OverviewPage() {
       />
       <div class="with-aside">
         <div class="stack">
+          <Broken />
           <div class="diagram">
             <ControlPlane recent={recent.data} />
             <Nodes latest={recent.data?.items.find((change) => change.actor.type === "kubelet")} />
