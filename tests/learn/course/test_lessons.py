@@ -79,7 +79,7 @@ async def test_each_step_fails_before_its_solution_and_passes_after_it(lesson):
 
 def test_the_lessons_pass_the_checks_for_a_teachers_and_have_both_languages():
     lessons = read_lessons(lesson_files([BUILT_IN]))
-    assert len(lessons) == len(built_in()) == 28
+    assert len(lessons) == len(built_in()) == 29
     for lesson in lessons:
         assert lesson.placeholders is not None
         assert lesson.minutes and all(
@@ -127,5 +127,5 @@ async def test_the_notes_lesson_has_the_examples_files_and_a_run_of_its_scripted
     assert all(files[name] == (ROOT / "examples/notes/web" / name).read_text() for name in ("server.js", "Dockerfile"))
     async with learning() as learner:
         for name in (REAL_APPLICATION, "application"):
-            assert [each["name"] for each in await learner.call("lessons")][13:15] == [name, "repair"]
+            assert [each["name"] for each in await learner.call("lessons")][14:16] == [name, "repair"]
             await learner.start("application")

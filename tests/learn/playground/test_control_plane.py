@@ -125,3 +125,17 @@ async def test_kubectl_logs_requests_from_level_6_and_bodies_from_level_8(learne
         assert result.out == "namespace/default\n"
         assert ('url="/api/v1/namespaces/default" status="200 OK"' in result.err) == has_request
         assert ("Response Body" in result.err) == has_body
+
+
+async def test_the_application_outlives_the_api_server_but_not_its_node(learner):
+    await learner.do("""kubectl run web --image=nginx --overrides='{"spec": {"nodeName": "simulated-2"}}'""", 3)
+    await learner.do("kubectl expose pod web --port 80; kubectl create ingress web --rule 'web.localhost/*=web:80'", 3)
+    await learner.do("kajitori component stop apiserver", 120)
+    assert (await learner.enter("kubectl get pods")).code
+    assert "component start apiserver" in (await learner.enter("kajitori status")).out
+    await learner.do("curl -f http://web.localhost/; kajitori component start apiserver", 5)
+    await learner.do("kubectl wait --for=condition=Ready pod/web; kajitori component stop node simulated-2", 60)
+    assert (await learner.enter("curl -f http://web.localhost/")).code
+    assert "NotReady" in await learner.do("kubectl get node simulated-2")
+    await learner.do("kajitori component start node simulated-2", 30)
+    await learner.do("curl -f http://web.localhost/")

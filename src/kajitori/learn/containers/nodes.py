@@ -10,7 +10,7 @@ from tempfile import TemporaryDirectory
 from kajitori.api.errors import BadRequest, ServiceUnavailable
 from kajitori.api.kinds.core import CONFIG_MAP, NAMESPACE, NODE, PERSISTENT_VOLUME, POD
 from kajitori.api.meta import Object, annotations_of, labels_of, name_of, namespace_of, uid_of
-from kajitori.api.objects.components import is_component_pod, no_container_message
+from kajitori.api.objects.components import WHOLE_NODE, is_component_pod, no_container_message, stopped_on
 from kajitori.api.objects.machines import SIMULATED
 from kajitori.api.objects.pods import containers_of, is_terminal, node_name
 from kajitori.api.resource import Resource
@@ -195,7 +195,7 @@ class ContainerNodes:
     async def _reconcile(self, name: str, root: Path) -> None:
         node = self._objects.cached(NODE, name)
         if node is None or failure_of(node):
-            await self._stop(name, is_gone=node is None)
+            await self._stop(name, is_gone=node is None or WHOLE_NODE in stopped_on(node))
         elif name not in self._kubelets and SIMULATED in labels_of(node) and _is_complete(node):
             runtime = self._runtimes.setdefault(name, PlaygroundRuntime(node, self._shared))
             kubelet = PlaygroundKubelet(node, root, self._client, self._cache, runtime, self._shared, self.is_scripted)
@@ -203,7 +203,7 @@ class ContainerNodes:
             self._kubelets[name][1].add_done_callback(_log_failure)
 
     async def _stop(self, name: str, *, is_gone: bool) -> None:
-        """The containers of a node that has only failed keep running."""
+        """The containers of a node that has only failed keep running. Those of a stopped one are gone."""
         if name in self._kubelets:
             _, task = self._kubelets.pop(name)
             task.cancel()

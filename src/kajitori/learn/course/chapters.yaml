@@ -2,7 +2,7 @@
 - title: {en: First steps, ja: はじめの一歩}
   lessons: [cluster, pods, replicasets, deployments]
 - title: {en: Inside the control plane, ja: コントロールプレーンの仕組み}
-  lessons: [be-the-scheduler, be-the-controller, etcd, raft, scheduling]
+  lessons: [be-the-scheduler, be-the-controller, outages, etcd, raft, scheduling]
 - title: {en: Publish an application, ja: アプリケーションを公開する}
   lessons: [services, ingress, configmaps, scaling, application, notes-application]
 - title: {en: Keep it running, ja: アプリケーションを運用する}

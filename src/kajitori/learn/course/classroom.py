@@ -10,7 +10,7 @@ from contextlib import suppress
 from kajitori.api.errors import AlreadyExists, BadRequest, Conflict, Forbidden, NotFound, Timeout
 from kajitori.api.kinds import apiextensions, core, networking
 from kajitori.api.meta import Object, annotations_of, is_deleting, labels_of, name_of, uid_of
-from kajitori.api.objects.components import KUBELET, STOPPED, stopped_on
+from kajitori.api.objects.components import OF_NODE, STOPPED, stopped_on
 from kajitori.api.objects.ingresses import CONTROLLER
 from kajitori.api.objects.machines import SIMULATED
 from kajitori.api.well_known import ANNOTATION_DEFAULT_INGRESS_CLASS
@@ -127,9 +127,9 @@ async def _delete_crds(client: Client) -> None:
 
 
 async def _start_components(client: Client) -> None:
-    """Starts the playground's scheduler, controller manager and kubelets, if the learner has stopped them."""
+    """Starts the playground's components and nodes that the learner has stopped."""
     for node in (await client.list(core.NODE, label_selector=f"{SIMULATED}=true")).items:
-        if annotations := {FAILURE if each == KUBELET else STOPPED: None for each in stopped_on(node)}:
+        if annotations := {FAILURE if each in OF_NODE else STOPPED: None for each in stopped_on(node)}:
             await client.patch(core.NODE, name_of(node), {"metadata": {"annotations": annotations}})
 
 

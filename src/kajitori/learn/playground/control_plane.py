@@ -12,7 +12,7 @@ from kajitori.api.errors import StatusError
 from kajitori.api.kinds.core import NAMESPACE, NODE, POD
 from kajitori.api.meta import annotations_of, uid_of
 from kajitori.api.objects import components
-from kajitori.api.objects.components import CONTROLLER_MANAGER, SCHEDULER, STOPPED_MESSAGE, stopped_on
+from kajitori.api.objects.components import APISERVER, CONTROLLER_MANAGER, SCHEDULER, STOPPED_MESSAGE, stopped_on
 from kajitori.api.times import micro_timestamp
 from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
 from kajitori.apiserver.requests.interfaces import Objects
@@ -91,21 +91,25 @@ class ControlPlane:
         self._client = client
         self._clock = clock
         self._components = {name: _Component(name, clock) for name in _LOGGERS}
+        self._api = Toggle()
+        """Off while the API server counts as stopped. The components then run, but can do nothing."""
         self._reporting = Toggle()
         self._removing = Toggle()
         self._follow()
 
     def _follow(self, *_: object) -> None:
         node = self._objects.cached(NODE, CONTROL_PLANE_NODE)
+        stopped = stopped_on(node) if node else []
         for name, component in self._components.items():
-            component.wanted.turn(on=node is None or name not in stopped_on(node))
+            component.wanted.turn(on=name not in stopped)
+        self._api.turn(on=APISERVER not in stopped)
         namespace = self._objects.cached(NAMESPACE, components.NAMESPACE)
         has_mirrors = namespace is not None and annotations_of(namespace).get(MIRROR_PODS) == "true"
         self._reporting.turn(on=has_mirrors and node is not None and not failure_of(node))
         self._removing.turn(on=not has_mirrors)
 
     def is_stopped(self, name: str) -> bool:
-        return not self._components[name].wanted.is_set()
+        return not (self._components[name].wanted.is_set() and self._api.is_set())
 
     def checks(self) -> Mapping[str, Check]:
         """For componentstatuses."""
@@ -113,7 +117,7 @@ class ControlPlane:
 
     async def run_unless_stopped(self, name: str, act: Callable[[], Awaitable[None]]) -> None:
         component = self._components[name]
-        await component.wanted.run_while_set(lambda: component.run_once(act))
+        await component.wanted.run_while_set(lambda: component.run_once(lambda: self._api.run_while_set(act)))
 
     def mirror(self, cache: Cache) -> ComponentPods:
         """DNS, Services and the Ingress are simulated for each request, so no component runs for them."""

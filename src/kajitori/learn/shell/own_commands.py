@@ -14,7 +14,7 @@ from kajitori.history.arguments import kinds_and_name, moment
 from kajitori.history.objects import Selection, object_history, recent_changes
 from kajitori.history.reading import NoJournal
 from kajitori.learn.shell.call import Call, Failure
-from kajitori.learn.shell.components import run_component, run_status
+from kajitori.learn.shell.components import require_apiserver, run_component, run_status
 from kajitori.learn.shell.flags import Flags, spellings
 from kajitori.learn.shell.suggestions import suggest
 from kajitori.learn.shell.utilities import options
@@ -68,6 +68,7 @@ async def run(call: Call) -> int:
             + "".join(f"  {each}\n" for each in spellings(_FLAGS[name]))
         )
         return 0
+    await require_apiserver(call)
     try:
         _choose(flags, "output", ("text", "json"))
         text, document, code = await (_why if name == "why" else _history)(call, flags)

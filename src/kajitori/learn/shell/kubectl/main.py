@@ -7,6 +7,7 @@ from kajitori.api.errors import StatusError
 from kajitori.api.values.go_text import quoted
 from kajitori.client.interface import Disconnected
 from kajitori.learn.shell.call import Call, Context, Failure
+from kajitori.learn.shell.components import require_apiserver
 from kajitori.learn.shell.flags import FlagError, Flags, long_names, parse_flags
 from kajitori.learn.shell.kubectl.auth import log_in
 from kajitori.learn.shell.kubectl.command import Kubectl
@@ -43,6 +44,7 @@ async def run(call: Call) -> int:
             errors = k.errors
             note_other_kubeconfig(call)
             if not k.name.startswith("config"):
+                await require_apiserver(call)
                 await log_in(k)
             if (level := k.flags.number("v")) >= REQUESTS_LEVEL:
                 k.connection = RequestLog(k.connection, call, level)
