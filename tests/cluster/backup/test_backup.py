@@ -371,7 +371,7 @@ def test_a_restore_whose_draft_was_deleted_must_be_repeated(
     with monkeypatch.context() as patched, pytest.raises(KeyboardInterrupt):
         patched.setattr(restore_commit, "_install", Mock(side_effect=KeyboardInterrupt))
         restore(layout.root, archive)
-    with pytest.raises(CommandError, match="`kajitori up` completes it"):
+    with pytest.raises(CommandError, match=r"`kajitori up --data-dir \S+` completes it"):
         back_up(layout.root, archive.with_name("during.tar.gz"))
     shutil.rmtree(layout.restore_draft)
     for _ in range(2):
@@ -462,3 +462,10 @@ def test_scheduled_backup_exits_with_the_reason_of_its_failure(
     with pytest.raises(SystemExit, match=r"choose another --backup-dir|^unreadable$"):
         scheduled.main()
     nice.assert_called_once_with(10)
+
+
+def test_a_snapshot_of_etcd_is_recognized(tmp_path: Path) -> None:
+    snapshot = tmp_path / "snapshot.db"
+    snapshot.write_bytes(bytes(8) + b"\x04" + bytes(7) + (0xED0CDAED).to_bytes(4, "little") + bytes(4076))
+    with pytest.raises(CommandError, match=r"is a snapshot of etcd.*`kajitori backup`"):
+        restore(tmp_path / "new", snapshot)

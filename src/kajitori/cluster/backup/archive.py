@@ -25,6 +25,8 @@ HISTORY_FIELD = "claim_history"
 """Another such field: the directories that these claims have used."""
 STANDARD_STREAM = Path("-")
 _CHUNK_BYTES = 1 << 20
+_BOLT_MAGIC = (0xED0CDAED).to_bytes(4, "little")
+"""It follows the first page header in a database of bbolt, the format of etcd's snapshots."""
 
 
 def verify_archive(archive: Path) -> None:
@@ -83,9 +85,21 @@ def _checked_stream(archive: Path) -> Iterator[gzip.GzipFile]:
             while stream.read(_CHUNK_BYTES):
                 pass
     except (tarfile.TarError, gzip.BadGzipFile, EOFError, zlib.error) as error:
+        if _is_etcd_snapshot(archive):
+            raise CommandError(
+                f"{archive} is a snapshot of etcd, but this command takes an archive of `kajitori backup`, which "
+                "also has the cluster's keys; restore an external etcd with `etcdctl snapshot restore`"
+            ) from error
         raise CommandError(
             f"{archive} is not a backup, is damaged or is incomplete ({error}): use another copy"
         ) from error
+
+
+def _is_etcd_snapshot(archive: Path) -> bool:
+    if archive == STANDARD_STREAM or not archive.is_file():
+        return False
+    with archive.open("rb") as file:
+        return file.read(20)[16:] == _BOLT_MAGIC
 
 
 def _private(path: str, flags: int) -> int:
