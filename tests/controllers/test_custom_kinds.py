@@ -1,16 +1,22 @@
 """Controllers know only the metadata of kinds that they do not implement, and still treat their objects exactly."""
 
+import asyncio
+
 import orjson
 import pytest
 
 from kajitori.api.errors import Forbidden
 from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION as CRD
 from kajitori.api.kinds.core import CONFIG_MAP, NAMESPACE, RESOURCE_QUOTA
-from kajitori.api.meta import is_deleting, name_of, uid_of
+from kajitori.api.kinds.rbac import ROLE
+from kajitori.api.meta import ObjectKey, is_deleting, name_of, uid_of
 from kajitori.api.resource import Resource
 from kajitori.apiserver.local_client import ServerWire
+from kajitori.controllers import Controller
+from kajitori.controllers.discovery import DiscoveryController
 from kajitori.controllers.run import ControllerManager
 from kajitori.testing import simulated_cluster
+from kajitori.testing.cluster import ControlPlane
 from tools.benchmarks.apiserver import charts
 
 WIDGET = Resource(group="example.com", version="v1", kind="Widget", plural="widgets", namespaced=True)
@@ -125,3 +131,25 @@ async def test_namespace_waits_for_the_finalizer_of_a_custom_object(cluster):
     await cluster.release("held")
     await cluster.settle()
     assert "team" not in map(name_of, (await cluster.client.list(NAMESPACE)).items)
+
+
+class Reader(Controller):
+    name = "reader"
+
+    def sources(self):
+        return ()
+
+    async def reconcile(self, key):
+        pass
+
+
+async def test_a_users_controller_finds_whole_objects_of_kinds_that_it_has_not_declared():
+    rules = [{"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]}]
+    async with ControlPlane() as plane:
+        await plane.client.create(ROLE, {"metadata": {"name": "r"}, "rules": rules}, "default")
+        manager = ControllerManager(plane.client, plane.virtual, [DiscoveryController, Reader])
+        running = asyncio.create_task(manager.run())
+        await plane.virtual.advance(5)
+        assert manager.context.get(ROLE, ObjectKey("default", "r"))["rules"] == rules
+        running.cancel()
+        await asyncio.gather(running, return_exceptions=True)

@@ -74,6 +74,13 @@ class Kinds:
         """
         self._whole_groups = except_groups
 
+    def keep_whole_objects(self) -> None:
+        """Cancel `keep_only_metadata`.
+
+        :meta private:
+        """
+        self._whole_groups = None
+
     def cached(self, resource: Resource) -> Informer | None:
         """The informer of a kind; None for a kind that is not followed (events)."""
         followed = self._watched.get((resource.group, resource.plural))

@@ -68,6 +68,8 @@ class ControllerManager:
             controller.attach()
             self.controllers.append(controller)
             self._needed[controller.name] = frozenset(self.context.asked)
+        if any(not type(each).__module__.startswith("kajitori.") for each in self.controllers):
+            self.context.kinds.keep_whole_objects()  # a user's controller may read any kind without declaring it
         queues = {QUEUES.get(loop.name, loop.name): loop.queue for loop in self.controllers}
         self.context.metrics.register(*workqueue_metrics.families(queues))
         self._lead = lead
