@@ -31,6 +31,8 @@ class Identity:
     """A revision that clients may have seen; 0 before the first start."""
     is_loss_accepted: bool = False
     """Whether the next start continues with whatever etcd has."""
+    journal_uid: str = ""
+    """The cluster that was served last. It differs from `uid` if an earlier release or a restore has run since."""
 
     def describe_problem(self, found_uid: str) -> str:
         """Return why an etcd must not be served; empty if it may be. `found_uid` is empty if it has no cluster."""
@@ -38,17 +40,18 @@ class Identity:
             return ""
         if not found_uid and (self.uid or self.reached):
             return f"the external etcd has no objects, but this cluster has run before: {_REMEDIES}"
-        if found_uid and self.uid not in ("", found_uid):
+        if found_uid and self.uid and found_uid not in (self.uid, self.journal_uid):
             return f"the external etcd has the objects of another cluster: {_REMEDIES}"
         return ""
 
 
 def read_identity(layout: Layout) -> Identity:
+    journal_uid = _uid_in_journal(layout)
     try:
         stored = Identity(**json.loads(layout.etcd_identity.read_bytes()))
     except (FileNotFoundError, ValueError, TypeError):
-        stored = Identity(_uid_in_journal(layout))
-    return replace(stored, reached=max(stored.reached, reached_revision(layout)))
+        stored = Identity(journal_uid)
+    return replace(stored, reached=max(stored.reached, reached_revision(layout)), journal_uid=journal_uid)
 
 
 def _uid_in_journal(layout: Layout) -> str:
