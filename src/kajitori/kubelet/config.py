@@ -172,9 +172,9 @@ class KubeletConfig:
     """Whether this node may delete the local-path volumes in a directory."""
     check_volume_path: Callable[[Path], None] = field(default=lambda _: None, compare=False)
     """Raises OSError if the local-path volume at a path must not be touched now, as when its disk is missing."""
-    admit_volume: Callable[[Object], None] = field(default=lambda _: None, compare=False)
-    """Called in a thread before a pod gets this local-path PersistentVolume. Raises OSError if the pod must wait,
-    because the claim has newer data elsewhere."""
+    admit_volume: Callable[[Object, bool], None] = field(default=lambda *_: None, compare=False)
+    """Called in a thread before a pod gets this local-path PersistentVolume, and with whether that is an ephemeral
+    volume of the pod. Raises OSError if the pod must wait, because the claim has newer data elsewhere."""
     record_volumes: Callable[[Sequence[Object]], None] | None = field(default=None, compare=False)
     """Called in a thread with all PersistentVolumes, at the start and when a local-path volume changes. It may raise
     OSError."""

@@ -1,10 +1,12 @@
 """The guard of claims with the real controllers, kubelet and commands. `tests/support/cluster/claims.py` searches at
 random; these are the cases that it lacks, and the wording."""
 
+import errno
 import json
 import re
 import shutil
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
@@ -13,6 +15,7 @@ from kajitori.api.kinds.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, 
 from kajitori.api.kinds.storage import STORAGE_CLASS
 from kajitori.app.components.machine_report import volume_problem
 from kajitori.cluster.backup import claim_choice
+from kajitori.cluster.datadir import claim_history
 from kajitori.cluster.datadir.layout import CLAIM_HISTORY, VOLUME_MARK
 from kajitori.cluster.datadir.record import require_record, write_record
 from kajitori.kit.errors import CommandError
@@ -242,3 +245,45 @@ def test_a_claim_without_pods_is_guarded_from_the_upgrade_on(site):
     restore_objects(site)
     site.up()
     assert rows(site) is None
+
+
+def test_newer_data_with_a_volume_of_its_own_is_copied_before_the_start(site, tmp_path):
+    site.back_up(tmp_path / "later")
+    restore_objects(site)
+    site.type(commands_in(site.said)[0])
+    site.up()
+    site.wait(SETTLE_S)
+    write(site, "newest")
+    site.down()
+    site.restore(tmp_path / "later", "--keep-volumes", "--yes")
+    site.type(commands_in(site.status())[0])
+    site.up()
+    assert rows(site) == "newest" == (site.old / "rows").read_text()
+
+
+def test_after_a_confirmed_rollback_an_application_that_the_backup_lacks_starts_afresh(tmp_path):
+    with Site(tmp_path / "data") as site:
+        site.up()
+        site.ask(lambda client: client.create(STORAGE_CLASS, storage_class("Delete")))
+        site.back_up(tmp_path / "backup")
+        site.ask(lambda client: client.create(STATEFUL_SET, database(1)))
+        site.wait()
+        experiment = write(site, "experiment")
+        site.down()
+        site.restore(tmp_path / "backup", "--replace-volumes", "--yes")
+        assert f"Some claims ({CLAIM}) have newer data" in site.said
+        site.up()
+        site.ask(lambda client: client.create(STATEFUL_SET, database(1)))
+        assert rows(site) == "" and (experiment / "rows").exists()
+
+
+def test_a_full_disk_stops_no_restart_but_a_change_that_it_cannot_record(site, monkeypatch):
+    with monkeypatch.context() as patched:
+        patched.setattr(claim_history, "replace_file", Mock(side_effect=OSError(errno.ENOSPC, "full")))
+        site.down()
+        site.up()
+        assert rows(site) == "new"
+        replace_claim(site)
+        assert rows(site) is None and "free some space" in site.failed_mount("db-0")
+    site.wait(120)
+    assert rows(site) == ""

@@ -29,9 +29,13 @@ def mounted(*bindings):
     return history
 
 
+def seen(history, *bindings):
+    return with_bindings(history, bindings, {each.directory: each.volume_uid for each in bindings})
+
+
 OLD, NEW = bind("old", "1"), bind("new", "2")
 BOTH = mounted(OLD, NEW)
-DELETED = with_bindings(BOTH, [replace(NEW, is_retired=True)])
+DELETED = seen(BOTH, replace(NEW, is_retired=True))
 CLONE = bind("clone", "3", is_clone=True)
 
 # Each row: the history, the binding to mount, the directories that have a PersistentVolume, and the state.
@@ -45,6 +49,25 @@ MUST_WAIT = {
     "the earlier claim is older than the history": (mounted(NEW), OLD, "old", State.FORGOTTEN),
     "saved objects are applied": (DELETED, bind("old", "3", volume_uid="other"), "old", State.APPLIED_AGAIN),
     "the manifests are applied to a new datastore": (BOTH, bind("empty", "3"), "empty", State.FORGOTTEN),
+    "the same, with a claim that has a data source": (BOTH, CLONE, "clone", State.FORGOTTEN),
+    "the same, after the saved volume, which becomes Released": (
+        seen(BOTH, replace(NEW, volume_uid="other", is_retired=True)),
+        bind("empty", "3"),
+        "new empty",
+        State.FORGOTTEN,
+    ),
+    "the same, before a pod has used the chosen data": (
+        seen(seen(with_choice(mounted(OLD), CLAIM, "new"), bind("empty", "3")), bind("empty", "3", is_bound=True)),
+        bind("empty", "3"),
+        "empty",
+        State.FORGOTTEN,
+    ),
+    "another restore has undone the rollback": (
+        seen(seen(with_choice(BOTH, CLAIM, "old"), replace(OLD, is_bound=True)), replace(NEW, is_bound=True)),
+        OLD,
+        "old",
+        State.RETURNED,
+    ),
     "a choice is older than the last mount": (
         with_mount(with_choice(BOTH, CLAIM, "old"), NEW, 2),
         OLD,
@@ -74,7 +97,19 @@ MUST_START = {
         "empty",
         State.CREATED_AGAIN,
     ),
-    "a clone or a restored snapshot": (BOTH, CLONE, "clone", State.CLONED),
+    "a clone or a restored snapshot": (DELETED, CLONE, "clone", State.CLONED),
+    "a waiting claim is deleted and created again": (
+        seen(seen(BOTH, replace(OLD, is_bound=True)), replace(OLD, is_retired=True)),
+        bind("empty", "3"),
+        "empty",
+        State.CREATED_AGAIN,
+    ),
+    "the scratch volume of an earlier pod": (
+        mounted(OLD, replace(NEW, is_ephemeral=True)),
+        OLD,
+        "old",
+        State.EPHEMERAL,
+    ),
     "a released volume is bound again": (BOTH, bind("old", "3"), "old", State.BOUND_ON_PURPOSE),
     "another claim's volume is bound": (
         mounted(bind("clone", "4", claim="shop/copy"), NEW),
@@ -102,9 +137,9 @@ def test_the_clock_decides_nothing():
 
 
 def test_the_bound_volume_of_an_earlier_release_counts_as_used_but_a_later_binding_does_not():
-    history = with_bindings([], [replace(NEW, is_bound=True, is_used=True), replace(OLD, is_retired=True)])
+    history = seen([], replace(NEW, is_bound=True, is_used=True), replace(OLD, is_retired=True))
     assert [(each.directory, each.is_used) for each in history] == [("old", False), ("new", True)]
-    assert not with_bindings(history, [replace(CLONE, is_bound=True, is_used=True)])[-1].is_used
+    assert not seen(history, replace(CLONE, is_bound=True, is_used=True))[-1].is_used
 
 
 def test_the_history_is_bounded_but_keeps_every_directory_that_exists():

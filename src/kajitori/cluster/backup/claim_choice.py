@@ -8,18 +8,19 @@ import uuid
 from dataclasses import replace
 from pathlib import Path
 
-from kajitori.cluster.datadir.claim_guard import Wait, describe_use, find_waits, list_directories
+from kajitori.cluster.backup.claim_drafts import copy_to_draft
+from kajitori.cluster.datadir.claim_guard import Wait, can_take_place, describe_use, find_waits, list_directories
 from kajitori.cluster.datadir.claim_history import editing_history, read_history, with_choice, with_mount
 from kajitori.cluster.datadir.claim_rule import Binding, History
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.restore_commit import remove_drafts
 from kajitori.cluster.datadir.volume_claims import known_claims, write_claims
 from kajitori.cluster.datadir.volume_copies import describe_unusable
-from kajitori.cluster.datadir.volume_format import holds_image
 from kajitori.cluster.datadir.volume_inventory import is_same_place
 from kajitori.kit import durability
 from kajitori.kit.console import confirm, progress
 from kajitori.kit.errors import CommandError
-from kajitori.kit.mounts import is_mount
+from kajitori.kit.system.locks import locked_directory
 
 
 def choose_copy(layout: Layout, source: Path, claim: str, *, yes: bool) -> bool:
@@ -30,7 +31,7 @@ def choose_copy(layout: Layout, source: Path, claim: str, *, yes: bool) -> bool:
         return False
     if source.name == wait.bound.directory:
         choose = _keep_bound
-    elif source.name == wait.newer.directory and _can_take_place(layout, wait):
+    elif source.name == wait.newer.directory and can_take_place(layout, wait):
         choose = _take_newer
     else:
         return False
@@ -54,13 +55,6 @@ def _find_wait(layout: Layout, claim: str) -> Wait | None:
     return next((each for each in waits if each.bound.claim == claim), None)
 
 
-def _can_take_place(layout: Layout, wait: Wait) -> bool:
-    """Whether the newer directory can simply get the name of the bound one."""
-    newer, bound = layout.volumes / wait.newer.directory, layout.volumes / wait.bound.directory
-    has_own_volume = newer.name in list_directories(layout).declared
-    return not has_own_volume and holds_image(newer) == wait.bound.is_sized and not any(map(is_mount, (newer, bound)))
-
-
 def _keep_bound(layout: Layout, wait: Wait) -> None:
     with editing_history(layout) as history:
         history[:] = with_choice(history, wait.bound.claim, wait.bound.directory)
@@ -69,9 +63,21 @@ def _keep_bound(layout: Layout, wait: Wait) -> None:
 
 
 def _take_newer(layout: Layout, wait: Wait) -> None:
+    newer = layout.volumes / wait.newer.directory
+    if newer.name not in list_directories(layout).declared:
+        _put_in_place(layout, wait, newer)
+        return
+    with locked_directory(layout.root):  # the directory stays with its own PersistentVolume
+        remove_drafts(layout)
+        try:
+            _put_in_place(layout, wait, copy_to_draft(layout, newer))
+        finally:
+            remove_drafts(layout)
+
+
+def _put_in_place(layout: Layout, wait: Wait, newer: Path) -> None:
     """Rename both directories. After an interruption, pods have the newer data or still wait."""
-    claim = wait.bound.claim
-    newer, bound = layout.volumes / wait.newer.directory, layout.volumes / wait.bound.directory
+    claim, bound = wait.bound.claim, layout.volumes / wait.bound.directory
     aside = layout.volumes / f"pvc-{uuid.uuid4()}"
     with editing_history(layout) as history:
         if os.path.lexists(bound):

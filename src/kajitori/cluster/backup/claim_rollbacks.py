@@ -13,6 +13,7 @@ from kajitori.cluster.datadir.claim_history import (
     read_history,
     with_choice,
     with_earlier,
+    with_retired,
     write_history,
 )
 from kajitori.cluster.datadir.claim_rule import Binding, find_newest
@@ -43,18 +44,25 @@ def select_rollbacks(present: Path, current: Mapping[str, str]) -> dict[str, str
     return {name: claim for name, claim in current.items() if claim in newest and newest[claim].directory != name}
 
 
-def describe_rollbacks(rollbacks: Mapping[str, str]) -> str:
+def select_later_claims(present: Path, saved_claims: Collection[str]) -> set[str]:
+    """Return the claims that have data in `present`, but no volume in the backup."""
+    newest = find_newest(read_history(present), {path.name for path in volumes_in(present)})
+    return {claim for claim, binding in newest.items() if claim not in saved_claims and not binding.is_retired}
+
+
+def describe_rollbacks(claims: Collection[str]) -> str:
     """Return the sentence for the confirmation; empty without any."""
-    if not rollbacks:
+    if not claims:
         return ""
-    claims = list_first(sorted(set(rollbacks.values())), NAMES_SHOWN)
-    return f"Some claims ({claims}) have newer data than the backup in another directory, which stays on the disk."
+    names = list_first(sorted(claims), NAMES_SHOWN)
+    return f"Some claims ({names}) have newer data than the backup in another directory, which stays on the disk."
 
 
-def record_restore(layout: Layout, saved: Layout, rollbacks: Mapping[str, str]) -> None:
+def record_restore(layout: Layout, saved: Layout, rollbacks: Mapping[str, str], later: Collection[str]) -> None:
     """Add the backup's history and the confirmed rollbacks. Call this before the commit: if that never happens, the
     next mount of each claim cancels the choice."""
     history = with_earlier(read_history(layout.volumes), saved_history(saved))
+    history = with_retired(history, later)
     for directory, claim in rollbacks.items():
         history = with_choice(history, claim, directory)
     write_history(layout.volumes, history)

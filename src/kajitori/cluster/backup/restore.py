@@ -17,7 +17,13 @@ import apsw
 
 from kajitori.cluster.backup.archive import STANDARD_STREAM, VOLUMES_MEMBER, unpack
 from kajitori.cluster.backup.claim_report import ClaimReport
-from kajitori.cluster.backup.claim_rollbacks import describe_rollbacks, record_restore, select_current, select_rollbacks
+from kajitori.cluster.backup.claim_rollbacks import (
+    describe_rollbacks,
+    record_restore,
+    select_current,
+    select_later_claims,
+    select_rollbacks,
+)
 from kajitori.cluster.backup.omissions import omitted_by_restore, read_contents
 from kajitori.cluster.backup.restore_copies import (
     Copies,
@@ -102,6 +108,8 @@ class _Volumes:
     """The claim of each installed volume that it had at the time of the backup."""
     rollbacks: dict[str, str]
     """Those of them to which the owner returns, although the claim has newer data in another directory."""
+    later_claims: set[str]
+    """The claims that the backup does not know, if the owner returns to its time."""
     abandoned: str
     """The sentences about newer data that pods will no longer use, apart from the volumes that are replaced."""
 
@@ -224,8 +232,8 @@ def _install_only_volumes(
 
 def _record_claims(layout: Layout, saved: Layout, volumes: _Volumes, restored: set[str]) -> None:
     write_claims(layout.volumes, volumes.claims, restored)
-    if restored:
-        record_restore(layout, saved, volumes.rollbacks)
+    if restored or volumes.later_claims:
+        record_restore(layout, saved, volumes.rollbacks, volumes.later_claims)
 
 
 def _plan_volumes(
@@ -249,8 +257,12 @@ def _plan_volumes(
     # restore: without the owner's wish for a rollback, the claim's pods wait.
     is_rollback = decide(command.request, cluster, Survivor.IN_PLACE) is Step.INSTALL
     rollbacks = select_rollbacks(disk.present, current) if is_rollback else {}
-    abandoned = f"{copies.absent if installed else ''} {describe_rollbacks(rollbacks)}".strip()
-    return _Volumes(disk, installed, kept, claims, current, rollbacks, abandoned)
+    later_claims: set[str] = set()
+    has_volumes = bool(installed) or command.request.wish is Wish.REPLACE
+    if is_rollback and has_volumes and not command.request.only_volumes:
+        later_claims = select_later_claims(disk.present, {claims[name] for name in names & claims.keys()})
+    abandoned = f"{copies.absent if installed else ''} {describe_rollbacks({*rollbacks.values(), *later_claims})}"
+    return _Volumes(disk, installed, kept, claims, current, rollbacks, later_claims, abandoned.strip())
 
 
 def _examine(layout: Layout, present: ClusterRecord | None, *, has_same_ca: bool) -> Cluster:

@@ -4,7 +4,6 @@ No data is replaced: the claim's former volume is retained.
 """
 
 import asyncio
-import math
 import re
 import uuid
 from collections.abc import Collection, Mapping
@@ -14,6 +13,7 @@ from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.api.objects import local_path
 from kajitori.cluster.backup.archive import STANDARD_STREAM, VOLUMES_MEMBER
 from kajitori.cluster.backup.claim_choice import choose_copy
+from kajitori.cluster.backup.claim_drafts import copy_to_draft, make_draft
 from kajitori.cluster.backup.claim_rebinding import Target, read_target, rebind
 from kajitori.cluster.backup.claim_rollbacks import saved_history
 from kajitori.cluster.backup.restore import unpack_checked
@@ -41,7 +41,6 @@ from kajitori.kit.console import confirm, progress
 from kajitori.kit.errors import CommandError
 from kajitori.kit.system.locks import locked_directory
 from kajitori.kit.waiting import waiting_for
-from kajitori.kubelet.volumes.copy_check import verify_copy
 
 _PREFIX = "pvc-"
 
@@ -104,12 +103,7 @@ def _take_directory(layout: Layout, source: Path, target: Target, *, yes: bool) 
     _confirm(layout, target, f"{source} ({use})", recorded_claim, yes=yes)
     if is_same_place(source.parent, layout.volumes) and source.name not in target.volumes:
         return layout.volumes / source.name
-    copy = _make_draft(layout) / source.name
-    copy.mkdir()
-    with waiting_for(f"the copy of {source}"), durability.syncing_file_system(copy):
-        asyncio.run(tar.copy_tree(source, copy))
-        verify_copy(source, copy, since_s=math.inf)
-    return copy
+    return copy_to_draft(layout, source)
 
 
 def _extract(layout: Layout, record: ClusterRecord, archive: Path, target: Target, chosen: str, *, yes: bool) -> Path:
@@ -121,7 +115,7 @@ def _extract(layout: Layout, record: ClusterRecord, archive: Path, target: Targe
     made = format_time(saved.record.stat().st_mtime)
     _confirm(layout, target, f"{name} in the backup (made at {made})", claims.get(name), yes=yes)
     progress(f"unpacking {name}")
-    draft = _make_draft(layout)
+    draft = make_draft(layout)
     with (saved.root / VOLUMES_MEMBER).open("rb", buffering=0) as file, durability.syncing_file_system(draft):
         has_dot = any(path.startswith(b"./") for path in tar.paths_in(file.fileno()))  # as in earlier releases
         file.seek(0)
@@ -156,12 +150,6 @@ def _describe_saved(name: str, claim: str | None, history: History) -> str:
         return "claim unknown"
     was_bound = any(each.is_bound and each.directory == name for each in history)
     return f"claim {claim}, {describe_use(history, claim, name)}{', bound at the time of the backup' * was_bound}"
-
-
-def _make_draft(layout: Layout) -> Path:
-    layout.volumes.mkdir(mode=0o700, exist_ok=True)
-    layout.volumes_draft.mkdir(mode=0o700)
-    return layout.volumes_draft
 
 
 def _check_layout(data: Path, target: Target) -> None:

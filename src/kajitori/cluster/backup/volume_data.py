@@ -12,7 +12,6 @@ from kajitori.api.kinds.core import PERSISTENT_VOLUME
 from kajitori.api.meta import Object, annotations_of
 from kajitori.api.objects import local_path
 from kajitori.cluster.credentials.administrator import ask
-from kajitori.cluster.datadir.claim_guard import record_bindings
 from kajitori.cluster.datadir.claim_history import read_history
 from kajitori.cluster.datadir.claim_rule import History
 from kajitori.cluster.datadir.layout import Layout
@@ -21,7 +20,7 @@ from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.datadir.volume_claims import read_claims
 from kajitori.cluster.datadir.volume_disk import purged_volumes
 from kajitori.cluster.datadir.volume_inventory import Volume, VolumeObject, is_same_place, take_inventory
-from kajitori.cluster.datadir.volume_objects import is_own_volume, own_bindings, own_volumes
+from kajitori.cluster.datadir.volume_objects import is_own_volume, own_volumes, record_history
 from kajitori.kit.console import progress
 from kajitori.kit.errors import CommandError
 from kajitori.storage.copying import read_records
@@ -56,7 +55,7 @@ def update_history(layout: Layout, record: ClusterRecord) -> History:
     volumes = None
     with suppress(StorageError):
         volumes = _read_volumes(layout.store)
-    return read_history(layout.volumes) if volumes is None else record_bindings(layout, own_bindings(record, volumes))
+    return read_history(layout.volumes) if volumes is None else record_history(layout, record, volumes)
 
 
 def _read_volumes(store: Path) -> list[Object] | None:

@@ -6,7 +6,7 @@ All functions raise OSError.
 import shlex
 import time
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from kajitori.cluster.datadir.claim_history import (
@@ -17,11 +17,13 @@ from kajitori.cluster.datadir.claim_history import (
     with_bound,
     with_mount,
 )
-from kajitori.cluster.datadir.claim_rule import Binding, Directories, History, judge
+from kajitori.cluster.datadir.claim_rule import Binding, Directories, History, State, judge
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.volume_copies import describe_unusable
+from kajitori.cluster.datadir.volume_format import holds_image
 from kajitori.cluster.datadir.volume_inventory import take_inventory
 from kajitori.cluster.datadir.volume_mark import format_time
+from kajitori.kit.mounts import is_mount
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,18 +42,23 @@ def admit_mount(layout: Layout, binding: Binding) -> None:
         verdict = judge(binding, history, directories)
         if not verdict.state.must_wait:
             history[:] = with_mount(history, binding, int(time.time()))
-            return
-    assert verdict.newer is not None
-    raise OSError(describe_wait(layout, Wait(binding, verdict.newer), history))
+    if verdict.newer is None:
+        return
+    if verdict.state.must_wait:
+        raise OSError(describe_wait(layout, Wait(binding, verdict.newer), history))
+    # A full disk stops no restart. But without a record of this change, the former directory would count as newer.
+    if judge(binding, read_history(layout.volumes), directories).state is not State.NEWEST:
+        raise OSError(f"the claim's new volume cannot be recorded: free some space in {layout.volumes.resolve()}")
 
 
-def record_bindings(layout: Layout, bindings: Iterable[Binding]) -> History:
+def record_bindings(layout: Layout, bindings: Iterable[Binding], volume_uids: Mapping[str, str]) -> History:
     """Record the bindings of all of this machine's PersistentVolumes, and return the history."""
     if describe_unusable(layout):  # any other copy stays as it is
         return []
     with editing_history(layout) as history:
         directories = list_directories(layout)
-        history[:] = pruned(with_bindings(history, bindings), {*directories.present, *directories.declared})
+        history[:] = with_bindings(history, bindings, volume_uids)
+        history[:] = pruned(history, {*directories.present, *directories.declared})
     return history
 
 
@@ -77,6 +84,12 @@ def find_waits(history: History, directories: Directories) -> list[Wait]:
     return waits
 
 
+def can_take_place(layout: Layout, wait: Wait) -> bool:
+    """Whether the newer data can get the name of the bound directory, so that no object has to change."""
+    newer, bound = layout.volumes / wait.newer.directory, layout.volumes / wait.bound.directory
+    return holds_image(newer) == wait.bound.is_sized and not any(map(is_mount, (newer, bound)))
+
+
 def describe_waits(layout: Layout) -> list[str]:
     """Return the message about each claim whose pods wait."""
     history = read_history(layout.volumes)
@@ -86,10 +99,12 @@ def describe_waits(layout: Layout) -> list[str]:
 def describe_wait(layout: Layout, wait: Wait, history: History) -> str:
     """Return the message with both copies, and the command that chooses each."""
     claim, bound, newer = wait.bound.claim, wait.bound.directory, wait.newer.directory
+    later = f"a restore has chosen {newer} for it" if wait.newer.is_chosen else f"its pods used {newer} later"
+    condition = "" if can_take_place(layout, wait) else ", which must be a running server, after stopping those pods"
     message = (
         f"the claim {claim} is not bound to its newest data: it has {bound} ({describe_use(history, claim, bound)}), "
-        f"but its pods used {newer} later ({describe_use(history, claim, newer)}). To use the newer data, run "
-        f"`{restore_command(layout, claim, newer)}` on the volume's machine"
+        f"but {later} ({describe_use(history, claim, newer)}). To use the newer data, run "
+        f"`{restore_command(layout, claim, newer)}` on the volume's machine{condition}"
     )
     if not (layout.volumes / bound).is_dir():
         return message

@@ -2,7 +2,7 @@
 
 import errno
 import json
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import asdict, fields, replace
 from pathlib import Path
@@ -69,23 +69,42 @@ def editing_history(layout: Layout) -> Iterator[list[Binding]]:
         write_history(layout.volumes, history)
 
 
-def with_bindings(history: History, bindings: Iterable[Binding]) -> list[Binding]:
-    """Return the history after a look at all of the machine's PersistentVolumes.
+def with_bindings(history: History, bindings: Iterable[Binding], volume_uids: Mapping[str, str]) -> list[Binding]:
+    """Return the history after a look at all of the machine's PersistentVolumes, whose uids are given by name.
 
     In `bindings`, `is_used` says that the volume is bound and has a directory. That counts only for a claim without
     any history, whose pods an earlier release has started.
     """
     current = {each.key: each for each in bindings}
     updated = []
+    deleted: dict[str, str] = {}
+    returned: dict[str, str] = {}
     for each in history:
-        if now := current.pop(each.key, None):
-            updated.append(replace(each, is_bound=now.is_bound, is_retired=now.is_retired))
-        else:
-            updated.append(replace(each, is_bound=False))
+        has_other_volume = each.volume_uid not in ("", volume_uids.get(each.directory, each.volume_uid))
+        now = current.pop(each.key, None)
+        if now is None or has_other_volume:
+            updated.append(replace(each, is_bound=bool(now and now.is_bound), has_other_volume=has_other_volume))
+            continue
+        if each.is_bound and now.is_retired:
+            deleted[each.claim] = each.directory
+        elif each.is_used and now.is_bound and not each.is_bound:
+            returned[each.claim] = each.directory
+        updated.append(replace(each, is_bound=now.is_bound, is_retired=now.is_retired, has_other_volume=False))
+    updated = [_follow_claim(each, deleted.get(each.claim), returned.get(each.claim)) for each in updated]
     known_claims = {each.claim for each in history}
     for each in sorted(current.values(), key=lambda each: each.is_bound):  # a released volume is the older one
         updated.append(replace(each, is_used=each.is_used and each.claim not in known_claims))
     return updated
+
+
+def _follow_claim(binding: Binding, deleted: str | None, returned: str | None) -> Binding:
+    """Apply what has happened to another binding of its claim: on which directory it was deleted, or has returned."""
+    if returned not in (None, binding.directory):  # a later restore has overruled the choice
+        binding = replace(binding, is_chosen=False)
+    # Whoever deletes a claim gives up all of its data, but `restore --claim` releases a volume in favor of its choice.
+    if deleted is not None and not binding.is_bound and (binding.directory == deleted or not binding.is_chosen):
+        binding = replace(binding, is_retired=True)
+    return binding
 
 
 def with_bound(history: History, binding: Binding) -> list[Binding]:
@@ -115,12 +134,18 @@ def with_mount(history: History, binding: Binding, now_s: int) -> list[Binding]:
 
 def with_choice(history: History, claim: str, directory: str) -> list[Binding]:
     """Return the history in which the owner has chosen this directory for the claim."""
-    updated = [
-        replace(each, is_chosen=each.directory == directory) if each.claim == claim else each for each in history
-    ]
+    updated = []
+    for each in history:
+        is_chosen = each.directory == directory
+        updated.append(replace(each, is_chosen=is_chosen, is_retired=not is_chosen) if each.claim == claim else each)
     if not any(each.claim == claim and each.is_chosen for each in updated):
         updated.append(Binding(claim=claim, directory=directory, is_chosen=True))
     return updated
+
+
+def with_retired(history: History, claims: Collection[str]) -> list[Binding]:
+    """Return the history in which the owner has given up all data of these claims."""
+    return [replace(each, is_chosen=False, is_retired=True) if each.claim in claims else each for each in history]
 
 
 def with_earlier(history: History, earlier: History) -> list[Binding]:

@@ -22,6 +22,8 @@ class Binding:
     is_clone: bool = False
     """Whether the directory was filled for this claim object, from another claim or a snapshot."""
     is_sized: bool = False
+    is_ephemeral: bool = False
+    """Whether it was a pod's generic ephemeral volume, whose data ends with that pod."""
     is_bound: bool = False
     """Whether this is the claim's binding now."""
     is_used: bool = False
@@ -32,6 +34,8 @@ class Binding:
     """Whether the owner has chosen the directory, and no pod of the claim has started since."""
     is_retired: bool = False
     """Whether the owner has deleted the claim or the volume, or the claim has continued on another directory."""
+    has_other_volume: bool = False
+    """Whether the directory's PersistentVolume is another object now. Its release then proves no deletion."""
 
     @property
     def key(self) -> tuple[str, str, str]:
@@ -63,6 +67,8 @@ class State(Enum):
     """The owner has confirmed a rollback to this directory, or named it in `restore --claim`."""
     BOUND_ON_PURPOSE = auto()
     """The owner has given an existing PersistentVolume to a new claim object."""
+    EPHEMERAL = auto()
+    """The other data belonged to an earlier pod of the same name."""
     CLONED = auto()
     CREATED_AGAIN = auto()
     """The owner has deleted the claim, and this is a new one."""
@@ -82,7 +88,7 @@ class State(Enum):
 class Verdict:
     state: State
     newer: Binding | None = None
-    """The binding with the claim's newest data, if that is in another directory."""
+    """The binding with the claim's newest or chosen data, if that is in another directory."""
 
 
 def judge(binding: Binding, history: History, directories: Directories) -> Verdict:
@@ -93,7 +99,13 @@ def judge(binding: Binding, history: History, directories: Directories) -> Verdi
     if not used or used[-1].directory == binding.directory:
         return Verdict(State.NEWEST)
     newest = used[-1]
-    return Verdict(_explain_change(binding, newest, history, directories), newest)
+    state = _explain_change(binding, newest, history, directories)
+    if state in (State.CLONED, State.CREATED_AGAIN):
+        for each in history:  # a choice that no pod has used yet is lost in the same way as used data
+            is_open = each.claim == binding.claim and each.is_chosen and each.directory in directories.present
+            if is_open and not _is_given_up(each, directories):
+                return Verdict(State.FORGOTTEN, each)
+    return Verdict(state, newest)
 
 
 def find_newest(history: History, present: Collection[str]) -> dict[str, Binding]:
@@ -106,6 +118,8 @@ def _explain_change(binding: Binding, newest: Binding, history: History, directo
     of_directory = [each for each in history if each.directory == binding.directory]
     if any(each.is_chosen and each.claim == binding.claim for each in of_directory):
         return State.CHOSEN
+    if newest.is_ephemeral:
+        return State.EPHEMERAL
     # Two claims of one name never exist at the same time, so an earlier object cannot be back in ordinary use.
     if any(binding.is_same(each) for each in history[: history.index(newest)]):
         return State.RETURNED
@@ -114,9 +128,11 @@ def _explain_change(binding: Binding, newest: Binding, history: History, directo
         return State.BOUND_ON_PURPOSE
     if any(each.claim == binding.claim and not binding.is_same(each) for each in of_directory):
         return State.APPLIED_AGAIN
-    if binding.is_clone:
-        return State.CLONED
-    # The volume of a deleted claim is still in the cluster, or this machine has seen its deletion.
-    if newest.directory in directories.declared or newest.is_retired:
-        return State.CREATED_AGAIN
-    return State.FORGOTTEN
+    if not _is_given_up(newest, directories):
+        return State.FORGOTTEN
+    return State.CLONED if binding.is_clone else State.CREATED_AGAIN
+
+
+def _is_given_up(earlier: Binding, directories: Directories) -> bool:
+    """Whether the volume of a deleted claim is still in the cluster, or this machine has seen the deletion."""
+    return earlier.is_retired or (earlier.directory in directories.declared and not earlier.has_other_volume)

@@ -2,13 +2,14 @@
 (`claim_guard`), and keeps both up to date."""
 
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from kajitori.api.meta import Object, annotations_of, is_deleting, name_of, status_of, uid_of
 from kajitori.api.objects import local_path
 from kajitori.api.objects.machines import is_of_first_machine
 from kajitori.cluster.datadir.claim_guard import admit_mount, record_bindings
-from kajitori.cluster.datadir.claim_rule import Binding
+from kajitori.cluster.datadir.claim_rule import Binding, History
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord, update_format
 from kajitori.cluster.datadir.volume_claims import known_claims, write_claims
@@ -45,20 +46,22 @@ def record_volumes(layout: Layout, record: ClusterRecord, volumes: Sequence[Obje
     update_format(layout)
     if copy_state(layout) is CopyState.CURRENT:  # any other copy stays as it is
         write_claims(layout.volumes, known_claims(layout))
-    record_bindings(layout, own_bindings(record, volumes))
+    record_history(layout, record, volumes)
 
 
-def admit_volume(layout: Layout, volume: Object) -> None:
+def admit_volume(layout: Layout, volume: Object, is_ephemeral: bool) -> None:
     """Call this before a pod gets a provisioned volume. Raises OSError if it must wait."""
     path = Path(local_path.path_of(volume))
     if path.name == name_of(volume) and is_same_place(path.parent, layout.volumes):
-        admit_mount(layout, _binding_of(volume))
+        admit_mount(layout, replace(_binding_of(volume), is_ephemeral=is_ephemeral))
 
 
-def own_bindings(record: ClusterRecord, volumes: Iterable[Object]) -> list[Binding]:
-    """Return the bindings of this machine's volumes. One that is merely reserved for a name has none."""
-    own = (volume for volume in volumes if is_own_volume(record, volume))
-    return [_binding_of(volume) for volume in own if (volume["spec"].get("claimRef") or {}).get("uid")]
+def record_history(layout: Layout, record: ClusterRecord, volumes: Iterable[Object]) -> History:
+    """Record the bindings of this machine's volumes, and return the history. Raises OSError."""
+    own = [volume for volume in volumes if is_own_volume(record, volume)]
+    # A volume that is merely reserved for a name has no binding.
+    bindings = [_binding_of(volume) for volume in own if (volume["spec"].get("claimRef") or {}).get("uid")]
+    return record_bindings(layout, bindings, {name_of(volume): uid_of(volume) for volume in own})
 
 
 def _binding_of(volume: Object) -> Binding:

@@ -21,7 +21,7 @@ class ProvisionedDirectories:
 
     create: Callable[[Object], Awaitable[None]] | None
     check_path: Callable[[Path], None]
-    admit: Callable[[Object], None]
+    admit: Callable[[Object, bool], None]
 
     async def provide(self, use: VolumeUse) -> Path:
         """Return the volume's directory, after creating that of a new volume. Raises like `VolumePlugin.set_up`."""
@@ -35,7 +35,7 @@ class ProvisionedDirectories:
                 raise VolumePending(use.name, f"node {local_path.node_of(volume)} has not created the volume yet")
             if self.create is not None:
                 await self.create(volume)
-        await in_own_thread(lambda: self.admit(volume))
+        await in_own_thread(lambda: self.admit(volume, "ephemeral" in use.volume))
         require_directory(volume)
         return directory
 

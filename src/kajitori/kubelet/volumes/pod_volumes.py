@@ -58,7 +58,7 @@ class VolumesNode:
     """Records a warning event of the pod."""
     locks: MutableMapping[str, asyncio.Lock] = field(default_factory=dict)
     """Those of the `local` volumes that are being set up, by name."""
-    admit: Callable[[Object], None] = lambda _: None
+    admit: Callable[[Object, bool], None] = lambda *_: None
     """See `KubeletConfig.admit_volume`."""
 
 
