@@ -136,6 +136,38 @@ def test_forwarded_headers_count_only_from_a_trusted_proxy(shop):
     assert [bare[f"x-forwarded-{name}"] for name in ("for", "proto", "port")] == [PROXY, "http", port]
 
 
+@pytest.mark.parametrize(
+    ("reported", "status"),
+    [
+        (CLIENT, 403),
+        (f"::ffff:{CLIENT}", 403),
+        (f"{CLIENT}:80", 403),
+        ("[fd00::1]:80", 403),
+        ("unknown", 403),
+        ("junk, fd00::1", 200),
+        (PROXY, 200),
+    ],
+)
+def test_no_form_of_a_clients_address_passes_a_denylist(served, reported, status):
+    serve_both(served, site(denylist_source_range=f"{CLIENT}/32"), proxies=TrustedProxies((f"{PROXY}/32",)))
+    assert served.ask(headers={"x-forwarded-for": reported}, source=PROXY).status == status
+
+
+def test_a_routes_redirect_leads_to_the_port_of_a_trusted_proxy(served):
+    redirect = {"type": "RequestRedirect", "requestRedirect": {"hostname": "new.test"}}
+    serve_both(served, routes=[shop_route({"filters": [redirect]})], proxies=TrustedProxies(*[(f"{PROXY}/32",)] * 2))
+    assert served.moved("/a", headers=FORWARDED, source=PROXY)[1] == "https://new.test/a"
+    assert (
+        served.moved("/a", headers=FORWARDED | {"x-forwarded-port": "8443"}, source=PROXY)[1]
+        == "https://new.test:8443/a"
+    )
+    assert "location: https://new.test/\r\n" in after_proxy_header(served, PROXY, 443)
+    assert (
+        served.moved("/a", headers=FORWARDED, source=STRANGER)[1]
+        == f"http://new.test:{served.envoy.listen.http_port}/a"
+    )
+
+
 def after_proxy_header(served, source, port=80, *, tls=False, client=CLIENT):
     """The response to a request behind a PROXY header, which reports this client and port."""
     listen = served.envoy.listen

@@ -7,7 +7,7 @@ import pytest
 from kajitori.network.envoy.resources.clusters import Upstream
 from kajitori.network.envoy.resources.filters import CORS
 from kajitori.network.envoy.resources.scripts import PATHS
-from kajitori.network.gateway.actions import Action, Place, action_of
+from kajitori.network.gateway.actions import Place, action_of
 
 WEB, GONE = {"name": "web"}, {"name": "gone"}
 MISSING = ("False", "BackendNotFound", "it is gone")
@@ -41,9 +41,8 @@ def full(path):
     ],
 )
 def test_a_redirect_omits_the_well_known_port_of_its_scheme(fields, port, expected):
-    assert action(filter_of("RequestRedirect", **fields), port=port) == Action(
-        {"redirect": {"response_code": "FOUND"} | expected}
-    )
+    found = action(filter_of("RequestRedirect", **fields), port=port)
+    assert (found.resource["redirect"], found.problem) == ({"response_code": "FOUND"} | expected, None)
 
 
 @pytest.mark.parametrize(

@@ -94,6 +94,15 @@ def test_the_http_service_gets_only_the_listed_headers_and_a_limited_body(served
     assert (seen["x-user"], seen["content-length"], post(40001).status) == ("anna", "40000", 413)
 
 
+UPGRADE = {"connection": "upgrade", "upgrade": "websocket", "x-switch": "yes"}
+
+
+def test_neither_an_upgrade_nor_the_services_content_length_makes_a_request_wait_for_a_body(served):
+    http = {"path": "/check", "allowedHeaders": ["Cookie"], "allowedResponseHeaders": ["Content-Length"]}
+    serve(served, {"filters": [auth(http=http, forwardBody={"maxSize": 9})]})
+    assert [served.ask(headers={"cookie": "user=anna", **more}).status for more in (UPGRADE, {})] == [101, 200]
+
+
 def test_only_200_admits_and_a_redirect_reaches_the_client(served):
     serve(served, {"filters": [auth(http={"path": "/check", "allowedHeaders": ["Cookie"]})]})
     moved = served.ask(headers={"cookie": "user=302"})
@@ -116,10 +125,14 @@ def test_a_grpc_service_decides(served, monkeypatch):
         try:
             serve(
                 served,
-                {"matches": [match("/a")], "filters": [auth(protocol="GRPC", grpc={"allowedHeaders": ["X-Key"]})]},
+                {
+                    "matches": [match("/a")],
+                    "filters": [auth(protocol="GRPC", grpc={"allowedHeaders": ["X-Key"]}, forwardBody={"maxSize": 9})],
+                },
             )
             for path in ("/a", "//a"):
                 assert [served.ask(path, {name: "let-me-in"}).status for name in ("x-key", "x-other")] == [200, 403]
+            assert served.ask("/a", {"x-key": "let-me-in", **UPGRADE}).status == 101
         finally:
             server.stop(None).wait()
     assert served.ask("/a", {"x-key": "let-me-in"}).status == 500

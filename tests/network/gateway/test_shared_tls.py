@@ -81,13 +81,17 @@ def test_a_route_takes_no_host_from_a_more_specific_listener_of_its_gateway(serv
     check(served, {"x.a.test": "narrow", "b.test": "wide"})
 
 
-def test_a_listener_without_a_host_name_serves_all_hosts_that_no_ingress_has(served):
+def test_a_listener_without_a_host_name_leaves_other_server_names_to_the_ingresses(served):
     listen = served.envoy.listen
     gateways = [gateway(listener("http", "HTTP", listen.http_port), listener("https", "HTTPS", listen.https_port))]
     routes = [marked("plain", "gate", "http"), marked("secure", "gate", "https")]
+    serve_both(served, gateways=gateways, routes=routes)
+    check(served, {"a.test": "secure", "any.test": "secure"})
     ingresses = ingress_for("old.a.test", "old.a.test"), ingress_for("bare.a.test")
     serve_both(served, *ingresses, certificate(), gateways=gateways, routes=routes)
-    check(served, {"old.a.test": "old.a.test", "bare.a.test": "bare.a.test", "any.test": "secure"})
+    check(served, {"old.a.test": "old.a.test", "bare.a.test": "bare.a.test", "a.test": "secure", "any.test": None})
+    for server_name in ("127.0.0.1", "lb.test"):  # Clients send no server name for an address.
+        assert served.ask(host="old.a.test", tls=any_server(), server_name=server_name).status == 200
 
 
 def test_a_reused_connection_bypasses_no_client_certificate(served):

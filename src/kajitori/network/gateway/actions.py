@@ -35,6 +35,7 @@ NOWHERE = "nowhere"
 """A cluster that does not exist: requests for it get a 500 response."""
 _WELL_KNOWN = {"http": 80, "https": 443}
 _MILLION = 1_000_000
+_BACKOFF_MS_MAX = 3_600_000
 _CHANGES = ("RequestHeaderModifier", "ResponseHeaderModifier")
 _FILTERS = (*_CHANGES, "CORS", "RequestRedirect", "URLRewrite", "RequestMirror")
 """Any other filter may restrict access, so the requests that it would process get 500."""
@@ -95,8 +96,13 @@ def _unprotected_action(rule: Object, find: Find, place: Place, prefix: str, rul
     if "CORS" in kinds:
         found.resource["typed_per_filter_config"] = {CORS: _cors(kinds["CORS"]["cors"])}
     if "RequestRedirect" in kinds:
-        found.resource["redirect"] = _redirect(kinds["RequestRedirect"]["requestRedirect"], place, prefix)
+        wanted = kinds["RequestRedirect"]["requestRedirect"]
+        found.resource["redirect"] = _redirect(wanted, place, prefix)
         _add_scripts(found.resource, place)
+        if "port_redirect" in found.resource["redirect"] and not wanted.get("port"):
+            # The listener's port is not the one at which the clients of a trusted proxy arrive.
+            instruct(found.resource, "request", follows_proxy_port=True)
+            instruct(found.resource, "response", follows_proxy_port=True)
         return found
     _forward(found, rule, find)
     if (route := found.resource.get("route")) is None:
@@ -212,7 +218,11 @@ def _retry(wanted: Object, found: Action) -> Retry:
         found.ignored.append(f"spec.rules.retry.attempts is ignored above {ATTEMPTS_MAX}")
     if backoff_ms := duration_ns(wanted.get("backoff") or "0s") // _MILLION:
         found.ignored.append("spec.rules.retry.backoff is ignored as a minimum: it is the mean of a random wait")
-    return Retry(max(0, min(attempts, ATTEMPTS_MAX)), tuple(wanted.get("codes") or ()), backoff_ms)
+    if backoff_ms > _BACKOFF_MS_MAX:
+        found.ignored.append("spec.rules.retry.backoff is ignored above 1h")
+    return Retry(
+        max(0, min(attempts, ATTEMPTS_MAX)), tuple(wanted.get("codes") or ()), min(backoff_ms, _BACKOFF_MS_MAX)
+    )
 
 
 def _change_headers(resource: Resource, filters: Iterable[Object]) -> None:

@@ -49,11 +49,13 @@ def require_auth(route: Resource, wanted: Object, service: Upstream, timeout_ms:
     if wanted["protocol"] == "GRPC":
         sent = _lower((wanted.get("grpc") or {}).get("allowedHeaders"))
         filters[GRPC_AUTH] = grpc_auth_filter(service.name, timeout_ms, sent, body_bytes_max)
+        if body_bytes_max:  # Envoy waits for the end of a request's body, unless it recognizes a WebSocket.
+            instruct(route, "request", restores_upgrade=True)
         return
     http = wanted.get("http") or {}
     prefix = (http.get("path") or "").strip("/")
     headers = _TO_SERVICE | {":path": literal(prefix and f"/{prefix}") + "${request_uri}"}
-    copied = [name for name in _lower(http.get("allowedResponseHeaders")) if name != "host"]
+    copied = _lower(http.get("allowedResponseHeaders"))
     instructions = http_auth_service(service.name, timeout_ms, headers, copied) | {
         "request_headers": dict.fromkeys(("authorization", *_lower(http.get("allowedHeaders"))), True),
         "copies_all_headers": not http.get("allowedResponseHeaders"),

@@ -73,6 +73,8 @@ def share_ports(
     whole = _let_in(found, {(HTTP, listen.http_port): plain, (TLS, listen.https_port): secure})
     own[EVERY_HOST] = https["default_filter_chain"]
     _add_route_hosts(found, listen.https_port, secure, own)
+    if named and EVERY_HOST in secure.added:
+        _narrow_to_certificates(found, listen.https_port, secure, own)
     added = {host: _chain_for(chain, host) for host, chain in secure.added.items()}
     kept = list(_kept(map(_NAME, named), own, added))
     chains = own | added | {name: chain for chain in kept for name in chain["filter_chain_match"]["server_names"]}
@@ -145,9 +147,7 @@ def _routes_name(chain: Resource) -> str:
 
 def _add_route_hosts(found: Compiled, port: int, secure: _SharedPort, of_ingresses: Mapping[str, Resource]) -> None:
     """Give a route's host the chain of its wildcard listener, where the wildcard of another owner would take it."""
-    # A wildcard rule of an Ingress counts like a chain. Such names sort first.
-    wildcards = {host["name"]: host for host in takewhile(lambda host: host["name"][0] == "*", secure.of_ingresses)}
-    chains = ChainMap(secure.added, dict(of_ingresses), wildcards)
+    chains = _all_chains(secure, of_ingresses)
     for key, entrance in found.entrances.items():
         listener = found.listeners.get(safe_name(*key, port))
         if listener is None or entrance.is_internal or (TLS, port) not in entrance.served():
@@ -159,6 +159,25 @@ def _add_route_hosts(found: Compiled, port: int, secure: _SharedPort, of_ingress
                     secure.taken.add(host)
                 else:
                     secure.share([(host, chain)])
+
+
+def _narrow_to_certificates(
+    found: Compiled, port: int, secure: _SharedPort, of_ingresses: Mapping[str, Resource]
+) -> None:
+    """Limit a Gateway's chain for every host to the names in its certificates. The Ingresses keep the default chain,
+    because proxies and health checks reach their hosts without a server name, or with another."""
+    chain, chains = secure.added.pop(EVERY_HOST), _all_chains(secure, of_ingresses)
+    for key, entrance in found.entrances.items():
+        if found.listeners.get(safe_name(*key, port), {}).get("default_filter_chain") is chain:
+            certificates = (each for one in entrance.served()[TLS, port] if not one.host for each in one.certificates)
+            names = sorted({name for each in certificates for name in each.names})
+            secure.share([(name, chain) for name in names if closest_name(name, chains) == EVERY_HOST])
+
+
+def _all_chains(secure: _SharedPort, of_ingresses: Mapping[str, Resource]) -> Mapping[str, Resource]:
+    """The chains by host. A wildcard rule of an Ingress counts like one; such names sort first."""
+    wildcards = takewhile(lambda host: host["name"].startswith("*"), secure.of_ingresses)
+    return ChainMap(secure.added, dict(of_ingresses), {host["name"]: host for host in wildcards})
 
 
 def _chain_for(chain: Resource, host: str) -> Resource:
@@ -219,7 +238,7 @@ def _guarded_configuration(configuration: Resource, chains: Mapping[str, Resourc
     every = {EVERY_HOST: NO_ROUTES} | {host["name"]: host for host in configuration["virtual_hosts"]}
     guarded = set(filter(is_foreign, every))
     hosts = [guards.guard(host) if name in guarded else host for name, host in every.items()]
-    if any(name.startswith("*") for name in every.keys() - guarded):
+    if any(name.startswith("*") and host is not NO_ROUTES for name, host in every.items()):
         hosts += guards.exceptions(every, guarded, chains, is_foreign)
     return {**configuration, "virtual_hosts": hosts}
 

@@ -66,7 +66,9 @@ async def rejection(envoy: Path, bootstrap: Resource, directory: Path) -> str:
             await run(str(envoy), "--mode", "validate", "-c", name, "--log-level", "critical")
             return ""
         except CommandFailed as failed:
-            lines = [line.rpartition(f"{name}': ")[2] for line in failed.stderr.splitlines() if line.strip()]
+            # Envoy can warn about its environment before it applies the log level.
+            said = (line for line in failed.stderr.splitlines() if line.strip() and "][warning][" not in line)
+            lines = [line.rpartition(f"{name}': ")[2] for line in said]
             return lines[0][:500] if lines else f"it exited with code {failed.code}"
 
 

@@ -151,6 +151,11 @@ def for_one_route(name: str, kind: str, **settings: Any) -> Resource:
     return {"@type": f"{_HTTP}composite.v3.CompositePerRoute", "matcher": {"on_no_match": {"action": action}}}
 
 
+def request_gate(name: str, conditions: list[Resource]) -> Resource:
+    """An HTTP filter that responds with 403 if a request meets all conditions. The access log then has its name."""
+    return _filter(name, f"{_HTTP}rbac.v3.RBAC", rules=_policy(name, conditions) | {"action": "DENY"})
+
+
 def _rbac(**settings: Any) -> Resource:
     return {"@type": f"{_HTTP}rbac.v3.RBACPerRoute", "rbac": settings}
 
@@ -185,7 +190,14 @@ def admitted_only(subject_pattern: str = "") -> Resource:
 
 def from_any(cidrs: Iterable[str], address: str = "remote_ip") -> Resource:
     """A condition on the client's address, or with `direct_remote_ip` on that of the connection's peer."""
-    return {"or_ids": {"ids": [{address: one} for one in cidr_ranges(cidrs)]}}
+    return {"or_ids": {"ids": [{address: one} for one in cidr_ranges(with_mapped_ranges(cidrs))]}}
+
+
+def with_mapped_ranges(cidrs: Iterable[str]) -> list[str]:
+    """A proxy with a dual-stack socket reports an IPv4 client as `::ffff:ADDRESS`, which Envoy takes for IPv6."""
+    networks = [ip_network(one) for one in cidrs]
+    mapped = (f"::ffff:{one.network_address}/{96 + one.prefixlen}" for one in networks if one.version == 4)
+    return [*map(str, networks), *mapped]
 
 
 def cidr_ranges(cidrs: Iterable[str]) -> list[Resource]:

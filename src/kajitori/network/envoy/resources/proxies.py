@@ -8,7 +8,13 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Any
 
-from kajitori.network.envoy.resources.filters import cidr_ranges, connection_gate, from_any
+from kajitori.network.envoy.resources.filters import (
+    cidr_ranges,
+    connection_gate,
+    from_any,
+    request_gate,
+    with_mapped_ranges,
+)
 from kajitori.network.envoy.resources.forwarded import PROXY_HOST, PROXY_PORT
 from kajitori.network.envoy.resources.listeners import (
     extension,
@@ -40,6 +46,13 @@ _FROM_HEADERS = [
     {"append": set_header(PROXY_PORT, "%REQ(X-FORWARDED-PORT)%")},
     {"append": set_header(PROXY_HOST, "%REQ(X-FORWARDED-HOST)%")},
 ]
+_ADDRESS = r"\s*(\d+(\.\d+){3}|[[:xdigit:]]*:[[:xdigit:]]*:[[:xdigit:]:.]*)\s*"
+_NOT_ONLY_ADDRESSES = {
+    "name": "x-forwarded-for",
+    "string_match": {"safe_regex": {"regex": f"{_ADDRESS}(,{_ADDRESS})*"}},
+    "invert_match": True,
+}
+"""A request without the header does not meet this condition."""
 _PEER, _CLIENT, _IS_DIRECT = "kajitori.peer", "kajitori.client", "kajitori.is_direct"
 _FILTER_STATE = "filters.network.set_filter_state.v3."
 
@@ -113,9 +126,16 @@ def _matching(chain: Resource, suffix: str, **conditions: Any) -> Resource:
 def _trusting(chain: Resource, cidrs: tuple[str, ...], header_changes: list[Resource]) -> Resource:
     """The client is the last address in X-Forwarded-For that is not in these ranges, and X-Forwarded-Proto counts."""
     kind = "http.original_ip_detection.xff.v3.XffConfig"
-    detection = extension("xff", kind, xff_trusted_cidrs={"cidrs": cidr_ranges(cidrs)}, skip_xff_append=True)
+    detection = extension(
+        "xff", kind, xff_trusted_cidrs={"cidrs": cidr_ranges(with_mapped_ranges(cidrs))}, skip_xff_append=True
+    )
     changes = [*({"remove": name} for name in _EDGE_HEADERS), *header_changes]
-    return with_http_settings(chain, changes, use_remote_address=False, original_ip_detection_extensions=[detection])
+    # If Envoy cannot parse an entry, it takes the proxy for the client, which could pass an allowlist.
+    unparsed = request_gate("invalid-x-forwarded-for", [{"header": _NOT_ONLY_ADDRESSES}, from_any(cidrs)])
+    filters = [unparsed, *(http_settings(chain) or {})["http_filters"]]
+    return with_http_settings(
+        chain, changes, use_remote_address=False, original_ip_detection_extensions=[detection], http_filters=filters
+    )
 
 
 def _with_proxy_protocol(listener: Resource, proxies: TrustedProxies) -> Resource:

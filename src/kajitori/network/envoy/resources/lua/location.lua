@@ -128,11 +128,15 @@ local function rewritten(request, rewrite)
   return expand(request, rewrite.path) .. (query ~= "" and "?" or "") .. query
 end
 
--- The clients of a proxy connect to the proxy's ports, not to ours.
+-- The clients of a trusted proxy connect to the proxy's port, not to ours. Returns nil for all other requests.
+local function proxy_port(request)
+  local reported = request.info:downstreamLocalAddress()
+  local from_connection = reported ~= request.info:downstreamDirectLocalAddress() and reported:match("%d+$") or nil
+  return (request.headers:get(PROXY_PORT) or ""):match("^%d+") or from_connection
+end
+
 local function https_url(request, own_port)
-  local info = request.info
-  local is_proxied = request.headers:get(PROXY_PORT) or info:downstreamLocalAddress() ~= info:downstreamDirectLocalAddress()
-  return "https://" .. host_of(request.authority) .. (is_proxied and "" or own_port) .. request.target
+  return "https://" .. host_of(request.authority) .. (proxy_port(request) and "" or own_port) .. request.target
 end
 
 local function redirect(request, wanted)
@@ -208,6 +212,11 @@ local function ask_for_password(request, wanted)
 end
 
 local function read_body(request, bytes_max)
+  local headers = request.headers
+  -- The request for an upgrade has no body, and does not end before the connection does.
+  if headers:get("upgrade") and not headers:get("content-length") and not headers:get("transfer-encoding") then
+    return nil
+  end
   local body = request.handle:body()
   request.headers, request.info = request.handle:headers(), request.handle:streamInfo()
   if not body then return nil end
@@ -295,7 +304,7 @@ end
 -- The backend trusts these headers, so the client's own are removed, also those that are spelled with _ or a dot.
 local function copy_to_request(request, response, wanted)
   local names, forged = {}, {}
-  for _, name in ipairs(wanted.response_headers) do names[name] = true end
+  for _, name in ipairs(wanted.response_headers) do names[name] = not NOT_COPIED[name] or nil end
   for name in pairs(wanted.copies_all_headers and response or {}) do
     if is_copied(name) and not name:find("^content%-") then names[name] = true end
   end
@@ -320,6 +329,8 @@ function envoy_on_request(handle)
   remember_values(request, wanted)
   if wanted.redirect then redirect(request, wanted.redirect) end
   if wanted.auth then admit(request, wanted.auth) end
+  if wanted.follows_proxy_port and proxy_port(request) then remember(request, "proxy_port", proxy_port(request)) end
+  if wanted.restores_upgrade then set_header(request.headers, "upgrade", request.headers:get("x-kajitori-upgrade")) end
   if wanted.drops_port then request.headers:replace(":authority", VARIABLES.host(request)) end
   if wanted.rewrite then
     local target = rewritten(request, wanted.rewrite)
@@ -372,6 +383,13 @@ local function edit(headers, part, old, new)
   edit_cookies(headers, function(cookie) return edit_cookie(cookie, part, old, new) end)
 end
 
+local function replace_port(headers, port)
+  local scheme, host, rest = (headers:get("location") or ""):match("^(https?)://([^/]+):%d+(/.*)$")
+  if not scheme then return end
+  local is_default = port == (scheme == "https" and "443" or "80")
+  headers:replace("location", scheme .. "://" .. host .. (is_default and "" or ":" .. port) .. rest)
+end
+
 function envoy_on_response(handle)
   local wanted = handle:metadata():get("response")
   if not wanted then return end
@@ -384,6 +402,7 @@ function envoy_on_response(handle)
     local old, new = value_of(change[2]), value_of(change[3])
     if old and new then edit(headers, change[1], old, new) end
   end
+  if wanted.follows_proxy_port and state.proxy_port then replace_port(headers, state.proxy_port) end
   if wanted.session_cookie then end_with_browser(headers, wanted.session_cookie) end
   if wanted.cookies and state.cookies and (is_success or wanted.cookies == "always") then
     for cookie in state.cookies:gmatch("[^\n]+") do headers:add("set-cookie", cookie) end
