@@ -17,6 +17,8 @@ TO_DB = Call("app", DB, 5432, "TCP", "db")
 TO_NOWHERE = Call("app", None, host="cache")
 TO_TRACER = Call("app", None, host="tracer", is_optional=True)
 CRASH = Failure("crash", APP, has_reason=False)
+ERROR = Failure("error", APP, has_reason=False, states_error=True)
+TO_DATA = Call("app", None, host="db", is_essential=True)
 BUG = Failure("bug", APP)
 
 
@@ -79,6 +81,10 @@ def test_a_crash_loop_between_two_crashes_has_not_recovered(restart, expected):
     [
         (TO_NOWHERE, True, [CRASH], {"absent": "cause"}),
         (TO_NOWHERE, True, [BUG], {"absent": "possible", "bug": "cause"}),
+        (TO_NOWHERE, True, [ERROR], {"absent": "possible", "error": "cause"}),
+        (TO_NOWHERE, True, [Fault("probe", APP)], {"probe": "cause"}),
+        (TO_DATA, True, [ERROR], {"absent": "cause"}),
+        (TO_DATA, False, [], {"absent": "possible"}),
         (TO_NOWHERE, False, [], {"absent": "note"}),
         (TO_NOWHERE, False, [Symptom("errors", APP)], {"absent": "possible", "errors": "possible"}),
         (Call("app", None, is_logged=True), False, [Symptom("errors", APP)], {"absent": "cause"}),
@@ -93,6 +99,11 @@ def test_a_failing_call_is_a_cause_if_its_caller_needs_it(call, is_failing, othe
 def test_a_call_that_a_healthy_container_does_without_is_no_certain_cause():
     healthy = pod(is_failing=False, calls=[TO_NOWHERE], name="other")
     assert outcome(pod(Flaw("absent", call=TO_NOWHERE), CRASH), healthy) == {"absent": "possible", "crash": "cause"}
+
+
+def test_a_cache_that_is_scaled_to_zero_does_not_explain_another_error():
+    client = pod(ERROR, calls=[TO_DB], on=[service(Flaw("zero"))])
+    assert outcome(client) == {"zero": "possible", "error": "cause"}
 
 
 def test_a_silent_server_is_suspected_when_its_client_has_symptoms():

@@ -6,6 +6,8 @@ import pytest
 
 from kajitori.api.kinds import apps, core
 from kajitori.api.objects.failing_requests import FAILING, RECOVERED, describe_failing, describe_recovered
+from kajitori.why.explanation import Cause
+from kajitori.why.filters import Criteria, Matcher
 from kajitori.why.scan import scan
 from kajitori.why.text import render_scan
 from kajitori.why.view import View
@@ -40,6 +42,8 @@ def test_a_go_panic_is_quoted_by_its_message():
         ('ERROR pq: password authentication failed for user "shop"', ["credentials"]),
         ("ERROR authentication failed for user shop", ["credentials"]),
         ("ERROR authentication failed", ["credentials"]),
+        ("ERROR Login failed for user sa. (Error 18456)", ["credentials"]),
+        ("ERROR Authentication failed: invalid credentials from vault", ["credentials"]),
         ("ERROR traces export: dial tcp: lookup otel-collector: no such host", []),
     ],
 )
@@ -53,6 +57,22 @@ def test_the_logins_of_users_and_lost_traces_are_no_failure_of_a_ready_pod(line,
 def test_a_ready_pod_does_without_a_collector_whose_absence_it_logs(variable, count):
     web = pod("web", f"env: [{{name: {variable}, value: 'http://sink:81'}}]", log="wget: bad address 'sink:81'\n" * 5)
     assert len(findings(web)) == count
+
+
+@pytest.mark.parametrize(("started", "count"), [("03:58:52", 0), ("03:58:15", 1)], ids=["slow-start", "hang"])
+def test_only_a_probe_that_never_passed_before_shows_a_recovery(started, count):
+    web = pod("web", "livenessProbe: {periodSeconds: 2, exec: {command: [check]}}")
+    ended = {"exitCode": 143, "startedAt": f"2026-12-29T{started}Z", "finishedAt": "2026-12-29T03:58:59Z"}
+    state = {"running": {"startedAt": "2026-12-29T03:59:45Z"}}
+    web["status"]["containerStatuses"][0] |= {"restartCount": 2, "state": state, "lastState": {"terminated": ended}}
+    failed = event(web, "Unhealthy", "Liveness probe failed: ") | {"lastTimestamp": ended["finishedAt"]}
+    assert len(findings(web, failed)) == count
+
+
+def test_a_filter_for_an_earlier_case_still_matches():
+    cause = Cause("network", "", "", check="service-port", case="disagrees")
+    assert all(Matcher(Criteria(checks=["service-port/closed"]), ()).match(cause, ()))
+    assert not any(Matcher(Criteria(checks=["service-port/silent"]), ()).match(cause, ()))
 
 
 def test_errors_count_although_long_traces_separate_them():

@@ -87,6 +87,11 @@ class Verdict:
         return self.standing is Standing.CAUSE and not self.lacks_cause and not self._has_rival
 
     @property
+    def hides_error(self) -> bool:
+        """Whether it is listed under another finding, although its error may have nothing to do with that."""
+        return self.follows and isinstance(self.observation, Failure) and self.observation.states_error
+
+    @property
     def needs_differences(self) -> bool:
         """Rule 6: whether the reader has to look for the mistake among the container's settings."""
         return self.is_unexplained or self._has_rival
@@ -202,7 +207,7 @@ class _Needs:
         return needs
 
     def _add_call(self, call: Call, subject: Subject) -> None:
-        if _is_missed(call, subject):
+        if _is_missed(call, subject) and not _may_be_incidental(call, subject):
             self.missed[call.server].append(call)
             return
         if not call.is_optional:
@@ -256,12 +261,12 @@ def _weigh_call(seen: Observation, call: Call, subject: Subject, needs: _Needs) 
     """Rule 2 for a call that cannot succeed: it is a cause if its caller needs it."""
     is_tolerated = (subject.ref.namespace, call.host) in needs.tolerated
     if _is_missed(call, subject):
-        is_dispensable = is_tolerated and not call.server and not call.is_logged
-        return Standing.POSSIBLE if is_dispensable or _has_other_reason(call, subject) else Standing.CAUSE
+        is_dispensable = is_tolerated and not (call.server or call.is_logged or call.is_essential)
+        return Standing.POSSIBLE if is_dispensable or _may_be_incidental(call, subject) else Standing.CAUSE
     if call.is_optional:
         return Standing.POSSIBLE if call.container in subject.failing and not is_tolerated else Standing.NOTE
     logs_errors = any(isinstance(each, Failure | Symptom) and not each.call for each in subject.observations)
-    is_suspected = subject.failing or logs_errors or subject.workload in needs.behind_errors
+    is_suspected = call.is_essential or subject.failing or logs_errors or subject.workload in needs.behind_errors
     # A Service that exists is meant to serve. A denial by a policy may be just as intended.
     return Standing.POSSIBLE if is_suspected or isinstance(seen, Symptom) else Standing.NOTE
 
@@ -270,6 +275,15 @@ def _has_other_reason(call: Call, subject: Subject) -> bool:
     """Whether a program gives a reason of its own for its failure, and only its node has seen the call fail."""
     own = (each for each in subject.observations if each.container == call.container and each.period.until_s is None)
     return not call.is_logged and any(isinstance(each, Failure) and each.has_reason for each in own)
+
+
+def _may_be_incidental(call: Call, subject: Subject) -> bool:
+    """Whether a failing program may do without a server that is not there, because it fails over something else."""
+    if call.is_logged:
+        return False
+    own = [each for each in subject.observations if each.container == call.container and not each.call]
+    states_error = not call.is_essential and any(isinstance(each, Failure) and each.states_error for each in own)
+    return states_error or any(isinstance(each, Fault) for each in own) or _has_other_reason(call, subject)
 
 
 def _weigh_flaw(flaw: Flaw, subject: Subject, needs: _Needs) -> Standing:

@@ -96,6 +96,8 @@ class _Report:
             if verdict.is_shown:
                 cause = await check.report(await self._add_differences(verdict, record.obj), record.obj, view)
                 causes += [] if cause in causes else [replace(cause, origin=origin_of(verdict, subject))]
+                if verdict.hides_error and view.is_scan:
+                    view.note(f"{subject.workload or subject.ref}: {cause.message}")
             elif verdict.standing in _NOTES:
                 message = await check.describe(verdict.observation, record.obj, view)
                 view.note(_NOTES[verdict.standing].format(owner=subject.workload or subject.ref, message=message))

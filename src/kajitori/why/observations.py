@@ -52,6 +52,8 @@ class Call:
     """The caller itself reports the failure. Otherwise only its node has recorded it."""
     is_optional: bool = False
     """Programs work without calls of this sort: telemetry, and UDP beside TCP."""
+    is_essential: bool = False
+    """Programs hardly work without calls of this sort: those to a database or a message broker."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,6 +90,8 @@ class Failure(Observation):
 
     has_reason: bool = True
     """False if the report does not say why, as with an exit whose log has no known error."""
+    states_error: bool = False
+    """Without a known reason, it still ends with an error that does not speak of a connection."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -20,9 +20,10 @@ from kajitori.why.facts.containers import (
 from kajitori.why.facts.context import context_of
 from kajitori.why.facts.errors import KNOWN_ERRORS, OF_A_CALL, LoggedError, failure_of, has_followed_fix
 from kajitori.why.facts.log_text import without_numbers
-from kajitori.why.facts.logs import log_of
+from kajitori.why.facts.logs import NETWORK_ERROR, log_of
 from kajitori.why.facts.settings import read_program
 from kajitori.why.facts.setup import setup_failures
+from kajitori.why.facts.severity import is_error
 from kajitori.why.observations import ONGOING, UNDER_WAY, Failure, Observation, Observations, Period, Symptom, recast
 from kajitori.why.view import View
 
@@ -34,6 +35,7 @@ _BUG = re.compile(
     r"runtime error: |index out of|NullPointerException|\b(Type|Key|Index|Attribute|Name|ZeroDivision)Error\b"
 )
 """The errors with which a language's runtime reports a mistake in the program."""
+_OF_A_CONNECTION = re.compile(rf"{NETWORK_ERROR.pattern}|reachable|connect|\bdial|unavailable|server selection")
 _KNOWN = {name: Text("", f"{_EXITED}, because {each.cause}{{gist}}", each.fix) for name, each in KNOWN_ERRORS.items()}
 
 
@@ -128,6 +130,7 @@ async def _describe_exit(container: Container, ended: Object, view: View) -> Obs
         period=UNDER_WAY if is_single else ONGOING,
         signature=f"{container.spec.get('image')} {code} {without_numbers(failure.line)}" if log.has_error else "",
         has_reason=case not in ("logged", "setting", "silent", "finished") or bool(_BUG.search(failure.line)),
+        states_error=is_error(failure.line) and not _OF_A_CONNECTION.search(failure.line),
     )
     return recast(seen, Symptom) if case in OF_A_CALL else seen
 

@@ -14,7 +14,7 @@ from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of
 from kajitori.why.facts.calls import all_addresses, call_of
-from kajitori.why.facts.containers import containers, declared_ports
+from kajitori.why.facts.containers import containers
 from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.logs import NETWORK_ERROR
 from kajitori.why.facts.names import (
@@ -231,11 +231,9 @@ async def _find_orphan(address: Address, services: list[Object], view: View) -> 
     ]
     candidates += filter(None, [await view.find(core.POD, address.name, address.namespace)])
     for server in candidates:
-        template = template_of(server)
-        labels = labels_of(template)
+        labels = labels_of(template_of(server))
         has_name = stem(name_of(server)) == stem(address.name) or address.name in labels.values()
-        ports = {each["containerPort"] for each in declared_ports(template)} - set(_COMMON_PORTS)
-        if (has_name or address.port in ports) and not any(selects(e, address.namespace, labels) for e in services):
+        if has_name and not any(selects(e, address.namespace, labels) for e in services):
             return Ref.of(server)
     return None
 

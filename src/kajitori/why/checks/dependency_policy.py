@@ -41,6 +41,7 @@ _DROPPED = re.compile(r"(?i)timed? ?out|EAI_AGAIN|temporary failure")
         "Isolated",
         "container {container} cannot reach {host}: {verdict}",
         "allow this traffic with a further policy; {policy} also denies all egress, so allow what its pods call too",
+        formerly=("blocked",),
         risk=Risk.PROTECTION,
     ),
     port=Text(
@@ -150,7 +151,8 @@ async def _find_blocked(address: Address, view: View) -> Observation | None:
     if not is_guess and not is_optional and (_is_expected_to_work(address, view) or (is_denied and is_mistyped)):
         return seen
     # A denial without a flaw in the policy may be intended.
-    if call and not is_guess and (is_optional or (is_denied and not denial.flaw)):
+    is_recorded_denial = is_denied and (not denial.flaw or address.container.is_troubled(view.now_s))
+    if call and not is_guess and (is_optional or is_recorded_denial):
         return recast(seen, Flaw)
     return as_suspect(seen, stands_out=stands_out)
 

@@ -24,8 +24,8 @@ _REPORTED_WITHIN_S = 20
     errors=Text(
         FAILING,
         "most of its requests for Service {service} get the status {status}",
-        "check that its rule is meant for that Service and port, and that the port speaks HTTP; "
-        "then read the logs of the Service's pods",
+        "read the logs of the Service's pods; if they do not show these requests, check that the rule is meant for "
+        "that Service and port, and that the port speaks HTTP",
     ),
     ended=Text(
         FAILING, "its requests for Service {service} got the status {status}, which its last change may have ended"

@@ -18,6 +18,8 @@ from kajitori.why.view import View
 
 _START_S = 10
 _TELEMETRY_PORTS = (2003, 4317, 4318, 5775, 5778, 6831, 6832, 8125, 8126, 9411, 14250, 14268, 24224, 55678)
+_DATA_PORTS = (1433, 1521, 3306, 5432, 5672, 9042, 9092, 26257, 27017)
+_DATA_NAMES = re.compile(r"(?i)(?<![a-z])db(?![a-z])|database|postgres|mysql|mariadb|mongo|cassandra|kafka|rabbit")
 _TELEMETRY_NAMES = re.compile(r"(?i)metric|(?<![a-z])(trac(e[rs]?|ing)|stats|apm|tempo)(?![a-z])|collector|sentry")
 
 
@@ -47,6 +49,7 @@ def call_of(address: Address, now_s: float) -> Call | None:
         # An error that names no host is not about an optional call.
         is_logged=address.is_logged if is_optional else address.is_failing,
         is_optional=is_optional,
+        is_essential=not is_optional and _is_data_store(address),
     )
 
 
@@ -60,9 +63,18 @@ def _is_probe(failure: RecordedFailure, now_s: float) -> bool:
 
 def _is_telemetry(address: Address) -> bool:
     """Whether it is that of a collector of traces, metrics or logs, by its port, its name or its variable."""
-    places = (each.source for each in address.evidence if "variable" in each.source)
-    names = " ".join((address.host.partition(".")[0], *places))
+    names = _join_names(address)
     return address.port in _TELEMETRY_PORTS or is_about_telemetry(names) or bool(_TELEMETRY_NAMES.search(names))
+
+
+def _is_data_store(address: Address) -> bool:
+    return address.port in _DATA_PORTS or bool(_DATA_NAMES.search(_join_names(address)))
+
+
+def _join_names(address: Address) -> str:
+    """Return the first label of the host, and the variables that have the address."""
+    places = (each.source for each in address.evidence if "variable" in each.source)
+    return " ".join((address.host.partition(".")[0], *places))
 
 
 async def find_failing_containers(pod: Object, view: View) -> frozenset[str]:

@@ -3,7 +3,7 @@
 import re
 from typing import NamedTuple
 
-from kajitori.api.meta import uid_of
+from kajitori.api.meta import name_of, uid_of
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.access_log import (
     find_failed_request,
@@ -13,6 +13,7 @@ from kajitori.why.facts.access_log import (
 )
 from kajitori.why.facts.containers import NOT_STARTED, Container
 from kajitori.why.facts.controllers import is_platform
+from kajitori.why.facts.credentials import mask_for
 from kajitori.why.facts.log_groups import Group
 from kajitori.why.facts.log_text import REPEATED, Log
 from kajitori.why.facts.logs import NETWORK_ERROR, log_of
@@ -440,11 +441,14 @@ _TELEMETRY = re.compile(
     r"|(export|send|upload|report|flush)\w* (\w+ )?(spans?|traces|metrics)\b|(traces|span|metrics) export"
 )
 _LOGIN = re.compile(r"(?i)\b(log.?in|sign.?in|password|authentication)\b")
-_WHO = re.compile(r"""(?i)\b(?:(?:for|of) (?:user(?:name)? )?|user(?:name)?\W{1,3}|from |ip\W{1,3})['"]?([\w.@-]+)""")
+_WHO = re.compile(
+    r"""(?i)\b(?:(?:for|of) (?:user(?:name)? )?|user(?:name)?\W{1,3}|from (?=\d)|ip\W{1,3})['"]?([\w.@-]+)"""
+)
 _OF_A_SERVER = re.compile(
     r"(?i)postgres|psycopg|\bpq:|\bPG::|password authentication failed for|mysql|maria|mongo|redis|valkey|amqp|rabbit"
     r"|kafka|sasl|ldap|smtp|database|\bdb\b|sql|connect|dial|server|broker|upstream|access denied for user|WRONGPASS"
     r"|NOAUTH|://|[a-z]:\d{2,5}\b|api.?key|token"
+    r"|\b401\b|\bcall|\berror \d{4,}"
 )
 """The words by which a failed login is one of the program itself, at its server."""
 _READ_VARIABLE = re.compile(r"""(?:process\.env\.|(?:getenv|environ\.get)\(['"])(\w+)""")
@@ -481,6 +485,8 @@ async def _find_failure(container: Container, log: Log, view: View) -> LoggedErr
         return None
     failure = recognized(log.source, [log.continued(error)])
     if container.status.get("ready") and await _is_login_of_a_user(container, failure.line, view):
+        line = (await mask_for(container.pod, view)).hide(failure.line)
+        view.note(f"{name_of(container.pod)} logs failed logins, which are taken for those of its users: {line}")
         return None
     if not view.is_scan or not container.status.get("ready"):
         return failure

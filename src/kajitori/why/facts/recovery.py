@@ -14,6 +14,8 @@ from kajitori.why.view import View
 
 _FIRST_CALLS_S = 5
 """The time that a program gets to make its first calls."""
+_KILLED = 137
+"""The exit code of a process that has outlasted its grace period."""
 _EVENTS_KEPT = 20
 """Beyond about this many events of a pod, the kubelet's rate limit drops some."""
 
@@ -60,11 +62,22 @@ async def _passes_probe(container: Container, field: str, event: Object, up_s: f
     if field == "startupProbe":
         return bool(container.status.get("started"))
     probe, warnings = container.spec[field], await view.warnings(container.pod)
+    if not _has_never_passed(probe, container.failure(view.now_s) or {}, container.pod):
+        return False  # a program that hangs after a while passes at first in every run
     if sum(each.get("count") or 1 for each in warnings) >= _EVENTS_KEPT:
         return False
     failures = [event, *(each for each in warnings if (each.get("message") or "").startswith("Liveness"))]
     quiet_s = min(up_s - probe.get("initialDelaySeconds", 0), *(event_age_s(each, view.now_s) for each in failures))
     return bool(quiet_s > 2 * probe.get("periodSeconds", 10) + probe.get("timeoutSeconds", 1))
+
+
+def _has_never_passed(probe: Object, ended: Object, pod: Object) -> bool:
+    """Whether a run was ended as early as this probe can end one."""
+    turn_s = max(probe.get("periodSeconds", 10), probe.get("timeoutSeconds", 1))
+    failing_s = probe.get("initialDelaySeconds", 0) + (probe.get("failureThreshold", 3) + 1) * turn_s
+    grace_s = probe.get("terminationGracePeriodSeconds") or pod["spec"].get("terminationGracePeriodSeconds", 30)
+    ran_s = run_time_s(ended)
+    return ran_s is not None and ran_s <= failing_s + (grace_s if ended.get("exitCode") == _KILLED else 0)
 
 
 async def _reaches_servers(container: Container, ended: Object, up_s: float, view: View) -> bool:
