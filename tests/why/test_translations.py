@@ -7,7 +7,7 @@ from dataclasses import replace
 from kajitori.why.check import all_checks
 from kajitori.why.explanation import Cause
 from kajitori.why.text import cause_lines, note_lines
-from kajitori.why.translations import add_translations, read_table, translate_sentence
+from kajitori.why.translations import add_translations, read_table, translate_sentence, translate_summary
 from tools.harness.cluster import ROOT
 
 PARAMETER = re.compile(r"\{(\w+)\}")
@@ -78,3 +78,14 @@ def test_a_fix_of_several_steps_is_translated_whole_or_not_at_all():
 def test_every_case_of_every_check_has_a_japanese_text():
     cases = {f"{check.id}/{name}" for check in all_checks() for name in check.cases}
     assert sorted(cases - read_table("findings", "ja").keys()) == []
+
+
+def test_a_summary_is_translated_clause_by_clause_or_not_at_all():
+    for english, japanese in {
+        "has the address 10.96.0.9, but has a problem": "のアドレスは10.96.0.9ですが、問題があります",
+        "has 1 of 3 pods ready, 2 up to date": "のPodは3個中1個がReadyで、2個が最新です",
+        "is running on a and ready, but has restarted recently": "はaで実行中で、Readyですが、最近再起動しました",
+        "may have a problem": "に問題があるかもしれません",
+        "is running on a, but sings": "is running on a, but sings",
+    }.items():
+        assert translate_summary(english, "ja") == japanese

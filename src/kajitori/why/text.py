@@ -10,7 +10,7 @@ from kajitori.kit.terminal import printable
 from kajitori.kit.wrapping import wrap
 from kajitori.why.explanation import Cause, Explanation, Ref
 from kajitori.why.facts.names import listed
-from kajitori.why.translations import translate_finding, translate_note, translate_sentence
+from kajitori.why.translations import translate_finding, translate_note, translate_sentence, translate_summary
 
 if TYPE_CHECKING:
     from kajitori.why.scan import Scan
@@ -24,7 +24,7 @@ def render(explanation: Explanation, language: str = "en") -> str:
 
 def _lines(found: Explanation, language: str) -> Iterator[str]:
     similar = f" (and {found.similar} more in the same state)" if found.similar else ""
-    summary = translate_sentence(found.summary, language)
+    summary = translate_summary(found.summary, language)
     ending = f"{similar}." if summary == found.summary else "。" + translate_sentence(similar, language)
     yield f"{Ref('', found.kind, found.namespace, found.name)} {summary}{ending}"
     sections = [

@@ -3,7 +3,8 @@
 `findings.LANGUAGE.json` has a message and a fix for each `check/case`. `sentences.LANGUAGE.json` has the texts that are
 composed at run time, by their English form, in which `{0}` to `{9}` stand for any text. The first match applies.
 `requests.LANGUAGE.json` has the same form, for the reasons why a simulated request fails, and so have
-`hops.LANGUAGE.json` for the hops of a request, `notes.LANGUAGE.json` for the notes of a result, and
+`hops.LANGUAGE.json` for the hops of a request, `notes.LANGUAGE.json` for the notes of a result,
+`summaries.LANGUAGE.json` for the clauses of its first line, and
 `gaps.LANGUAGE.json` for what the playground does not simulate.
 """
 
@@ -25,6 +26,12 @@ def translate_sentence(text: str, language: str) -> str:
     """A fix of several steps is translated only if all of them are known."""
     steps = [_translate_step(each, language) for each in _STEPS.split(text) if each]
     return "".join(steps) if all(steps) else text
+
+
+def translate_summary(text: str, language: str) -> str:
+    """Translate what follows an object's name in the first line of a result, if all of its clauses are known."""
+    clauses = [_translate_step(each, language, "summaries") for each in re.split("(?=, but )", text)]
+    return "".join(clauses) if all(clauses) else translate_sentence(text, language)
 
 
 def translate_reason(text: str, language: str) -> str:
@@ -65,7 +72,7 @@ def add_translations(document: Object) -> Object:
     """Gives a result, and each of its causes and hops, a field for each language."""
     for language in LANGUAGES:
         document[language] = {
-            "summary": translate_sentence(document.get("summary", ""), language),
+            "summary": translate_summary(document.get("summary", ""), language),
             "notes": [translate_note(each, language) for each in document.get("notes", ())],
         }
     for name in ("causes", "findings", "progressing"):
