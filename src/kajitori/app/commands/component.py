@@ -14,7 +14,13 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import require_running
 from kajitori.cluster.datadir.record import ClusterRecord, require_record
 from kajitori.cluster.host.processes import READ_AGAIN, ComponentState, is_component, read_state
-from kajitori.cluster.host.stopped import Stoppable, stoppable_components, stopped_api, stopped_components
+from kajitori.cluster.host.stopped import (
+    Stoppable,
+    start_command,
+    stoppable_components,
+    stopped_api,
+    stopped_components,
+)
 from kajitori.kit.console import progress
 from kajitori.kit.errors import CommandError
 from kajitori.kit.system import signals
@@ -67,7 +73,7 @@ def _describe_absent(record: ClusterRecord, name: str) -> str:
 
 def _is_simulated(layout: Layout, record: ClusterRecord, node: str) -> bool:
     if record.runs_simulator and (api := stopped_api(layout)):
-        raise CommandError(f"a simulated node's state is in the API: first run `kajitori component start {api}`")
+        raise CommandError(f"a simulated node's state is in the API: first run `{start_command(layout, api)}`")
     with suppress(NotFound):
         return record.runs_simulator and SIMULATED in labels_of(ask(layout, lambda client: client.get(NODE, node)))
     return False
@@ -84,7 +90,7 @@ def _request(layout: Layout, component: Stoppable, *, is_stopped: bool) -> None:
     if is_kubelet and component.is_stopped(layout) == is_stopped:
         return
     if is_kubelet and (node := Stoppable(WHOLE_NODE, component.process)).is_stopped(layout):
-        raise CommandError(f"the whole node is stopped: first run `kajitori component start {node.arguments}`")
+        raise CommandError(f"the whole node is stopped: first run `{start_command(layout, node.arguments)}`")
     is_api_stopped = bool(stopped_api(layout))
     if is_stopped and not is_api_stopped and _ready_state(layout, component.process) is None:
         raise CommandError(

@@ -16,7 +16,7 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import supervisor_of
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.host.processes import READ_AGAIN, STOP_LIMIT_S, is_component, read_state, stop_limit_s
-from kajitori.cluster.host.stopped import Stoppable, stopped_api, stopped_components
+from kajitori.cluster.host.stopped import Stoppable, start_command, stopped_api, stopped_components
 from kajitori.kit.console import warn
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
@@ -87,7 +87,7 @@ def start_process(layout: Layout, record: ClusterRecord, component: Stoppable) -
     with waiting_for(f"{component.process} to start", f"see `kajitori logs {component.process}`"):
         poll(has_started, START_LIMIT_S, POLL_S)
     if needed:
-        warn(f"{component.process} will not be ready until you run `kajitori component start {needed}`")
+        warn(f"{component.process} will not be ready until you run `{start_command(layout, needed)}`")
     elif component.name in (APISERVER, ETCD):
         _report_stopped_nodes(layout, record)
 

@@ -16,13 +16,13 @@ from kajitori.client.kubeconfig import ClusterAccess, KubeconfigError, read_kube
 from kajitori.client.transport import TransportSettings
 from kajitori.client.user_transport import UserTransport
 from kajitori.client.verbs import WireClient
-from kajitori.cluster.datadir.known_clusters import describe_next_step, existing_clusters, option_unless_default
+from kajitori.cluster.datadir.known_clusters import describe_next_step, existing_clusters
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running
 from kajitori.cluster.datadir.record import require_record
 from kajitori.cluster.etcd.member import known_members
 from kajitori.cluster.host.processes import read_stalls
-from kajitori.cluster.host.stopped import Stoppable, stopped_api
+from kajitori.cluster.host.stopped import Stoppable, start_command, stopped_api
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.console import warn
 from kajitori.kit.errors import CommandError
@@ -97,7 +97,7 @@ def describe_stopped_api(layout: Layout) -> str:
     if not stopped:
         return ""
     title = "the API server" if stopped == "apiserver" else stopped
-    return f"{title} is stopped: run `kajitori component start {stopped}{option_unless_default(layout.root)}`"
+    return f"{title} is stopped: run `{start_command(layout, stopped)}`"
 
 
 def ask_dump(path: Path, question: Question) -> Response:

@@ -6,6 +6,7 @@ its process with others reads the request itself. Both confirm it in the compone
 
 from typing import NamedTuple
 
+from kajitori.cluster.datadir.known_clusters import option_unless_default
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.host.processes import Component
@@ -60,6 +61,11 @@ def is_held(layout: Layout, process: Component) -> bool:
     command = process.arguments[0] if process.arguments else ""
     component = Stoppable(command, process.name)
     return component.is_whole_process and component.is_stopped(layout)
+
+
+def start_command(layout: Layout, arguments: str) -> str:
+    """Return the command that starts a component of this cluster."""
+    return f"kajitori component start {arguments}{option_unless_default(layout.root)}"
 
 
 def forget_stops(layout: Layout, process: str = "*") -> None:
