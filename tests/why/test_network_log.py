@@ -158,7 +158,8 @@ async def test_a_name_that_misses_a_service_is_corrected(scanned, host, meant, i
     caller = configured(host if is_configured else "")
     await scanned("Unresolved", *objects, host=host, port=0, protocol="DNS", caller=caller)
     assert [each["fix"] for each in scanned.findings] == ([f"use the name {meant}"] if meant else [])
-    assert quoting(scanned.findings) == ([("NoService", "broken")] if meant else [])
+    state = "unknown" if host == "db" else "broken"  # the same name elsewhere may be chance
+    assert quoting(scanned.findings) == ([("NoService", state)] if meant else [])
 
 
 @pytest.mark.parametrize("address", ["", "tracer", "tracer:14268"])

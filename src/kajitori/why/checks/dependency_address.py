@@ -135,7 +135,13 @@ async def _relate_to_call(found: Observation, address: Address, view: View) -> O
         return as_suspect(found, stands_out=has_failed or await _is_near_miss(address, found, view))
     if isinstance(found, Suspect):
         return replace(found, call=call, stands_out=found.stands_out or call.is_logged)
-    if call.protocol == "UDP" and found.case == "port":  # a client may try UDP first, as those of HTTP/3 do
+    is_try_of_udp = call.protocol == "UDP" and found.case == "port"  # as clients of HTTP/3 make one
+    # Any namespace may have a Service with a common name, so that is a weak sign of a mistake.
+    is_namesake = found.case == "elsewhere" and "." not in address.host
+    is_in_variable = any("variable" in each.source for each in address.evidence)
+    if is_namesake and is_in_variable and not call.is_logged and not address.container.is_troubled(view.now_s):
+        return as_suspect(found, stands_out=True)
+    if is_try_of_udp or is_namesake:
         found = recast(found, Flaw)
     return replace(found, call=call)
 
