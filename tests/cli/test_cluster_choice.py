@@ -11,7 +11,7 @@ from kajitori.app.commands.kubeconfig_merge import add_entries, cluster_id
 from kajitori.cluster.datadir import known_clusters, locations
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import require_running
-from kajitori.cluster.datadir.record import require_record
+from kajitori.cluster.datadir.record import ClusterRecord, require_record, write_record
 from kajitori.kit.errors import CommandError
 from tests.cli.test_selection import COMMANDS, Target
 from tests.support.command_line import kajitori
@@ -144,6 +144,18 @@ def test_a_merged_context_tells_a_restored_copy_from_its_original(arrange):
     add_entries(merged := {"current-context": "mine"}, kubeconfig_of("book"), "mine", cluster_id(copy))
     write_files(home, {".kube/config": json.dumps(merged)})
     assert run("status") == "copy"
+
+
+def test_kubectl_takes_no_cluster_that_it_does_not_need_and_none_to_prune(arrange, capsys):
+    arrange("book", "work")
+    for line in ("--kubeconfig file delete pod web", "config use-context home", "delete --help"):
+        assert run(f"kubectl {line}") == DEFAULT and not capsys.readouterr().err
+    assert (run("kubectl auth can-i delete pods"), run("kubectl apply --prune=true -f file")) == ("book", REJECTED)
+
+
+def test_a_cluster_whose_objects_are_in_memory_is_stopped_only_by_name(arrange):
+    write_record(Layout(arrange("book", "") / "default-clusters/book"), ClusterRecord(store="memory"))
+    assert [run(each) for each in ("down", "restart", "status", "down --name book")] == [REJECTED] * 2 + ["book"] * 2
 
 
 def test_an_invalid_kubeconfig_stops_no_command(arrange):

@@ -83,7 +83,7 @@ STATIC_POD = {
 }
 
 
-def test_the_application_outlives_the_api_server_and_static_pods_outlive_their_node(new_cluster):
+def test_the_application_outlives_the_api_server_and_static_pods_outlive_their_node(new_cluster, tmp_path):
     cluster = new_cluster
     cluster.up("--nodes=2")
     cluster.kajitori("image", "load", str(busybox_archive()))
@@ -92,8 +92,9 @@ def test_the_application_outlives_the_api_server_and_static_pods_outlive_their_n
         "run", "web", f"--image={IMAGE}", "--port=80", "--expose", on_second, "--command", "--", "sh", "-c", SERVER
     )
     shell = ("kajitori", "node", "exec", "node-2", "--", "sh", "-c")
-    cluster.run(*shell, "cat >/etc/kubernetes/manifests/static.json", stdin=json.dumps(STATIC_POD))
-    assert not Path("/etc/kubernetes/manifests/static.json").exists()
+    cluster.run(*shell, "mkdir /etc/own && cat >/etc/kubernetes/manifests/static.json", stdin=json.dumps(STATIC_POD))
+    assert not Path("/etc/kubernetes/manifests/static.json").exists() and not Path("/etc/own").exists()
+    assert "static.json" in cluster.kajitori("backup", str(tmp_path / "backup")).stderr
     refused = cluster.run(*shell, "systemctl stop kubelet", check=False)
     assert refused.returncode and "kajitori component stop kubelet node-2" in refused.stderr
     eventually(lambda: {"web", "static-node-2"} <= set(cluster.ready_pods("!none", "default")), "the ready pods")
@@ -102,26 +103,35 @@ def test_the_application_outlives_the_api_server_and_static_pods_outlive_their_n
     script = CLIENT.format(name="web.default.svc.cluster.local", address=address)
     on_first = on_second.replace("node-2", "node-1")
     cluster.kubectl("run", "client", f"--image={IMAGE}", on_first, "--command", "--", "sh", "-c", script)
-    eventually(lambda: cluster.kubectl("logs", "client").endswith("own\n"), "the first response")
-    log = next(cluster.data_dir.glob("nodes/node-1/**/default_client_*/client/0.log"))
+    eventually(lambda: cluster.kubectl("logs", "client", check=False).endswith("own\n"), "the first response")
+
+    def responses():
+        """Read them on the node, which needs no API server."""
+        read = cluster.kajitori(
+            "node", "exec", "node-1", "--", "sh", "-c", "cat /var/log/pods/default_client_*/*/0.log"
+        )
+        return [line.split()[-1] for line in read.stdout.splitlines()]
 
     cluster.kajitori("component", "stop", "apiserver")
-    before = len(log.read_text().splitlines())
+    before = len(responses())
     assert cluster.run(*cluster.kubectl_command, "get", "pods", check=False).returncode
     assert "component start apiserver" in cluster.kajitori("why", check=False).stderr
-    later = eventually(lambda: len(lines := log.read_text().splitlines()[before:]) >= 20 and lines, "more requests")
-    assert {line.split()[-1] for line in later} == {"own"}
+    assert "component start apiserver" in cluster.kajitori("node", "remove", "node-2", check=False).stderr
+    later = eventually(lambda: len(lines := responses()[before:]) >= 20 and lines, "more requests")
+    assert set(later) == {"own"}
 
     cluster.kajitori("component", "stop", "node", "node-2")
     assert cluster.status()["stopped"] == ["apiserver", "node node-2"]
-    eventually(lambda: log.read_text().endswith("failed\n"), "the end of the server")
-    cluster.kajitori("component", "start", "node", "node-2")
+    eventually(lambda: responses()[-1] == "failed", "the end of the server")
     cluster.kajitori("component", "start", "apiserver")
+    for question in ((), ("pod/web",), ("pod/static-node-2",)):
+        assert "component start node node-2" in cluster.kajitori("why", *question, check=False).stdout, question
+    cluster.kajitori("component", "start", "node", "node-2")
 
     def restart_counts():
         pods = cluster.ready_pods("!none", "default")
         return {name: pod["status"]["containerStatuses"][0]["restartCount"] for name, pod in pods.items()}
 
     eventually(lambda: restart_counts() == {"client": 0, "web": 1, "static-node-2": 1}, "the restarted containers")
-    eventually(lambda: log.read_text().endswith("own\n"), "the server's return")
+    eventually(lambda: responses()[-1] == "own", "the server's return")
     eventually(lambda: "kube-apiserver" in cluster.kubectl("top", "pods", "-n=kube-system"), "the components' usage")

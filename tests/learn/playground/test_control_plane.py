@@ -134,7 +134,10 @@ async def test_the_application_outlives_the_api_server_but_not_its_node(learner)
     assert (await learner.enter("kubectl get pods")).code
     assert "component start apiserver" in (await learner.enter("kajitori status")).out
     await learner.do("curl -f http://web.localhost/; kajitori component start apiserver", 5)
-    await learner.do("kubectl wait --for=condition=Ready pod/web; kajitori component stop node simulated-2", 60)
+    await learner.do("kubectl wait --for=condition=Ready pod/web; kajitori component stop node simulated-2", 1)
+    for question in ("", "pod/web"):
+        assert "component start node simulated-2" in (await learner.enter(f"kajitori why {question}")).out
+    await learner.clock.advance(60)
     assert (await learner.enter("curl -f http://web.localhost/")).code
     assert "NotReady" in await learner.do("kubectl get node simulated-2")
     await learner.do("kajitori component start node simulated-2", 30)

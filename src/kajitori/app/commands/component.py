@@ -67,7 +67,7 @@ def _describe_absent(record: ClusterRecord, name: str) -> str:
         return "this API server keeps all objects in its memory, so a stop would lose them: use `up --store sqlite`"
     if name == ETCD and record.role.is_server:
         where = "external etcd: stop that where it runs" if record.has_external_etcd else f"{record.store}, not in etcd"
-        return f"this cluster keeps its objects in {where}; `kajitori up --store etcd` runs etcd as a component"
+        return f"this cluster keeps its objects in {where}; a cluster that is created with `--store etcd` runs etcd"
     return f"this machine runs no {name}: run this on a server that has it enabled"
 
 

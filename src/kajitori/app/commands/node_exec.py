@@ -93,7 +93,7 @@ def _enter_files(config: KubeletConfig, layout: Layout) -> None:
         _mount_root(mounts)
     root, shell_dir = _ROOT if files else Path("/"), layout.node(config.node_name).root / "shell"
     replace_systemd_programs(shell_dir / "bin", root, config.node_name, option_unless_default(layout.root))
-    show_static_pods(config, files, root, shell_dir / "view")
+    show_static_pods(config, files, mounts, root, shell_dir / "view")
     if files:
         os.chroot(_ROOT)
         os.chdir("/")

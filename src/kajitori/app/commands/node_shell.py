@@ -7,12 +7,14 @@ directory that becomes the shell's /. All functions raise OSError.
 import os
 import shlex
 import shutil
+from collections.abc import Sequence
 from pathlib import Path
 
 from kajitori.kit.files import replace_file
 from kajitori.kit.mounts import MS_BIND, MS_REC, mount
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.node_files import STATIC_PODS, NodeFiles
+from kajitori.kubelet.runtime.interface import Mount
 
 MS_RDONLY, MS_REMOUNT = 1, 1 << 5
 _SYSTEMD_PROGRAMS = ("systemctl", "service", "journalctl")
@@ -28,16 +30,20 @@ exit 1
 """
 
 
-def show_static_pods(config: KubeletConfig, files: NodeFiles | None, root: Path, scratch: Path) -> None:
-    """Put the node's directory of static pods at its standard path, unless the kubelet already reads that path."""
+def show_static_pods(
+    config: KubeletConfig, files: NodeFiles | None, mounts: Sequence[Mount], root: Path, scratch: Path
+) -> None:
+    """Put the node's directory of static pods at its standard path, unless the kubelet already reads that path.
+    `mounts` compose the shell's files, parents first."""
     if config.manifests_dir is None or config.static_pod_path == STATIC_PODS:
         return
     if files is not None and files.mounted(STATIC_PODS):
         return
     config.manifests_dir.mkdir(mode=0o755, exist_ok=True)
     target = root / STATIC_PODS.relative_to("/")
-    if files is not None and config.files is not None and not config.files.shows_host:
-        target.mkdir(parents=True, exist_ok=True)  # /etc is the node's own
+    sources = [Path(each.host_path) for each in mounts if target.is_relative_to(each.container_path)]
+    if config.files is not None and sources and sources[-1].is_relative_to(config.files.directory):
+        target.mkdir(parents=True, exist_ok=True)  # in the node's own files
     elif not target.is_dir():
         _add_mount_point(target, scratch)
     mount(str(config.manifests_dir), target, flags=MS_BIND)

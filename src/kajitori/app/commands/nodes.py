@@ -31,6 +31,7 @@ from kajitori.cluster.datadir.volume_mark import format_time
 from kajitori.cluster.etcd.member_removal import forget
 from kajitori.cluster.host.doctor import reject_missing
 from kajitori.cluster.host.processes import READ_AGAIN, handles, read_state
+from kajitori.cluster.host.stopped import start_command, stopped_api
 from kajitori.cluster.nodes.deregistration import forget_server, let_go
 from kajitori.cluster.nodes.removal_request import RESPONSE_LIMIT_S, request_removal
 from kajitori.cluster.nodes.teardown import remove_node_traces, stop_node
@@ -61,6 +62,7 @@ def add_node(data_dir: Path) -> None:
 def remove_node(data_dir: Path, name: str, *, force: bool) -> None:
     layout = Layout(data_dir)
     record = require_record(layout)
+    _require_api(layout)
     if name == record.joined_as:
         raise CommandError(
             f"{name} is this machine: remove it from the cluster with `kajitori down --purge --keep-volumes`"
@@ -75,12 +77,18 @@ def change_nodes(layout: Layout, before: ClusterRecord, after: ClusterRecord, *,
     """Change the running cluster from `before` to `after`. Raises CommandError."""
     _reject_what_cannot_change(layout, before, after)
     reject_further_nodes(after)
+    _require_api(layout)
     with _alone(layout):
         for name in sorted(set(before.node_names) - set(after.node_names), reverse=True):
             _take(layout, before, name, force=force)
             before = before.without_node(name)
         if fresh := sorted(set(after.node_names) - set(before.node_names)):
             _give(layout, after, fresh)
+
+
+def _require_api(layout: Layout) -> None:
+    if is_running(layout) and (stopped := stopped_api(layout)):
+        raise CommandError(f"nodes cannot change while {stopped} is stopped: run `{start_command(layout, stopped)}`")
 
 
 def _reject_what_cannot_change(layout: Layout, before: ClusterRecord, after: ClusterRecord) -> None:

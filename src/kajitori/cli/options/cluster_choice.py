@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
+from itertools import takewhile
 from pathlib import Path
 
 
@@ -29,13 +30,20 @@ _USES = {
     Use.INDIFFERENT: "doctor, join, node, node run, apiserver, controllers, scheduler, simulator, etcd, switch, "
     "keepalived",
 }
-_DESTROYING_VERBS = frozenset({"delete", "replace", "drain", "--prune"})
+_DESTROYING_VERBS = frozenset({"delete", "replace", "drain"})
+
+
+def _kubectl_destroys(words: Sequence[str]) -> bool:
+    """Whether any word is a destructive verb: flags may precede it, and only kubectl knows which take a value."""
+    own = list(takewhile(lambda word: word != "--", words))
+    is_pruning = any(word.partition("=")[0] == "--prune" for word in own)
+    return "can-i" not in own and (is_pruning or not _DESTROYING_VERBS.isdisjoint(own))
 
 
 def use_of(command: str, parameters: Mapping[str, object]) -> Use:
     """Return the use of a command such as `node add`. `parameters` are the options and arguments that were typed."""
     words = parameters.get("arguments") if command == "kubectl" else ()
-    if isinstance(words, tuple) and not _DESTROYING_VERBS.isdisjoint(words):
+    if isinstance(words, tuple) and _kubectl_destroys(words):
         return Use.DESTROYS
     if (command == "down" and parameters.get("purge")) or (command == "restore" and parameters.get("claim")):
         return Use.DESTROYS

@@ -2,6 +2,7 @@
 
 import os
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 
 from kajitori.cli.options.cluster_choice import Choice, Reason, Surroundings, Use, choose_cluster, use_of
@@ -28,7 +29,8 @@ def choose_unnamed(command: str, parameters: Mapping[str, object], default: Path
     has_default = _has_cluster(default, use)
     found = Surroundings(default, has_default, others, read_context([default, *others] if has_default else others))
     choice = choose_cluster(use, found)
-    if choice.reason is Reason.MUST_BE_NAMED:
+    is_guess = choice.reason in (Reason.CONTEXT, Reason.ONLY_CLUSTER)
+    if choice.reason is Reason.MUST_BE_NAMED or (is_guess and _loses_objects(command, choice.data_dir)):
         raise CommandError(
             f"there is no cluster in {default}, and this command deletes or replaces data: choose one of yours with "
             f"{describe_clusters(others)}"
@@ -36,6 +38,17 @@ def choose_unnamed(command: str, parameters: Mapping[str, object], default: Path
     if remark := _describe_choice(choice, use, found):
         progress(remark)
     return choice
+
+
+def _loses_objects(command: str, root: Path) -> bool:
+    """Whether the command stops a cluster that keeps its objects in memory."""
+    if command not in ("down", "restart"):
+        return False
+    from kajitori.cluster.datadir.record import require_record
+
+    with suppress(CommandError):  # the command itself reports that
+        return require_record(Layout(root)).store == "memory"
+    return False
 
 
 def _has_cluster(default: Path, use: Use) -> bool:
@@ -52,6 +65,10 @@ def _has_cluster_already(command: str, parameters: Mapping[str, object], use: Us
     """Whether the command finds its cluster by other means, which have no data directory."""
     has_variable = bool(os.environ.get("KUBECONFIG"))
     if command == "kubectl":
+        from kajitori.cluster.host.kubectl import needs_cluster
+
+        if isinstance(words := parameters.get("arguments"), tuple) and not needs_cluster(words):
+            return True
         return has_variable and bool(kubectl_files()) and not os.path.lexists(Layout(default).kubeconfig)
     if command == "kubeconfig":  # its --name is no option of this module
         name = str(parameters.get("name") or "")

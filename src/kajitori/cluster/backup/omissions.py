@@ -64,6 +64,10 @@ def omitted_by_backup(
         yield f"the files of other machines ({_list(nodes)})"
     if files := _option_files(layout, record):
         yield f"files that options name ({_list(files)}): keep a copy"
+    if manifests := sorted(
+        str(file) for name in record.node_names for file in layout.node(name).root.glob("manifests/*")
+    ):
+        yield f"the manifests of static pods ({_list(manifests)}): keep a copy"
     if record.nodes:
         yield _IMAGES
 

@@ -37,7 +37,7 @@ def replace_with_kubectl(data_dir: Path, arguments: Sequence[str], *, is_explici
     kubeconfig, environment = Layout(data_dir).kubeconfig, dict(os.environ)
     if kubeconfig.exists():
         environment["KUBECONFIG"] = str(kubeconfig)
-    elif _needs_cluster(arguments) and (is_explicit or not _has_another(environment)):
+    elif needs_cluster(arguments) and (is_explicit or not _has_another(environment)):
         raise CommandError(
             f"there is no cluster in {data_dir} ({kubeconfig} is missing): {describe_next_step(data_dir)}"
         )
@@ -67,7 +67,7 @@ _ELSEWHERE = ("--kubeconfig", "--server", "-s", "--client", "--help", "-h")
 _OFFLINE = frozenset({"help", "completion", "config", "kustomize", "options", "plugin"})
 
 
-def _needs_cluster(arguments: Sequence[str]) -> bool:
+def needs_cluster(arguments: Sequence[str]) -> bool:
     """Whether kubectl would use our cluster: the command needs one, and no other is named."""
     own = list(takewhile(lambda argument: argument != "--", arguments))
     return _OFFLINE.isdisjoint(own[:1]) and not any(argument.partition("=")[0] in _ELSEWHERE for argument in own)

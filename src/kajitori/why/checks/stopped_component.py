@@ -17,6 +17,7 @@ from kajitori.api.objects.components import (
     SCHEDULER,
     STALLED,
     STOPPED_MESSAGE,
+    WHOLE_NODE,
     is_component_pod,
     start_command,
     stopped_on,
@@ -59,7 +60,9 @@ _RECENT_S = 600.0
     ),
     kubelet=Text("ComponentStopped", "the kubelet of node {node} is stopped, so no pod starts or ends there", _FIX),
     node=Text("ComponentStopped", "node {node} is stopped, so its containers have ended", _FIX),
-    joined_node=Text("ComponentStopped", "node {node} is stopped, so its containers have ended", _FIX + " on {node}"),
+    joined_node=Text(
+        "ComponentStopped", "node {node} is stopped, so its containers have ended", _FIX + " on its machine"
+    ),
     on_one_server=Text(
         "ComponentStopped", "the {component} is stopped on {node}, but runs on another server", _FIX + " on {node}"
     ),
@@ -105,8 +108,10 @@ async def _of_pod(pod: Object, view: View) -> Observation | None:
         return await _of_cluster(SCHEDULER, view)
     if is_component_pod(pod) and is_ready(pod):
         return _recent_restart(pod, view.now_s)
-    if not node_name(pod) or is_terminal(pod) or (is_healthy(pod) and not is_deleting(pod)):
+    if not node_name(pod) or is_terminal(pod):
         return None
+    if is_healthy(pod) and not is_deleting(pod):
+        return await _of_stopped_node(node_name(pod), view)
     own = labels_of(pod).get("component", "").removeprefix("kube-") if is_component_pod(pod) else ""
     with suppress(Unreadable):
         node = await view.get(core.NODE, node_name(pod))
@@ -124,6 +129,21 @@ async def _of_pod(pod: Object, view: View) -> Observation | None:
         began = ready.get("lastTransitionTime") or pod["metadata"]["creationTimestamp"]
         return Blocker("not_ready", {"pod": name_of(pod)}, period=since(began))
     return None
+
+
+async def _of_stopped_node(name: str, view: View) -> Observation | None:
+    """The pods of a stopped node look healthy until it becomes NotReady. Nothing else suggests that, so a node that
+    cannot be read is not worth a note."""
+
+    async def read() -> Object | None:
+        if view.has_listed(core.NODE, "") or view.is_offline:
+            return await view.find(core.NODE, name)
+        with suppress(StatusError, Disconnected):
+            return await view.client.get(core.NODE, name)
+        return None
+
+    node = await view.once(("stopped node", name), read)
+    return await _stopped_on_node(WHOLE_NODE, node, view) if node and WHOLE_NODE in stopped_on(node) else None
 
 
 def _stall(case: str, pod: Object, report: Object) -> Observation:
