@@ -127,7 +127,7 @@ def test_rotation_requires_a_server_of_a_running_cluster(tmp_path: Path) -> None
     with pytest.raises(CommandError, match="run this on a server"):
         rotate_ca(tmp_path, ())
     write_record(layout, ClusterRecord())
-    with pytest.raises(CommandError, match="start it with `kajitori up`"):
+    with pytest.raises(CommandError, match="start it with `kajitori up --data-dir "):
         rotate_ca(tmp_path, ())
 
 

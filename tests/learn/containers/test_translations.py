@@ -73,6 +73,7 @@ def test_every_error_about_the_playground_has_a_japanese_text():
 def test_a_japanese_text_has_only_its_originals_placeholders_and_goes_when_that_is_reworded(name):
     packages = ("learn", "dashboard", "history", "configuration", "kit", "apiserver/journal", "app/playground")
     paths = [path for each in packages for path in (ROOT / "src/kajitori" / each).rglob("*.py")]
+    paths.append(ROOT / "src/kajitori/app/commands/why.py")  # it tells the dashboard which component is stopped
     source = "".join(path.read_text("utf-8") for path in (*paths, *(ROOT / "web/src").rglob("*.ts*")))
     source = re.sub(r'"\n +f?"', "", source)
     for english, japanese in table(name).items():

@@ -96,8 +96,8 @@ def describe_stopped_api(layout: Layout) -> str:
         stopped = "apiserver" if Stoppable("apiserver", "apiserver").is_stopped(layout) else ""
     if not stopped:
         return ""
-    title = "the API server" if stopped == "apiserver" else stopped
-    return f"{title} is stopped: run `{start_command(layout, stopped)}`"
+    state = "the API server is stopped" if stopped == "apiserver" else "etcd is stopped"
+    return f"{state}: run `{start_command(layout, stopped)}`"
 
 
 def ask_dump(path: Path, question: Question) -> Response:
