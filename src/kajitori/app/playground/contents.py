@@ -30,7 +30,9 @@ _OWN_SHIPPED = re.compile(
 )
 _OWN_LEFT_OUT = re.compile(
     rf"upstream/(schemas/(?!{re.escape(version_of(MINOR))}/)|\w+\.preview\.json)"
-    r"|network/(dns|kernel|podnet|proxy|sync)/|storage/(etcd|sqlite|replica|copying|factory)"
+    r"|network/(dns|failures|kernel|podnet|proxy|sync|envoy/(control|process|xds))/"
+    r"|network/policy/(?!__init__|blocks|documents|pods|selections|selector_index)"
+    r"|storage/(etcd|sqlite|replica|copying|factory)"
     r"|kubelet/(cri/|\w+/api/|runtime/cri_|server/(?!__init__|log))"
     r"|apiserver/serviceaccounts/(external_signer|signer_api/)"
 )
