@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from kajitori.kit.system.support import HAS_CONTAINERS
 
+MS_RDONLY, MS_REMOUNT = 1, 1 << 5
 MS_BIND, MS_MOVE, MS_REC, MS_SLAVE, MS_SHARED = 1 << 12, 1 << 13, 1 << 14, 1 << 19, 1 << 20
 MNT_DETACH, UMOUNT_NOFOLLOW = 2, 8
 MOUNTINFO = Path("/proc/self/mountinfo")

@@ -8,7 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import NoReturn
 
-from kajitori.app.commands.node_shell import MS_RDONLY, MS_REMOUNT, replace_systemd_programs, show_static_pods
+from kajitori.app.commands.node_shell import replace_systemd_programs, show_static_pods
 from kajitori.app.settings.kubelet import read_settings
 from kajitori.app.settings.secure_defaults import kubelet_settings_file
 from kajitori.cluster.datadir.known_clusters import option_unless_default
@@ -20,7 +20,7 @@ from kajitori.cluster.sandbox.mounts import HOST
 from kajitori.kit.console import warn
 from kajitori.kit.errors import CannotRun, CommandError
 from kajitori.kit.files import reset_umask
-from kajitori.kit.mounts import MS_BIND, MS_REC, MS_SLAVE, mount
+from kajitori.kit.mounts import MS_BIND, MS_RDONLY, MS_REC, MS_REMOUNT, MS_SLAVE, mount
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.plugins.paths import node_files
 from kajitori.kubelet.pods.log_links import views

@@ -11,12 +11,11 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from kajitori.kit.files import replace_file
-from kajitori.kit.mounts import MS_BIND, MS_REC, mount
+from kajitori.kit.mounts import MS_BIND, MS_RDONLY, MS_REC, MS_REMOUNT, mount
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.node_files import STATIC_PODS, NodeFiles
 from kajitori.kubelet.runtime.interface import Mount
 
-MS_RDONLY, MS_REMOUNT = 1, 1 << 5
 _SYSTEMD_PROGRAMS = ("systemctl", "service", "journalctl")
 _PROGRAMS_DIR = Path("/run/kajitori-shell")
 _SCRIPT = """\
@@ -47,8 +46,10 @@ def show_static_pods(
     elif not target.is_dir():
         _add_mount_point(target, scratch)
     mount(str(config.manifests_dir), target, flags=MS_BIND)
-    for name, source in files.entries(STATIC_PODS).items() if files else ():
-        if files and files.mounted(STATIC_PODS / name) and source.is_file():
+    if files is None:
+        return
+    for name, source in files.entries(STATIC_PODS).items():
+        if files.mounted(STATIC_PODS / name) and source.is_file():
             (target / name).touch()
             mount(str(source), target / name, flags=MS_BIND)
 
