@@ -61,6 +61,10 @@ def test_only_what_fails_now_and_for_longer_than_usual_is_a_cause(period, expect
     assert outcome(pod(Failure("it", APP, period=period))) == {"it": expected}
 
 
+def test_a_timeout_that_comes_and_goes_is_a_possible_cause():
+    assert outcome(pod(Failure("timeout", APP, is_intermittent=True))) == {"timeout": "possible"}
+
+
 @pytest.mark.parametrize(
     ("restart", "expected"),
     [
@@ -70,6 +74,8 @@ def test_only_what_fails_now_and_for_longer_than_usual_is_a_cause(period, expect
         (Restart(is_ready=True, count=6, up_s=40, previous_run_s=1), False),
         (Restart(is_ready=True, count=6, up_s=8, previous_run_s=1, has_lost_trigger=True), True),
         (Restart(is_ready=True, count=1, up_s=500, previous_run_s=None), False),
+        (Restart(is_ready=True, count=1, up_s=40, previous_run_s=900, has_only_paused=True), True),
+        (Restart(is_ready=True, count=2, up_s=40, previous_run_s=900, has_only_paused=True), False),
     ],
 )
 def test_a_crash_loop_between_two_crashes_has_not_recovered(restart, expected):

@@ -69,6 +69,39 @@ def test_only_a_probe_that_never_passed_before_shows_a_recovery(started, count):
     assert len(findings(web, failed)) == count
 
 
+NO_CONNECTION = 'Liveness probe failed: timeout: failed to connect service "10.0.0.1:80" within 1s: deadline exceeded'
+
+
+@pytest.mark.parametrize(
+    ("started", "restarts", "is_ready", "expected"),
+    [
+        ("03:50:00", 1, True, []),
+        ("03:50:00", 2, True, [("timeout", "unknown")]),
+        ("03:50:00", 2, False, [("timeout", "broken")]),
+        ("03:58:52", 2, False, [("grpc", "broken")]),
+    ],
+    ids=["once", "again", "still-down", "never-passed"],
+)
+def test_a_server_that_answered_until_it_timed_out_was_only_slow(started, restarts, is_ready, expected):
+    web = pod("web", "livenessProbe: {periodSeconds: 2, grpc: {port: 80}}")
+    ended = {"exitCode": 143, "startedAt": f"2026-12-29T{started}Z", "finishedAt": "2026-12-29T03:58:59Z"}
+    web["status"]["containerStatuses"][0] |= {
+        "restartCount": restarts,
+        "ready": is_ready,
+        "state": {"running": {"startedAt": "2026-12-29T03:59:10Z"}},
+        "lastState": {"terminated": ended},
+    }
+    failed = event(web, "Unhealthy", NO_CONNECTION) | {"lastTimestamp": ended["finishedAt"], "count": 30}
+    assert [(each.case, each.state) for each in findings(web, failed)] == expected
+
+
+@pytest.mark.parametrize(("last", "cases"), [("03:59:52", ["warning"]), ("03:59:10", [])])
+def test_the_failures_of_a_probe_that_has_passed_since_are_history(last, cases):
+    web = pod("web", "livenessProbe: {grpc: {port: 80}}")
+    failed = event(web, "Unhealthy", NO_CONNECTION) | {"lastTimestamp": f"2026-12-29T{last}Z", "count": 5}
+    assert [each.case for each in findings(web, failed)] == cases
+
+
 def test_a_filter_for_an_earlier_case_still_matches():
     cause = Cause("network", "", "", check="service-port", case="disagrees")
     assert all(Matcher(Criteria(checks=["service-port/closed"]), ()).match(cause, ()))

@@ -157,7 +157,7 @@ def test_a_probe_that_ran_into_the_restart_does_not_hide_the_one_that_caused_it(
 def test_a_port_without_grpc_is_not_taken_for_a_slow_one():
     web = pod("web", "livenessProbe: {grpc: {port: 8080}}", exit_code=137)
     message = 'Liveness probe failed: timeout: failed to connect service "10.244.0.9:8080" within 1s: deadline exceeded'
-    assert "accepts no gRPC connection" in ask([web, event(web, "Unhealthy", message)]).text()
+    assert "gets no gRPC connection to port 8080" in ask([web, event(web, "Unhealthy", message)]).text()
 
 
 def test_node_js_that_aborts_without_memory_has_no_segmentation_fault():

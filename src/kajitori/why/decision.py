@@ -129,6 +129,8 @@ class Restart:
     previous_run_s: float | None
     has_lost_trigger: bool = False
     """The probe or the connections that failed in its previous run have not failed in this one."""
+    has_only_paused: bool = False
+    """Its liveness probe passed in the previous run until it timed out, and passes again. A busy node causes that."""
 
 
 def has_recovered(restart: Restart) -> bool:
@@ -136,7 +138,7 @@ def has_recovered(restart: Restart) -> bool:
     container has crashed."""
     if not restart.is_ready:
         return False
-    if restart.has_lost_trigger:
+    if restart.has_lost_trigger or (restart.has_only_paused and restart.count == 1):
         return True
     if restart.previous_run_s is None:
         return False
@@ -252,6 +254,8 @@ def _weigh_effect(seen: Observation, subject: Subject, needs: _Needs) -> Standin
         return Standing.POSSIBLE
     if isinstance(seen, Flaw):
         return _weigh_flaw(seen, subject, needs)
+    if isinstance(seen, Failure) and seen.is_intermittent:
+        return Standing.POSSIBLE
     if isinstance(seen, Failure | Symptom) and seen.container in subject.ready - subject.failing:
         return Standing.POSSIBLE  # healthy programs log errors too
     return Standing.CAUSE
@@ -396,6 +400,11 @@ def origin_of(verdict: Verdict, subject: Subject) -> Origin:
     if isinstance(seen, Symptom | Hint):
         return Origin(2, seen.call is not None, seen.signature, subject.reaches)
     return Origin(1 if isinstance(seen, Failure) else 0, seen.call is not None, seen.signature)
+
+
+def state_outside_rehearsal(cause: Cause, *, may_exist: bool) -> State:
+    """Rule 3 for `why -f`: an absent object is only a possible cause if it may exist in the real cluster."""
+    return "unknown" if may_exist else cause.state
 
 
 def is_established(cause: Cause) -> bool:

@@ -92,6 +92,8 @@ class Failure(Observation):
     """False if the report does not say why, as with an exit whose log has no known error."""
     states_error: bool = False
     """Without a known reason, it still ends with an error that does not speak of a connection."""
+    is_intermittent: bool = False
+    """It worked before it timed out, and the container is ready again. Load on its node would explain that."""
 
 
 @dataclass(frozen=True, slots=True)

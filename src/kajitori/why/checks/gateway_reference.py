@@ -17,7 +17,9 @@ from kajitori.why.view import View
     gateway.GATEWAY,
     *gateway.ROUTES,
     no_class=Text(
-        "NoGatewayClass", "its GatewayClass {name} does not exist", "set gatewayClassName to one of: {names}"
+        "NoGatewayClass",
+        "its GatewayClass {name} does not exist",
+        "install a controller, or set gatewayClassName to a class that exists; existing classes: {names}",
     ),
     no_gateway=Text(
         "NoParent",

@@ -29,7 +29,7 @@ _UNMEANT = re.compile(r"""ignored: (it is unknown|['"])""")
     no_class=Text(
         "NoIngressClass",
         "its class ({name}) does not exist, so no controller serves it",
-        "install a controller, or set ingressClassName to one of: {classes}",
+        "install a controller, or set ingressClassName to a class that exists; existing classes: {classes}",
     ),
     no_address=Text(
         "NoAddress",

@@ -16,6 +16,7 @@ from kajitori.why.facts.context import context_of
 from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.logs import log_of
 from kajitori.why.facts.names import listed
+from kajitori.why.facts.probes import TIMEOUT, had_passed
 from kajitori.why.facts.services import selects
 from kajitori.why.facts.settings import read_program
 from kajitori.why.facts.sockets import infer_sockets, sockets_of
@@ -48,7 +49,7 @@ _ERRORS = {
     "not_http": "malformed HTTP",
     "unhealthy": r"statuscode: 5\d\d",
     "disk": "(?i)no space left on device",
-    "timeout": "deadline exceeded|timed out|Timeout|i/o timeout|did not complete within",
+    "timeout": TIMEOUT,
     "command": "(?i)not found|no such file",
 }
 _LONG_DELAY_S = 300
@@ -100,8 +101,8 @@ _LOGGED = {
     not_http=Text("Unhealthy", _FAILS + ": port {port} does not speak HTTP", "use tcpSocket, grpc or exec"),
     grpc=Text(
         "Unhealthy",
-        _FAILS + ": port {port} accepts no gRPC connection without TLS within {timeout} s",
-        "probe a port with plain gRPC, or use httpGet or tcpSocket; a slow server needs a higher timeoutSeconds",
+        _FAILS + ": it gets no gRPC connection to port {port} within {timeout} s",
+        "raise timeoutSeconds for a slow server; use httpGet or tcpSocket for a port with TLS or another protocol",
     ),
     redirect=Text(
         "Unhealthy",
@@ -165,7 +166,10 @@ async def find(pod: Object, view: View) -> Observations:
             continue
         failure = await failure_of(each, view)
         is_waiting = bool(failure and failure.known in ("connection", "api_server")) or await _misses_server(each, view)
-        probe = _Probe(each, *failing, is_killing=bool(await each.killing_probe(view)), is_waiting=is_waiting)
+        field, event = failing
+        is_killing = bool(await each.killing_probe(view))
+        has_worked = is_killing and bool(had_passed(each.spec[field], each.failure(view.now_s) or {}, pod))
+        probe = _Probe(each, field, event, is_killing, is_waiting, has_worked)
         found = await _check_form(probe, view) or await _check_port(probe, view) or await _read_error(probe, view)
         about = {
             "container": each.name,
@@ -201,6 +205,8 @@ class _Probe:
     event: Object
     is_killing: bool
     is_waiting: bool
+    had_passed: bool
+    """It passed for a while in the run that it ended."""
 
     @property
     def spec(self) -> Object:
@@ -313,7 +319,7 @@ async def _read_error(probe: _Probe, view: View) -> Observation:
         case = next((name for name, pattern in _LOGGED.items() if log.search(pattern)), case)
     if case == "bad_request" and probe.target.get("scheme") != "HTTPS" and await _is_tls_port(probe, view):
         case = "scheme"
-    if case == "timeout" and "grpc" in probe.spec and "failed to connect" in probe.error:
+    if case == "timeout" and "grpc" in probe.spec and "failed to connect" in probe.error and not probe.had_passed:
         # A server that is merely slow, such as a JVM that starts under a CPU limit, gives the same error.
         return (
             Failure("grpc", period=probe.period_of_slowness)
@@ -338,7 +344,8 @@ async def _read_error(probe: _Probe, view: View) -> Observation:
             return Hint(named, period=period)
         return Symptom(named, period=period)
     if case == "timeout":  # it names no setting
-        return Failure(case, commands=commands, period=probe.period_of_slowness)
+        is_intermittent = probe.had_passed and bool(probe.container.status.get("ready"))
+        return Failure(case, commands=commands, period=probe.period_of_slowness, is_intermittent=is_intermittent)
     return Fault(named, commands=commands, period=period)
 
 

@@ -30,7 +30,7 @@ _UNBOUND = "PersistentVolumeClaim {claim} is not bound: "
     no_class=Text(
         "StorageClassNotFound",
         _UNBOUND + "StorageClass {name} does not exist",
-        "create the class, or recreate the claim with one of: {classes}",
+        "create the class, or recreate the claim with a class that exists; existing classes: {classes}",
     ),
     released=Text(
         "ClaimPending",

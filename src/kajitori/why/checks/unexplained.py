@@ -9,6 +9,7 @@ from kajitori.api.objects.pods import is_terminal, phase
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import containers
+from kajitori.why.facts.probes import has_passed_since, probe_of
 from kajitori.why.facts.status import describe_age, event_age_s, has_lasted, is_idle, last_written, quoted, summary_of
 from kajitori.why.kinds import is_a, is_custom, workload_kind
 from kajitori.why.observations import UNDER_WAY, Hint, Observations
@@ -70,9 +71,15 @@ def _still_holds(event: Object, obj: Object, view: View) -> bool:
         return False
     if is_a(obj, core.POD):
         ready_at = (condition_of(obj, "Ready") or {}).get("lastTransitionTime") or ""
-        return is_repeating and not is_terminal(obj) and last_seen(event) > ready_at[:19]
+        is_over = is_terminal(obj) or _is_of_passing_probe(event, obj, view)
+        return is_repeating and not is_over and last_seen(event) > ready_at[:19]
     if view.is_scan and not is_repeating:
         return False
     if is_a(obj, networking.INGRESS, networking.NETWORK_POLICY, core.CONFIG_MAP):  # no status shows their repair
         return last_seen(event) >= last_written(obj, with_status=False)[:19]
     return last_seen(event) > last_written(obj)[:19]
+
+
+def _is_of_passing_probe(event: Object, pod: Object, view: View) -> bool:
+    probes = filter(None, (probe_of(event, each) for each in containers(pod)))
+    return any(has_passed_since(each, event_age_s(event, view.now_s)) for each in probes)

@@ -1,6 +1,7 @@
 """Marks the exits of a pod that are no present failure: those with its node, and those that it has recovered from."""
 
 import copy
+from dataclasses import replace
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, uid_of
@@ -9,13 +10,12 @@ from kajitori.api.times import parse_timestamp
 from kajitori.why.decision import Restart, has_recovered
 from kajitori.why.facts.containers import RECOVERED_FROM, WITH_NODE, Container, containers, has_restarted, run_time_s
 from kajitori.why.facts.network_log import CLOCK_ERROR_S, failures_of
+from kajitori.why.facts.probes import grace_period_s, had_passed, has_passed_since, has_timed_out, time_to_restart_s
 from kajitori.why.facts.status import event_age_s
 from kajitori.why.view import View
 
 _FIRST_CALLS_S = 5
 """The time that a program gets to make its first calls."""
-_KILLED = 137
-"""The exit code of a process that has outlasted its grace period."""
 _EVENTS_KEPT = 20
 """Beyond about this many events of a pod, the kubelet's rate limit drops some."""
 
@@ -49,35 +49,31 @@ async def _list_kubelet_starts(pod: Object, view: View) -> list[str]:
 
 async def _describe_restart(container: Container, ended: Object, view: View) -> Restart:
     up_s = view.now_s - parse_timestamp(container.started_at) if container.started_at else 0
-    if killing := await container.killing_probe(view):
-        has_lost_trigger = await _passes_probe(container, *killing, up_s, view)
-    else:
-        has_lost_trigger = ended.get("reason") != "OOMKilled" and await _reaches_servers(container, ended, up_s, view)
-    is_ready = bool(container.status.get("ready"))
-    return Restart(is_ready, container.restarts, up_s, run_time_s(ended), has_lost_trigger)
-
-
-async def _passes_probe(container: Container, field: str, event: Object, up_s: float, view: View) -> bool:
-    """Whether the probe that ended the previous run has had several turns in this one, and has stopped failing."""
+    restart = Restart(bool(container.status.get("ready")), container.restarts, up_s, run_time_s(ended))
+    killing = await container.killing_probe(view)
+    if killing is None:
+        is_connected = ended.get("reason") != "OOMKilled" and await _reaches_servers(container, ended, up_s, view)
+        return replace(restart, has_lost_trigger=is_connected)
+    field, event = killing
     if field == "startupProbe":
-        return bool(container.status.get("started"))
-    probe, warnings = container.spec[field], await view.warnings(container.pod)
-    if not _has_never_passed(probe, container.failure(view.now_s) or {}, container.pod):
-        return False  # a program that hangs after a while passes at first in every run
-    if sum(each.get("count") or 1 for each in warnings) >= _EVENTS_KEPT:
-        return False
+        return replace(restart, has_lost_trigger=bool(container.status.get("started")))
+    if not await _passes_liveness_probe(container, event, up_s, view):
+        return restart
+    if had_passed(container.spec[field], ended, container.pod) is False:
+        return replace(restart, has_lost_trigger=True)
+    # A program that hangs after a while also passes at first in every run.
+    return replace(restart, has_only_paused=has_timed_out(event))
+
+
+async def _passes_liveness_probe(container: Container, event: Object, up_s: float, view: View) -> bool:
+    """Whether the probe that ended the previous run has had several turns in this one, and has stopped failing."""
+    probe, warnings = container.spec["livenessProbe"], await view.warnings(container.pod)
     failures = [event, *(each for each in warnings if (each.get("message") or "").startswith("Liveness"))]
     quiet_s = min(up_s - probe.get("initialDelaySeconds", 0), *(event_age_s(each, view.now_s) for each in failures))
-    return bool(quiet_s > 2 * probe.get("periodSeconds", 10) + probe.get("timeoutSeconds", 1))
-
-
-def _has_never_passed(probe: Object, ended: Object, pod: Object) -> bool:
-    """Whether a run was ended as early as this probe can end one."""
-    turn_s = max(probe.get("periodSeconds", 10), probe.get("timeoutSeconds", 1))
-    failing_s = probe.get("initialDelaySeconds", 0) + (probe.get("failureThreshold", 3) + 1) * turn_s
-    grace_s = probe.get("terminationGracePeriodSeconds") or pod["spec"].get("terminationGracePeriodSeconds", 30)
-    ran_s = run_time_s(ended)
-    return ran_s is not None and ran_s <= failing_s + (grace_s if ended.get("exitCode") == _KILLED else 0)
+    if not has_passed_since(probe, quiet_s):
+        return False
+    may_lack_events = sum(each.get("count") or 1 for each in warnings) >= _EVENTS_KEPT
+    return not may_lack_events or up_s > time_to_restart_s(probe) + grace_period_s(probe, container.pod)
 
 
 async def _reaches_servers(container: Container, ended: Object, up_s: float, view: View) -> bool:

@@ -8,6 +8,7 @@ from dataclasses import replace
 from kajitori.api.kinds import rbac
 from kajitori.api.meta import Object, labels_of
 from kajitori.why.check import checks_for
+from kajitori.why.decision import state_outside_rehearsal
 from kajitori.why.explanation import Cause, Explanation, Ref
 from kajitori.why.facts.names import closest
 from kajitori.why.facts.services import selector_of
@@ -115,7 +116,7 @@ class Judge:
         is_known = self._was_read and self._was_read(root[:2], root.namespace)
         words = [cause.parameters.get(each, "") for each in (cause.case, *_NAMING)]
         words += [root.name] if root != subject else cause.parameters.keys() & {"selector"}
-        state = "unknown" if cause.case in _ABSENCES and not is_known else cause.state
+        state = state_outside_rehearsal(cause, may_exist=cause.case in _ABSENCES and not is_known)
         return replace(cause, state=state, risk="", owner="", location=self._manifests[subject].locate(words))
 
 
