@@ -132,6 +132,11 @@ def test_the_application_outlives_the_api_server_and_static_pods_outlive_their_n
         pods = cluster.ready_pods("!none", "default")
         return {name: pod["status"]["containerStatuses"][0]["restartCount"] for name, pod in pods.items()}
 
-    eventually(lambda: restart_counts() == {"client": 0, "web": 1, "static-node-2": 1}, "the restarted containers")
+    expected = {"client": 0, "web": 1, "static-node-2": 1}
+    try:
+        eventually(lambda: restart_counts() == expected, "the restarted containers")
+    except AssertionError as error:
+        error.add_note(cluster.kubectl("get", "pods,nodes,events", "--output=wide"))
+        raise
     eventually(lambda: responses()[-1] == "own", "the server's return")
     eventually(lambda: "kube-apiserver" in cluster.kubectl("top", "pods", "-n=kube-system"), "the components' usage")

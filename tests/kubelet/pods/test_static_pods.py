@@ -14,6 +14,7 @@ from kajitori.api.meta import condition_is
 from kajitori.api.objects.pods import SOURCE, is_critical
 from kajitori.api.well_known import ANNOTATION_MIRROR_POD
 from kajitori.client.fetch import fetch_url_blocking
+from kajitori.kubelet.node.orphans import Orphans
 from kajitori.kubelet.pods import static_pods
 from kajitori.kubelet.pods.manifest_url import ManifestUrl
 from kajitori.kubelet.pods.static_manifest import BadManifest, static_pod
@@ -76,6 +77,23 @@ async def test_the_next_agent_finds_its_pods_again():
         await node.start()
         await node.advance(5)
         assert len(node.started) == 1
+        assert condition_is(await node.pod("web-node-a"), "Ready")
+
+
+async def test_a_mirror_that_is_listed_before_its_pod_has_started_gets_the_status(monkeypatch):
+    async with settled_node() as node:
+        await node.stop()
+        unready = {"status": {"conditions": [{"type": "Ready", "status": "False"}]}}
+        await node.client.patch(POD, "web-node-a", unready, "default", subresource="status")
+        end_earlier_versions = Orphans.end_earlier_versions
+
+        async def wait_for_a_slow_runtime(self, pods):
+            await node.clock.sleep(2)
+            await end_earlier_versions(self, pods)
+
+        monkeypatch.setattr(Orphans, "end_earlier_versions", wait_for_a_slow_runtime)
+        await node.start()
+        await node.advance(10)
         assert condition_is(await node.pod("web-node-a"), "Ready")
 
 

@@ -188,11 +188,14 @@ class StaticPods:
             self._mirrors.pop(key, None)
         else:
             self._mirrors[key] = mirror
-            # Any user can write the annotation, and must not get the status of another pod by naming its uid.
-            worker = self._workers.get(annotations_of(mirror)[ANNOTATION_MIRROR_POD])
-            if worker is not None and is_static(worker.state.pod) and key_of(worker.state.pod) == key_of(mirror):
-                worker.mirrored(mirror)
+            self._pass_to_worker(mirror)
         self._mirrors_changed.set()
+
+    def _pass_to_worker(self, mirror: Object) -> None:
+        # Any user can write the annotation, and must not get the status of another pod by naming its uid.
+        worker = self._workers.get(annotations_of(mirror)[ANNOTATION_MIRROR_POD])
+        if worker is not None and is_static(worker.state.pod) and key_of(worker.state.pod) == key_of(mirror):
+            worker.mirrored(mirror)
 
     async def _sync(self) -> None:
         """Start the pods that the manifest files and the manifest URL describe, and end the other static pods."""
@@ -211,6 +214,9 @@ class StaticPods:
             if uid not in self._workers and key_of(pod) not in taken:
                 taken.add(key_of(pod))
                 self._start(pod)
+                # After a restart, the API may list the mirror first, and no further event of it will come.
+                if mirror := self._mirrors.get(key_of(pod)):
+                    self._pass_to_worker(mirror)
         # Remember the static pods that have a worker: the wanted ones, and removed ones that are still ending.
         # `_workers` alone would not do, because it also has the pods from the API server.
         self._started_uids = (self._started_uids | wanted.keys()) & self._workers.keys()
