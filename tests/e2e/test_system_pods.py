@@ -116,6 +116,7 @@ def test_the_application_outlives_the_api_server_and_static_pods_outlive_their_n
     before = len(responses())
     assert cluster.run(*cluster.kubectl_command, "get", "pods", check=False).returncode
     assert "component start apiserver" in cluster.kajitori("why", check=False).stderr
+    assert "APIサーバーが停止" in cluster.kajitori("why", "--lang=ja", check=False).stderr
     assert "component start apiserver" in cluster.kajitori("node", "remove", "node-2", check=False).stderr
     later = eventually(lambda: len(lines := responses()[before:]) >= 20 and lines, "more requests")
     assert set(later) == {"own"}
@@ -125,7 +126,8 @@ def test_the_application_outlives_the_api_server_and_static_pods_outlive_their_n
     eventually(lambda: responses()[-1] == "failed", "the end of the server")
     cluster.kajitori("component", "start", "apiserver")
     for question in ((), ("pod/web",), ("pod/static-node-2",)):
-        assert "component start node node-2" in cluster.kajitori("why", *question, check=False).stdout, question
+        advice = f"`kajitori component start node node-2 --name {cluster.data_dir.name}`"
+        assert advice in cluster.kajitori("why", *question, check=False).stdout, question
     cluster.kajitori("component", "start", "node", "node-2")
 
     def restart_counts():

@@ -7,7 +7,14 @@ from dataclasses import replace
 from kajitori.why.check import all_checks
 from kajitori.why.explanation import Cause
 from kajitori.why.text import cause_lines, note_lines
-from kajitori.why.translations import add_translations, read_table, translate_sentence, translate_summary
+from kajitori.why.translations import (
+    add_translations,
+    read_table,
+    translate_note,
+    translate_obstacle,
+    translate_sentence,
+    translate_summary,
+)
 from tools.harness.cluster import ROOT
 
 PARAMETER = re.compile(r"\{(\w+)\}")
@@ -24,8 +31,11 @@ def test_each_japanese_text_belongs_to_a_case_and_uses_only_its_parameters():
 
 
 def sentences(file):
+    return literals(ast.parse((SOURCE / file).read_text(encoding="utf-8")))
+
+
+def literals(tree):
     """Its string literals, with X for the values of an f-string."""
-    tree = ast.parse((SOURCE / file).read_text(encoding="utf-8"))
     pieces = {id(each) for node in ast.walk(tree) if isinstance(node, ast.JoinedStr) for each in node.values}
     for node in ast.walk(tree):
         if isinstance(node, ast.JoinedStr):
@@ -48,6 +58,25 @@ def test_each_composed_fix_has_a_japanese_text():
     assert len(fixes) > 60
     missing = [each for each in fixes if not any(pattern.fullmatch(each) for pattern in known)]
     assert not missing, "add these to why/translations/sentences.ja.json"
+
+
+def test_each_literal_note_has_a_japanese_text():
+    notes = [
+        text
+        for file in (SOURCE / "why").rglob("*.py")
+        for call in ast.walk(ast.parse(file.read_text(encoding="utf-8")))
+        if isinstance(call, ast.Call) and ast.unparse(call.func).endswith((".note", "notes.append"))
+        for text in literals(call.args[0])
+        if len(text.split()) > 4
+    ]
+    assert len(notes) > 25
+    assert [each for each in notes if translate_note(each, "ja") == each] == []
+
+
+def test_what_a_node_lacks_is_said_in_japanese():
+    english = "lacks 500m CPU (2 requested, 1500m free of 4)"
+    assert translate_obstacle(english, "ja").startswith("CPUが500m足りません")
+    assert translate_obstacle(english, "en") == english
 
 
 def test_a_case_without_a_translation_stays_in_english():

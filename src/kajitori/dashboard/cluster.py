@@ -34,6 +34,8 @@ class Cluster:
         self.shell_cache: Object = {}
         self.describe_stop: Callable[[], str] = lambda: ""
         """Returns which stopped component keeps the API server from responding, if its machine is this one."""
+        self.option = ""
+        """What a `kajitori` command on this machine needs to select the cluster, with a leading space."""
 
     @property
     def address(self) -> object:

@@ -36,4 +36,6 @@ async def broken(cluster: Cluster, params: Params) -> list[str]:
 
 def _view(cluster: Cluster, params: Params) -> View:
     """`kubectl` are the words with which the page begins a command for this cluster. They are only shown."""
-    return View(cluster.client, cluster.clock, kubectl=params.texts("kubectl") or ("kubectl",))
+    view = View(cluster.client, cluster.clock, kubectl=params.texts("kubectl") or ("kubectl",))
+    view.cluster_option = cluster.option
+    return view

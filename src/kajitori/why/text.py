@@ -10,7 +10,13 @@ from kajitori.kit.terminal import printable
 from kajitori.kit.wrapping import wrap
 from kajitori.why.explanation import Cause, Explanation, Ref
 from kajitori.why.facts.names import listed
-from kajitori.why.translations import translate_finding, translate_note, translate_sentence, translate_summary
+from kajitori.why.translations import (
+    translate_finding,
+    translate_note,
+    translate_obstacle,
+    translate_sentence,
+    translate_summary,
+)
 
 if TYPE_CHECKING:
     from kajitori.why.scan import Scan
@@ -142,7 +148,12 @@ def _misses(decision: Object, language: str) -> Iterator[str]:
         yield translate_sentence("Nearest misses:", language)
     for miss in decision.get("nearMisses") or ():
         nominated = ", counting the pods nominated for it" if miss["nominated"] else ""
-        yield f"  {miss['node']} {' and '.join(each['problem'] for each in miss['obstacles'])}{nominated}"
+        problems = [each["problem"] for each in miss["obstacles"]]
+        texts = [translate_obstacle(each, language) for each in problems]
+        if texts == problems:
+            yield f"  {miss['node']} {' and '.join(problems)}{nominated}"
+        else:
+            yield f"  {miss['node']}: {'。'.join(texts)}{translate_obstacle(nominated, language)}。"
 
 
 def _scores(decision: Object, language: str) -> Iterator[str]:

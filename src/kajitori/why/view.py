@@ -49,6 +49,8 @@ class View:
     ) -> None:
         self.client, self.clock, self.upgrade, self.kubectl = client, clock or SystemClock(), upgrade, kubectl
         self.now_s = self.clock.now()
+        self.cluster_option = ""
+        """What a `kajitori` command on this machine needs to select the examined cluster, with a leading space."""
         self.is_scan = False
         self.is_offline = False
         self.has_programs = True

@@ -64,7 +64,10 @@ def _set_own(layout: Layout, record: ClusterRecord, component: Stoppable, *, is_
 
 def _describe_absent(record: ClusterRecord, name: str) -> str:
     if name == APISERVER and record.store == "memory":
-        return "this API server keeps all objects in its memory, so a stop would lose them: use `up --store sqlite`"
+        return (
+            "this API server keeps all objects in its memory, so a stop would lose them: "
+            "create another cluster with `--store sqlite`"
+        )
     if name == ETCD and record.role.is_server:
         where = "external etcd: stop that where it runs" if record.has_external_etcd else f"{record.store}, not in etcd"
         return f"this cluster keeps its objects in {where}; a cluster that is created with `--store etcd` runs etcd"

@@ -102,5 +102,8 @@ def _report_stopped_nodes(layout: Layout, record: ClusterRecord) -> None:
                 await client.patch(NODE, node, {"metadata": {"annotations": {STOPPED: WHOLE_NODE}}})
 
     if nodes and not stopped_api(layout):
-        with suppress(CommandError, TimeoutError):
+        try:
             ask(layout, lambda client: asyncio.wait_for(annotate(client), RESPONSE_LIMIT_S))
+        except (CommandError, TimeoutError):
+            names = ", ".join(nodes)
+            warn(f"the stop of {names} could not be recorded in the API, so only `kajitori status` will show it")

@@ -22,6 +22,7 @@ from kajitori.client.kubeconfig import (
     current_context,
     read_user_kubeconfig,
 )
+from kajitori.cluster.datadir.known_clusters import option_unless_default
 from kajitori.cluster.host.kubectl import kubectl_path
 from kajitori.configuration.section import BadConfiguration
 from kajitori.dashboard.components import ping
@@ -60,6 +61,7 @@ def serve_dashboard(
         cluster = RemoteCluster(read_access(context), partial(read_access, context), SystemClock())
         if layout := find_local_cluster(replace(options, context=context)):
             cluster.describe_stop = partial(describe_stopped_api, layout)
+            cluster.option = option_unless_default(layout.root)
         return cluster
 
     try:

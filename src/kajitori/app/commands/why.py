@@ -16,13 +16,12 @@ from kajitori.client.kubeconfig import ClusterAccess, KubeconfigError, read_kube
 from kajitori.client.transport import TransportSettings
 from kajitori.client.user_transport import UserTransport
 from kajitori.client.verbs import WireClient
-from kajitori.cluster.datadir.known_clusters import describe_next_step, existing_clusters
+from kajitori.cluster.datadir.known_clusters import describe_next_step, existing_clusters, option_unless_default
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running
 from kajitori.cluster.datadir.record import require_record
-from kajitori.cluster.etcd.member import known_members
 from kajitori.cluster.host.processes import read_stalls
-from kajitori.cluster.host.stopped import Stoppable, start_command, stopped_api
+from kajitori.cluster.host.stopped import start_command, stopped_api
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.console import warn
 from kajitori.kit.errors import CommandError
@@ -55,17 +54,17 @@ def ask_cluster(options: WhyOptions, question: Question) -> Response:
     async def ask(transport: UserTransport, namespace: str) -> Response:
         upgrade = transport.upgrade if options.may_exec else None
         view = View(WireClient(transport), upgrade=upgrade, kubectl=_kubectl(options))
+        view.cluster_option = option_unless_default(layout.root) if layout else ""
         return await _respond(question, view, namespace, groups)
 
-    _check_local_cluster(options)
+    if layout := find_local_cluster(options):
+        _check_local_cluster(layout)
     return _connected(options, ask)
 
 
-def _check_local_cluster(options: WhyOptions) -> None:
+def _check_local_cluster(layout: Layout) -> None:
     """Name the stalled and stopped processes of a cluster on this machine, if the API depends on them and so cannot
     show them. Raises ReadFailed."""
-    if (layout := find_local_cluster(options)) is None:
-        return
     with suppress(CommandError, OSError):
         for name, stall in read_stalls(layout, require_record(layout)).items():
             warn(f"{name} is stalled: {stall}; see `kajitori logs {name}`")
@@ -90,11 +89,7 @@ def find_local_cluster(options: WhyOptions) -> Layout | None:
 
 def describe_stopped_api(layout: Layout) -> str:
     """Return which stopped component keeps the API server from responding, with its fix; empty if none does."""
-    stopped = stopped_api(layout)
-    has_other_members = len(known_members(layout)) > 1
-    if stopped == "etcd" and has_other_members:  # the API server continues with those
-        stopped = "apiserver" if Stoppable("apiserver", "apiserver").is_stopped(layout) else ""
-    if not stopped:
+    if not (stopped := stopped_api(layout)):
         return ""
     state = "the API server is stopped" if stopped == "apiserver" else "etcd is stopped"
     return f"{state}: run `{start_command(layout, stopped)}`"

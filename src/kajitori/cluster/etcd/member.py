@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from urllib.parse import urlencode
 
 from kajitori.client.servers import host_and_port, is_address
+from kajitori.cluster.datadir.etcd_members import other_members
 from kajitori.cluster.datadir.known_servers import read_servers
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.node_ip import address_in_use
@@ -61,11 +62,7 @@ def remember_members(layout: Layout, others: Sequence[str]) -> None:
 def known_members(layout: Layout) -> tuple[str, ...]:
     """Client addresses of the members, this server's own first."""
     own = f"{LOOPBACK}:{CLIENT_PORT}"
-    try:
-        others = json.loads(layout.etcd.members.read_text())
-    except (OSError, ValueError):
-        others = []
-    return own, *(member for member in others if isinstance(member, str) and member != own)
+    return own, *(member for member in other_members(layout) if member != own)
 
 
 def other_servers(layout: Layout, record: ClusterRecord) -> list[str]:

@@ -6,6 +6,7 @@ its process with others reads the request itself. Both confirm it in the compone
 
 from typing import NamedTuple
 
+from kajitori.cluster.datadir.etcd_members import other_members
 from kajitori.cluster.datadir.known_clusters import option_unless_default
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord
@@ -53,7 +54,10 @@ def stopped_components(layout: Layout, record: ClusterRecord) -> list[Stoppable]
 
 def stopped_api(layout: Layout) -> str:
     """Return the first stopped component without which this machine's API server cannot respond; empty if none is."""
-    return next((name for name in _OF_THE_API if Stoppable(name, name).is_stopped(layout)), "")
+    stopped = [name for name in _OF_THE_API if Stoppable(name, name).is_stopped(layout)]
+    if "etcd" in stopped and other_members(layout):  # the API server continues with the other members
+        stopped.remove("etcd")
+    return stopped[0] if stopped else ""
 
 
 def is_held(layout: Layout, process: Component) -> bool:

@@ -84,23 +84,23 @@ async def find(obj: Object, view: View) -> Observations:
         yield found
 
 
-def _stopped(component: str, node: Object | None) -> Observation:
+def _stopped(component: str, node: Object | None, cluster_option: str) -> Observation:
     name = name_of(node) if node else ""
-    about = {"node": name, "command": start_command(component, name)}
+    about = {"node": name, "command": start_command(component, name) + cluster_option}
     return Blocker(component.replace("-", "_"), about, root=Ref.of(node) if node else None)
 
 
 async def _stopped_on_node(component: str, node: Object, view: View) -> Observation:
     """With several machines, the fix names the one on which to run it."""
-    found = _stopped(component, node)
+    found, elsewhere = _stopped(component, node, view.cluster_option), _stopped(component, node, "")
     if MACHINE_IP not in annotations_of(node):
         return found
     if component in OF_NODE:
         has_joined = not OF_FIRST_MACHINE.fullmatch(name_of(node)) and FACTS in annotations_of(node)
-        return replace(found, case=f"joined_{component}") if has_joined else found
+        return replace(elsewhere, case=f"joined_{component}") if has_joined else found
     if await _of_cluster(component, view):
         return found
-    return replace(found, case="on_one_server", parameters={**found.parameters, "component": component})
+    return replace(elsewhere, case="on_one_server", parameters={**elsewhere.parameters, "component": component})
 
 
 async def _of_pod(pod: Object, view: View) -> Observation | None:
@@ -174,12 +174,13 @@ async def _of_cluster(component: str, view: View) -> Observation | None:
         if servers and all(map(_has_stalled_controllers, servers)):
             return Blocker("controllers_stalled", {"process": _CONTROLLERS}, root=Ref.of(servers[0]))
         if servers:
-            return _stopped(component, servers[0]) if all(component in stopped_on(each) for each in servers) else None
+            is_stopped = all(component in stopped_on(each) for each in servers)
+            return _stopped(component, servers[0], view.cluster_option) if is_stopped else None
         if nodes and SIMULATED in labels_of(nodes[0]) and not view.is_offline:  # no node agent reports for the server
             status = await view.client.get(core.COMPONENT_STATUS, component)
             message = (condition_of({"status": status}, "Healthy") or {}).get("message") or ""
             if message == STOPPED_MESSAGE:
-                return _stopped(component, None)
+                return _stopped(component, None, view.cluster_option)
             if message.startswith(STALLED):
                 return Blocker("controllers_stalled", {"process": _CONTROLLERS})
         return None

@@ -4,7 +4,8 @@
 composed at run time, by their English form, in which `{0}` to `{9}` stand for any text. The first match applies.
 `requests.LANGUAGE.json` has the same form, for the reasons why a simulated request fails, and so have
 `hops.LANGUAGE.json` for the hops of a request, `notes.LANGUAGE.json` for the notes of a result,
-`summaries.LANGUAGE.json` for the clauses of its first line, and
+`summaries.LANGUAGE.json` for the clauses of its first line,
+`obstacles.LANGUAGE.json` for what keeps a pod from a node, and
 `gaps.LANGUAGE.json` for what the playground does not simulate.
 """
 
@@ -47,6 +48,10 @@ def translate_hop(text: str, language: str, causes: Iterable[Object] = ()) -> st
 
 def translate_note(text: str, language: str) -> str:
     return _translate_step(text, language, "notes") or text
+
+
+def translate_obstacle(text: str, language: str) -> str:
+    return _translate_step(text, language, "obstacles") or text
 
 
 def translate_gap(text: str, language: str) -> str:
