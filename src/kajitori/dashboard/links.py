@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from dataclasses import replace
+from typing import NamedTuple
 
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object
@@ -16,6 +17,15 @@ from kajitori.why.view import View
 _ROOT = HttpRequest("http", LOOPBACK, 80, "/", "")
 
 
+class _Rule(NamedTuple):
+    """One path of an Ingress, or its default backend. A rule without a `host` matches every host."""
+
+    host: str | None
+    path: str
+    path_type: str
+    backend: Object
+
+
 async def links(cluster: Cluster, params: Params) -> list[Object]:
     """Return the rules of an Ingress, or the exposed ports of a Service or a Gateway. `url` is empty unless
     the host is known to reach it."""
@@ -24,7 +34,7 @@ async def links(cluster: Cluster, params: Params) -> list[Object]:
     nodes = await view.some(core.NODE)
     if obj["kind"] == "Ingress":
         own_classes = class_names(await view.some(networking.INGRESS_CLASS))
-        return list(_rules(obj, HostAddresses(nodes, own_classes)))
+        return list(_describe_rules(obj, HostAddresses(nodes, own_classes)))
     hosts = HostAddresses(nodes)
     names = {each["port"]: each.get("hostname") for each in obj["spec"].get("listeners") or ()}
     rows = []
@@ -36,17 +46,32 @@ async def links(cluster: Cluster, params: Params) -> list[Object]:
     return rows
 
 
-def _rules(ingress: Object, hosts: HostAddresses) -> Iterator[Object]:
+def _describe_rules(ingress: Object, hosts: HostAddresses) -> Iterator[Object]:
+    """Yield a row for each rule of an Ingress, with its URL and its backend."""
+    is_served = bool(hosts.find_ingress_places(ingress))
+    exposures = {each.scheme: each for each in of_ingress(hosts)} if is_served else {}
+    for rule in _list_rules(ingress):
+        exposure = exposures.get(_choose_scheme(ingress, rule.host))
+        request = replace(_ROOT, host=rule.host or LOOPBACK, path=rule.path)
+        label = f"{rule.host or '*'}{rule.path} ({rule.path_type})"
+        yield {"rule": label, "url": _url(exposure, request, hosts), **rule.backend}
+
+
+def _list_rules(ingress: Object) -> Iterator[_Rule]:
     spec = ingress["spec"]
-    rules = [(e.get("host"), path) for e in spec.get("rules") or () for path in (e.get("http") or {}).get("paths", ())]
+    for rule in spec.get("rules") or ():
+        for path in (rule.get("http") or {}).get("paths", ()):
+            yield _Rule(rule.get("host"), path.get("path") or "/", path["pathType"], path["backend"])
     if "defaultBackend" in spec:
-        rules.append((None, {"backend": spec["defaultBackend"], "pathType": "defaultBackend"}))
-    by_scheme = {each.scheme: each for each in of_ingress(hosts)} if hosts.find_ingress_places(ingress) else {}
-    for host, rule in rules:
-        is_secure = any(host in (each.get("hosts") or [host]) for each in spec.get("tls") or ())
-        request = replace(_ROOT, host=host or LOOPBACK, path=rule.get("path") or "/")
-        url = _url(by_scheme.get("https" if is_secure else "http"), request, hosts)
-        yield {"rule": f"{host or '*'}{request.path} ({rule['pathType']})", "url": url, **rule["backend"]}
+        yield _Rule(host=None, path="/", path_type="defaultBackend", backend=spec["defaultBackend"])
+
+
+def _choose_scheme(ingress: Object, host: str | None) -> str:
+    """Return `https` if a TLS entry of the Ingress lists the host, or lists no hosts at all."""
+    for entry in ingress["spec"].get("tls") or ():
+        if not entry.get("hosts") or host in entry["hosts"]:
+            return "https"
+    return "http"
 
 
 def _url(exposure: Exposure | None, request: HttpRequest, hosts: HostAddresses) -> str:

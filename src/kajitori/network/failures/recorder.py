@@ -3,8 +3,9 @@
 import asyncio
 import logging
 import math
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass, field
 from itertools import product
 from typing import NamedTuple
 
@@ -39,6 +40,21 @@ class _Owner(NamedTuple):
     identity: str
     since_s: float
     clean_s: float = -math.inf
+
+
+@dataclass(slots=True)
+class _NetworkLog:
+    """What a node has recorded about one pod."""
+
+    is_recorded: bool
+    failures: list[Mapping[str, object]] = field(default_factory=list)
+    sent: list[Mapping[str, object]] = field(default_factory=list)
+    """Connections to pods of other nodes, where a policy may have denied them."""
+    gaps: list[str] = field(default_factory=list)
+    """The reasons why the log is incomplete."""
+
+    def as_json(self) -> Object:
+        return {"recorded": self.is_recorded, "items": self.failures, "sent": self.sent, "incomplete": self.gaps}
 
 
 class Recorder:
@@ -159,36 +175,46 @@ class Recorder:
         now_s = self._clock.monotonic()
         owned = {ip: owner for ip, owner in self._owners.items() if owner.identity == identity_of(pod)}
         if not self.is_on or not owned:
-            return {"recorded": False, "items": [], "sent": [], "incomplete": []}
+            return _NetworkLog(is_recorded=False).as_json()
         clean = [ip for ip in owned if owned[ip].clean_s <= now_s]
-        found = await self._read(clean, tuple(Record))
-        found["items"] += self.lookups.unresolved(max(owned, key=lambda ip: owned[ip].since_s), searches)
+        log = await self._read_connections(clean, tuple(Record))
+        log.failures += self.lookups.unresolved(max(owned, key=lambda ip: owned[ip].since_s), searches)
         if len(clean) < len(owned):
-            found["incomplete"].append("its connections cannot be told from those of an earlier pod with its address")
+            log.gaps.append("its connections cannot be told from those of an earlier pod with its address")
         if any(map(self.lookups.has_dropped, owned)):
-            found["incomplete"].append("it looked up more names than are kept")
-        return found | {"sinceSeconds": min(KEPT_S, math.ceil(now_s - min(each.since_s for each in owned.values())))}
+            log.gaps.append("it looked up more names than are kept")
+        covered_s = math.ceil(now_s - min(each.since_s for each in owned.values()))
+        return log.as_json() | {"sinceSeconds": min(KEPT_S, covered_s)}
 
     async def denied_to(self, ips: Sequence[str]) -> Object:
         """Return what this node's policies denied to a pod of another node."""
-        return await self._read(ips, (Record.DENIED,))
+        log = await self._read_connections(ips, (Record.DENIED,))
+        return log.as_json()
 
-    async def _read(self, ips: Sequence[str], records: Sequence[Record]) -> Object:
-        found: Object = {"recorded": self.is_on, "items": [], "sent": [], "incomplete": []}
-        for ip in ips:
+    async def _read_connections(self, ips: Sequence[str], records: Sequence[Record]) -> _NetworkLog:
+        """Return the connections from these addresses that the kernel has counted in the sets of `records`."""
+        log = _NetworkLog(is_recorded=self.is_on)
+        for ip, record in product(ips, records):
             family = family_of(ip)
-            for record in records:
-                elements = await self._list(family, record)
-                if elements is None:
-                    # A cluster without policies has no table for them, and nothing is missing.
-                    if record.table == TABLE or family in self._without_denials:
-                        found["incomplete"].append("a node's kernel does not record connections")
-                    continue
-                own = [_describe(each, record) for each in elements if each.key[0] == ip]
-                found["sent" if record is Record.SENT else "items"] += own
-                if any(each.key[0] == ip for each in await self._list(family, record, "-missed") or ()):
-                    found["incomplete"].append("there were more destinations than are kept")
-        return found
+            elements = await self._list(family, record)
+            if elements is None:
+                # A cluster without policies has no table for them, and nothing is missing.
+                if record.table == TABLE or family in self._without_denials:
+                    log.gaps.append("a node's kernel does not record connections")
+                continue
+            connections = [_describe(each, record) for each in elements if each.key[0] == ip]
+            if record is Record.SENT:
+                log.sent += connections
+            else:
+                log.failures += connections
+            if await self._has_uncounted_packets(ip, record):
+                log.gaps.append("there were more destinations than are kept")
+        return log
+
+    async def _has_uncounted_packets(self, ip: str, record: Record) -> bool:
+        """Whether the set was full, or the client had used up its share of it."""
+        clients = await self._list(family_of(ip), record, "-missed") or ()
+        return any(each.key[0] == ip for each in clients)
 
 
 def _describe(element: Element, record: Record) -> Object:
