@@ -133,7 +133,8 @@ def test_the_index_links_to_every_page():
 
 
 def test_the_definitions_of_images_can_be_built(tmp_path):
-    blocks = re.findall(r"^```toml\n(.*?)^```", (ROOT / "docs/guides/images.md").read_text(), re.MULTILINE | re.DOTALL)
+    pages = "".join((ROOT / page).read_text() for page in ("docs/guides/images.md", "docs/reference/image-builds.md"))
+    blocks = re.findall(r"^```toml\n(.*?)^```", pages, re.MULTILINE | re.DOTALL)
     for name in ("server.py", "probe", "app.py", "deps"):
         (tmp_path / name).touch()
     for number, block in enumerate(blocks):

@@ -1,4 +1,7 @@
-"""The class of every field of KubeSchedulerConfiguration v1; docs/guides/scheduler.md prints the table."""
+"""The class of every field of KubeSchedulerConfiguration v1.
+
+docs/reference/scheduler-configuration.md prints the table.
+"""
 
 from collections.abc import Iterator
 
