@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from kajitori.lab.inputs.experiment import REAL, Experiment
 from kajitori.lab.inputs.sweeps import described, label
@@ -13,6 +13,8 @@ from kajitori.lab.output.tables import ByPolicy, Table, as_text, comparison, mer
 
 Points = Sequence[tuple[Experiment, ByPolicy]]
 """The finished runs of each point of a sweep that has any, or of a single experiment."""
+_Record = dict[str, Any]
+"""One service or operation in one run: its values by column."""
 _OF_OPERATIONS = (
     "requests",
     "late_percent",
@@ -47,12 +49,11 @@ def _operations(points: Points) -> list[Summary]:
     """One row for each policy and each operation that clients send."""
     rows = []
     for keys, runs in _by_policy(points):
-        tables = [run.operations for run in runs if run.operations]
-        for row in range(len(tables[0]["service"]) if tables else 0):
-            if any(table["client_requests"][row] or table["client_violations_percent"][row] > 0 for table in tables):
-                operation = f"{tables[0]['service'][row]}/{tables[0]['operation'][row]}"
-                samples = {metric: _sample(tables, f"client_{metric}", row) for metric in _OF_OPERATIONS}
-                rows.append(_Row([*keys, operation], samples))
+        for records in _records_over_seeds([run.operations for run in runs if run.operations]):
+            if any(record["client_requests"] or record["client_violations_percent"] > 0 for record in records):
+                first = records[0]
+                samples = {metric: _sample(records, f"client_{metric}") for metric in _OF_OPERATIONS}
+                rows.append(_Row([*keys, f"{first['service']}/{first['operation']}"], samples))
     shown = [metric for metric in _OF_OPERATIONS if any(any(row.samples[metric]) for row in rows)]
     return _tabulate(points, "operation", rows, shown, "The requests from outside the cluster, by operation.")
 
@@ -61,11 +62,18 @@ def _services(points: Points) -> list[Summary]:
     """One row for each policy and service, if there are several services with single requests."""
     rows = []
     for keys, runs in _by_policy(points):
-        tables = [run.services for run in runs if run.calls and len(run.services["service"]) > 1]
-        for row, name in enumerate(tables[0]["service"] if tables else ()):
-            rows.append(_Row([*keys, name], {metric: _sample(tables, metric, row) for metric in _OF_SERVICES}))
+        tables = [run.services for run in runs if _has_several_measured_services(run)]
+        for records in _records_over_seeds(tables):
+            name = records[0]["service"]
+            samples = {metric: _sample(records, metric) for metric in _OF_SERVICES}
+            rows.append(_Row([*keys, name], samples))
     caption = "By service. Requests include retries. A call, also an optional one, has failed if its last attempt has."
     return _tabulate(points, "service", rows, _OF_SERVICES, caption)
+
+
+def _has_several_measured_services(run: RunResult) -> bool:
+    """Whether a run has several services with single requests. The formulas leave its table of calls empty."""
+    return bool(run.calls) and len(run.services["service"]) > 1
 
 
 def _by_policy(points: Points) -> Iterator[tuple[list[str], Sequence[RunResult]]]:
@@ -75,8 +83,19 @@ def _by_policy(points: Points) -> Iterator[tuple[list[str], Sequence[RunResult]]
             yield [*map(label, point.parameters.values()), policy], runs
 
 
-def _sample(tables: Sequence[Columns], column: str, row: int) -> list[float]:
-    return list(filter(math.isfinite, (table[column][row] for table in tables)))
+def _records_over_seeds(tables: Sequence[Columns]) -> Iterator[Sequence[_Record]]:
+    """Yield, for each service or operation, its record in each seed's table. All tables have the same order."""
+    return zip(*map(_records, tables), strict=True)
+
+
+def _records(table: Columns) -> list[_Record]:
+    """The rows of a table of columns."""
+    return [dict(zip(table, values, strict=True)) for values in zip(*table.values(), strict=True)]
+
+
+def _sample(records: Sequence[_Record], column: str) -> list[float]:
+    """The values of a column, without those of the seeds to which it does not apply."""
+    return [record[column] for record in records if math.isfinite(record[column])]
 
 
 def _tabulate(
