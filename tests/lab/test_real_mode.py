@@ -17,7 +17,7 @@ from kajitori.lab.real.objects import Graph, call_settings, server_settings
 from kajitori.lab.real.server import Server
 from kajitori.lab.real.wire import Channel, Loop
 from kajitori.sim.demand.requests.settings import Call
-from tests.support.lab import graph, hpa, with_service
+from tests.support.lab import graph, hpa, simulated, with_service
 
 KEPT = {"balance": {"per": "connection"}}
 
@@ -56,6 +56,16 @@ def test_the_server_spends_the_stated_time_and_drops_what_cannot_wait(limit):
     [web] = exchange(3, web={"requests": 1, "cpuPerRequest": "50ms", **KEPT, **limit})
     assert (web.requests, web.failed, web.clients.failed, web.unfinished) == (3, 2, 2, 0)
     assert web.cpu_used_s >= 0.05
+
+
+def test_the_generator_and_the_server_cause_the_load_and_the_cpu_time_of_the_model():
+    web = {"requests": 20, "cpuPerRequest": "4ms", "timeout": "1m", **KEPT}
+    model = simulated(graph("3m", web=web)).metrics
+    assert len(list(arrivals([20] * 180, 1))) == pytest.approx(model["requests"], rel=0.1)
+    # The server counts CPU time, not wall time, so other programs do not change this.
+    [real] = exchange(50, web=web)
+    assert (real.served, real.failed) == (50, 0)
+    assert real.cpu_used_s / 50 == pytest.approx(3600 * model["cpu_used_hours"] / model["requests"], rel=0.25)
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux has error queues")

@@ -1,12 +1,12 @@
 """Three services in the laboratory's model and in real containers. It needs an idle machine with two cores.
 
 Compares the bottleneck, the ranking of two retry settings, and the spread of requests after a scale-up. The exit code
-is 1 if the two differ in any of these.
+is 1 if the two differ in any of these, or if a run without overload has other requests, failures or CPU usage.
 """
 
 import argparse
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 import numpy as np
@@ -85,6 +85,17 @@ def _conclusions(runs: Runs) -> dict[str, str]:
     }
 
 
+def _deviations(model: RunResult, real: RunResult) -> Iterator[str]:
+    """Yield each total of a run without overload that differs from the model's by more than chance explains."""
+    for column, tolerance in (("requests", 0.2), ("cpu_used_hours", 0.25)):
+        for service in SERVICES:
+            error = _of(service, column)(real) / _of(service, column)(model) - 1
+            if not abs(error) <= tolerance:
+                yield f"{column} of {service} differs by {error:+.0%}"
+    if not real.metrics["failed_percent"] < 5:
+        yield f"{real.metrics['failed_percent']:.0f} % of the requests failed"
+
+
 def main() -> None:
     argparse.ArgumentParser(description=__doc__).parse_args()
     real: dict[str, RunResult] = {}
@@ -111,3 +122,5 @@ def main() -> None:
     print(*(f"warning: {each}" for each in warnings), sep="\n")
     if expected != found:
         sys.exit("bench: the model and real containers lead to different conclusions")
+    if deviations := [f"{each}: {text}" for each in _SCALING for text in _deviations(models[1][each], real[each])]:
+        sys.exit(f"bench: real containers deviate from the model: {'; '.join(deviations)}")
