@@ -39,7 +39,7 @@ def needs_of(
     document: Section, services: Sequence[ServiceSource], policies: Sequence[Policy], seeds: int, duration_s: float
 ) -> Needs:
     """Raises BadConfiguration."""
-    lacking = ("users", *TRAFFIC_FIELDS, *OPERATION_FIELDS)
+    lacking = ("users", "cpuPerWakeup", *TRAFFIC_FIELDS, *OPERATION_FIELDS)
     features = [each.entry.at(name) for each in services for name in lacking if each.entry.has(name)]
     features += [event.at("degrade") for event in document.sections("events") if event.has("degrade")]
     features += [each.entry.at(name) for each in policies for name in ("services", "balance") if each.entry.has(name)]

@@ -93,7 +93,8 @@ def check_real_mode(
 
 def _check_real_service(source: ServiceSource) -> None:
     entry, service = source.entry, source.service
-    for name in filter(entry.has, ("start", "cpuUsage", "memoryUsage", "spec", "users", "startup", *OPERATION_FIELDS)):
+    only_simulated = ("start", "cpuUsage", "memoryUsage", "spec", "users", "startup", "cpuPerWakeup", *OPERATION_FIELDS)
+    for name in filter(entry.has, only_simulated):
         raise entry.error(name, _NOT_REAL)
     if not 0 < service.resources.cpu_limit_milli <= 1000:
         raise entry.error("cpu", "the real mode's server has one thread: its CPU limit must be 1 or less")

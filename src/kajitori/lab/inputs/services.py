@@ -30,12 +30,14 @@ from kajitori.sim.groups import checked_labels
 
 RATE_MAX = 1e9
 USERS_MAX = 100_000
+WAKEUP_MAX_S = 1.0
+DEFAULT_COST = {"exponential": "5ms"}
 _NONE = "none"
 _STRATEGY = ("maxSurge", "maxUnavailable")
 _FIELDS = (
     *("service", "namespace", "start", "replicas", "requests", "cpuPerRequest", "slo", "timeout", "readyAfter"),
     *("cpu", "cpuLimit", "memory", "memoryLimit", "cpuUsage", "memoryUsage", "labels", "spec", *_STRATEGY),
-    *("users", "thinkTime", "startup", *TRAFFIC_FIELDS, *OPERATION_FIELDS),
+    *("users", "thinkTime", "startup", "cpuPerWakeup", *TRAFFIC_FIELDS, *OPERATION_FIELDS),
 )
 _COST_SAMPLES, _COST_QUANTILES = 200_000, 1000
 
@@ -48,6 +50,12 @@ def _rate(section: Section, place: str, given: Any) -> float:
 
 def _cores(section: Section, place: str, given: Any) -> float:
     return values.cpu_milli(section, place, given) / 1000
+
+
+def _wakeup_s(section: Section, place: str, given: Any) -> float:
+    if isinstance(given, dict | list) or (time_s := values.seconds(section, place, given)) > WAKEUP_MAX_S:
+        raise section.error(place, f"must be a constant time from 0s to {WAKEUP_MAX_S:g}s, such as 200us")
+    return time_s
 
 
 _PATTERNS: dict[str, ReadLevel] = {
@@ -77,7 +85,7 @@ class ServiceSource:
             if entry.has(name)
         }
         self.notes = [note for pattern in self.patterns.values() for note in pattern.notes]
-        costs = _with_default(entry, "cpuPerRequest", {"exponential": "5ms"})
+        costs = _with_default(entry, "cpuPerRequest", DEFAULT_COST)
         cost, costs_s = _cost(costs)
         cost, operation_costs_s = _cost_of_mix(entry, cost)
         selector = {WORKLOAD: key.name}
@@ -90,6 +98,7 @@ class ServiceSource:
             slo_s=field(entry, "slo", values.positive_seconds, SLO_S),
             startup=_startup(entry),
             draw_costs_s=values.times(costs, "cpuPerRequest"),
+            wakeup_s=field(entry, "cpuPerWakeup", _wakeup_s, 0.0),
             draw_think_s=values.times(_with_default(entry, "thinkTime", {"exponential": "1s"}), "thinkTime"),
         )
         rates = self.patterns["requests"].series(0) if entry.has("requests") else Series.constant(0)

@@ -72,6 +72,13 @@ def read_traffic(entries: Mapping[str, Section], policy: Section, code: Code) ->
 
 def reached(traffic: Mapping[str, Traffic], from_outside: Mapping[str, float]) -> dict[str, float]:
     """The mean requests that each service gets, without retries, if so many come from outside."""
+    return {name: sum(each.values()) for name, each in reached_operations(traffic, from_outside).items()}
+
+
+def reached_operations(
+    traffic: Mapping[str, Traffic], from_outside: Mapping[str, float]
+) -> Mapping[str, Mapping[str, float]]:
+    """As `reached`, but by service and operation."""
     requests = {name: defaultdict[str, float](float) for name in traffic}
 
     def send(call: Call, count: float) -> None:
@@ -83,7 +90,7 @@ def reached(traffic: Mapping[str, Traffic], from_outside: Mapping[str, float]) -
         for operation, count in requests[name].items():
             for call in traffic[name].operations[operation].calls:
                 send(call, count)
-    return {name: sum(by_operation.values()) for name, by_operation in requests.items()}
+    return requests
 
 
 def _origins_of_calls(entry: Section, change: Section) -> dict[str, Section]:

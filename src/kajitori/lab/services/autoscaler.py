@@ -77,7 +77,7 @@ class ServiceState:
 
     @property
     def capacity(self) -> float:
-        """The requests per second at which a pod uses exactly its CPU request."""
+        """The requests per second at which a pod uses exactly its CPU request, without any wake-ups."""
         return self.cpu_milli / 1000 / self._mean_cost_s()
 
     def _mean_cost_s(self) -> float:

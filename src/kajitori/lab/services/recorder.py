@@ -27,7 +27,7 @@ _GIB = 2**30
 _SUMMED = (
     *("requests", "served", "failed", "ended", "pods_s", "cpu_used_s", "cpu_requested_s"),
     *("memory_used_s", "memory_requested_s", "memory_exceeded_s", "queued_s", "computing_s", "retries", "timeouts"),
-    *("waited_s", "rejected", "overdue_change", "cpu_limit_s"),
+    *("waited_s", "rejected", "overdue_change", "cpu_limit_s", "wakeups"),
 )
 UNFINISHED_SHARE_MAX = 0.01
 """A warning reports more unfinished requests than this, if there are at least `_FEW`. Some are always in flight."""
@@ -221,6 +221,8 @@ class Recorder:
             run.metrics["retries"] = sum(sums.amounts["retries"] for sums in self._calls.values())
             run.services |= _columns(sums.breakdown() for sums in self._sums.values())
             run.services |= _columns(map(self._measure_strain, self._sums))
+            if any(service.load.wakeup_s for service in self._services):
+                run.services |= _columns({"wakeups": sums.amounts["wakeups"]} for sums in self._sums.values())
             run.warnings += self._about_rejections()
             run.calls = _columns(
                 {"caller": caller, "service": name, **sums.of_calls()} for (caller, name), sums in self._calls.items()

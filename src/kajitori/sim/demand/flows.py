@@ -46,6 +46,8 @@ class Flow:
     """The attempts that a caller has given up."""
     rejected: float = 0.0
     """The calls that a caller's load balancer has failed without any attempt."""
+    wakeups: float = 0.0
+    """The requests and responses that have found their pod idle, if that has a cost."""
     by_pod: dict[str, float] = field(default_factory=dict)
     """The requests that were sent to each ready pod."""
     clients: "Flow | None" = None

@@ -76,6 +76,7 @@ class Totals:
     waited_s: float = 0.0
     rejected: float = 0.0
     cpu_limit_s: float = 0.0
+    wakeups: float = 0.0
 
     @property
     def ended(self) -> float:
@@ -169,6 +170,7 @@ def _add_counts(totals: Totals, flow: Flow, share: float) -> None:
     totals.waited_s += share * flow.waited_s
     totals.overdue_change += share * flow.overdue_change
     totals.rejected += share * flow.rejected
+    totals.wakeups += share * flow.wakeups
     totals.retries += share * flow.retries
     totals.timeouts += share * flow.timeouts
     for pod, requests in flow.by_pod.items():

@@ -73,6 +73,8 @@ class Load:
     """The bytes that each pod uses."""
     draw_costs_s: Draw | None = None
     """The distribution that `cost` sums up. Only the engine of single requests reads this and the following fields."""
+    wakeup_s: float = 0.0
+    """The further CPU time of a request or a response that finds its pod idle."""
     replay: Callable[[], Iterator[float]] | None = None
     """Yields the times of a log's requests, of which `requests` has only the rates."""
     users: Series | None = None

@@ -20,6 +20,7 @@ from kajitori.sim.demand.requests.cpu import Claim, Node
 from kajitori.sim.demand.requests.serving import Server, Service
 from kajitori.sim.demand.requests.settings import Degradation, Network, Traffic
 from kajitori.sim.demand.requests.tallies import take_flows
+from kajitori.sim.demand.requests.waking import WakingServer
 from kajitori.sim.demand.requests.wiring import Wired, Wiring
 from kajitori.sim.demand.series import Floats
 
@@ -140,7 +141,8 @@ class RequestEngine:
         name = node_name(pod.document)
         place = Endpoint(name_of(pod.document), name, layout.zones.get(name, ""))
         node = self._nodes[layout.containers.node.item(slot)]
-        server = Server(place, service, self._events, node, self._phases.uniform(0, QUOTA_PERIOD_S))
+        kind = WakingServer if service.wakeup_s else Server
+        server = kind(place, service, self._events, node, self._phases.uniform(0, QUOTA_PERIOD_S))
         node.processors.append(server.processor)
         return server
 

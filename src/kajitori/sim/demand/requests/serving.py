@@ -4,7 +4,7 @@ import math
 from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import NamedTuple, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from kajitori.sim.demand.requests.balancing import Endpoint
 from kajitori.sim.demand.requests.cpu import Node, Processor
@@ -68,6 +68,8 @@ class Service:
     traffic: Traffic
     timeout_s: float
     """The longest wait in a queue."""
+    wakeup_s: float = 0.0
+    """The further CPU time of a request or a response that finds its pod idle."""
     endpoints: Sequence["Server"] = ()
     """The pods that get new requests."""
 
@@ -103,14 +105,12 @@ class Request:
     computed_s: float = field(init=False)
 
     def on_result(self, is_served: bool) -> None:
-        """Take the result of one of its own calls, and continue if it was the last of its stage."""
+        """Take the result of one of its own calls."""
         if self.has_ended:  # its pod has gone meanwhile
             return
         if not is_served:
             self.has_failed = True
-        self.open_calls -= 1
-        if not self.open_calls:
-            self.server.proceed(self)
+        self.server.on_call_ended(self)
 
 
 class Server(Endpoint):
@@ -120,7 +120,7 @@ class Server(Endpoint):
         super().__init__(place.name, place.node, place.zone)
         self._service = service
         self._events = events
-        self.processor = Processor(events, node, phase_s, self._on_computed)
+        self.processor: Processor[Any] = Processor(events, node, phase_s, self._on_computed)
         self.is_endpoint = False
         self.received = 0
         """The requests that were sent to it in the present step."""
@@ -158,6 +158,12 @@ class Server(Endpoint):
                 self._set_alarm()
         else:
             self._fail(request)
+
+    def on_call_ended(self, request: Request) -> None:
+        """Let a request continue if this was the last call of its stage."""
+        request.open_calls -= 1
+        if not request.open_calls:
+            self.proceed(request)
 
     def proceed(self, request: Request) -> None:
         """Start the request's next stage of calls. End the request if there is none, or if a call has failed."""

@@ -9,7 +9,7 @@ UNNAMED = ""
 """The name of the only operation of a service that declares none."""
 _ADDED = (
     *("sent", "served", "failed", "unfinished", "overdue_change"),
-    *("queued_s", "computing_s", "waited_s", "retries", "timeouts", "rejected"),
+    *("queued_s", "computing_s", "waited_s", "retries", "timeouts", "rejected", "wakeups"),
 )
 
 

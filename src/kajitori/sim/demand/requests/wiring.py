@@ -109,7 +109,7 @@ class Wiring:
                 effects=[self._effect(operation, 1.0, *purpose)] if has_effect else [],
                 tally=Tally(load.slo_s),
             )
-        service = Service(traffic, load.timeout_s)
+        service = Service(traffic, load.timeout_s, load.wakeup_s)
         return Wired(service, load.slo_s, Dispatcher(service, self.events, self.random(name, "balancer")), handlers)
 
     def _connect(self, name: str) -> None:
