@@ -379,3 +379,11 @@ def editable_yaml(document: Any) -> str:
 
 def dump_yaml(document: Any) -> bytes:
     return yaml.dump(document, Dumper=_Dumper, default_flow_style=False, allow_unicode=True).encode()
+
+
+def dump_readable_yaml(document: Any) -> bytes:
+    """For a file that people edit: the fields keep their order, and the innermost lists and mappings take one line."""
+    text: str = yaml.dump(
+        document, Dumper=_Dumper, default_flow_style=None, sort_keys=False, allow_unicode=True, width=120
+    )
+    return text.encode()

@@ -1,5 +1,6 @@
 """`kajitori lab`."""
 
+import shlex
 from pathlib import Path
 from typing import Any
 
@@ -11,11 +12,14 @@ from kajitori.cli.options.selection import select_access
 from kajitori.cli.options.shared import EXISTING_FILE, NEW_FILE, data_dir_option
 from kajitori.kit.errors import CommandError
 
+_RATE = click.FloatRange(1, 50_000)
+
 
 @click.group(
     cls=Group,
     examples=(
         "kajitori lab run examples/lab/packing-vs-spreading.yaml --out results",
+        "kajitori lab calibrate shop.yaml --light 30 light.txt --saturated 140 saturated.txt --out calibrated.yaml",
         "kajitori lab snapshot --out cluster.yaml",
     ),
 )
@@ -76,6 +80,41 @@ def run(**options: Any) -> None:
     if outcome.failures:
         failed = outcome.total - outcome.finished
         raise CommandError("\n  ".join([f"{failed} of {outcome.total} runs failed:", *outcome.failures]))
+
+
+@lab.command()
+@click.argument("experiment", type=EXISTING_FILE)
+@click.option(
+    "--light",
+    type=(_RATE, EXISTING_FILE),
+    required=True,
+    metavar="RATE FILE",
+    help="Requests per second of a light run, and its saved output of `kubectl top pods`.",
+)
+@click.option(
+    "--saturated",
+    type=(_RATE, EXISTING_FILE),
+    required=True,
+    metavar="RATE FILE",
+    help="The same for a run in which more users no longer raise the rate.",
+)
+@click.option("--out", type=NEW_FILE, required=True, help="YAML file for the calibrated experiment.")
+def calibrate(experiment: Path, light: tuple[float, Path], saturated: tuple[float, Path], out: Path) -> None:
+    """Find the CPU costs of each service from two runs of the real application.
+
+    EXPERIMENT describes the services, their CPU limits and their calls. Its copy in --out gets the cpuPerRequest and
+    cpuPerWakeup that explain both runs. No cluster is needed.
+    """
+    light_rate, light_file = light
+    saturated_rate, saturated_file = saturated
+    if not light_rate < saturated_rate:
+        raise click.UsageError("the rate of --light must be lower than that of --saturated")
+    if out.exists() and any(map(out.samefile, (experiment, light_file, saturated_file))):
+        raise click.UsageError(f"--out {out} is one of the inputs: choose another file")
+    from kajitori.app.commands.lab import save_calibration
+
+    click.echo(save_calibration(experiment, light, saturated, out))
+    click.echo(f"\nSaved the experiment with these costs. Next, run:\n  kajitori lab run {shlex.quote(str(out))}")
 
 
 @lab.command()
