@@ -5,8 +5,8 @@
 #
 # Facts from there: the services with their requests, limits and readiness delays; the calls of each page and RPC, which
 # of them may fail, and the timeout for ads; the mix of the load generator; and that gRPC keeps one connection.
-# Measured at 40 requests per second: each service's CPU time, with a stand-in for cartservice. The hardware and the
-# model's errors are in docs/reference/lab-calls.md.
+# Calibrated from online-boutique-light.txt and online-boutique-saturated.txt: each service's CPU costs, with stand-ins
+# for cartservice and adservice. The hardware and the model's errors are in docs/reference/lab-calibration.md.
 # Assumptions: the distributions of CPU times and their ratios between operations, the SLO, the HPAs, the nodes, and two
 # products in a cart.
 name: Online Boutique
@@ -27,7 +27,8 @@ workload:
   # The generator pauses for 1 to 10 s after each task. With redirects, 19 tasks are 28 requests.
   users: {steps: {0s: 10, 1m: 60, 2m: 120}}
   thinkTime: {uniform: [680ms, 6800ms]}
-  cpuPerRequest: {exponential: 5500us}
+  cpuPerRequest: {exponential: 1220us}
+  cpuPerWakeup: 268us
   operations:
     home:
       weight: 3
@@ -48,8 +49,8 @@ workload:
       - &recommend {service: recommendationservice, optional: true}
       - &recommended {service: productcatalogservice/GetProduct, count: 5, optional: true}
       - *ads
-    set-currency: {weight: 2, cpuPerRequest: 680us}
-    add-to-cart: {weight: 3, cpuPerRequest: {exponential: 1400us}, calls: [productcatalogservice/GetProduct, cartservice/AddItem]}
+    set-currency: {weight: 2, cpuPerRequest: 151us}
+    add-to-cart: {weight: 3, cpuPerRequest: {exponential: 311us}, calls: [productcatalogservice/GetProduct, cartservice/AddItem]}
     cart:
       weight: 6
       calls:
@@ -66,7 +67,7 @@ workload:
 
 - service: checkoutservice
   <<: &grpc {<<: *small, balance: {per: connection}}
-  cpuPerRequest: {exponential: 7600us}
+  cpuPerRequest: {exponential: 3633us}
   calls:
   - cartservice/GetCart
   - {service: productcatalogservice/GetProduct, count: 2}
@@ -82,7 +83,8 @@ workload:
   cpu: 200m
   cpuLimit: 300m
   readyAfter: 15s
-  cpuPerRequest: {exponential: 900us}
+  cpuPerRequest: {exponential: 283us}
+  cpuPerWakeup: 331us
   operations:
     GetCart: {calls: [redis-cart]}
     AddItem: {calls: [redis-cart, redis-cart]}
@@ -90,18 +92,20 @@ workload:
 
 - service: currencyservice
   <<: *grpc
-  cpuPerRequest: {exponential: 890us}
+  cpuPerRequest: {exponential: 201us}
+  cpuPerWakeup: 459us
   operations: {GetSupportedCurrencies: {}, Convert: {}}
 
 - service: productcatalogservice
   <<: *grpc
+  cpuPerWakeup: 306us
   operations:
-    ListProducts: {cpuPerRequest: {exponential: 700us}}
-    GetProduct: {cpuPerRequest: {exponential: 350us}}
+    ListProducts: {cpuPerRequest: {exponential: 47.1us}}
+    GetProduct: {cpuPerRequest: {exponential: 23.6us}}
 
 - service: shippingservice
   <<: *grpc
-  cpuPerRequest: {exponential: 910us}
+  cpuPerRequest: {exponential: 301us}
   operations: {GetQuote: {}, ShipOrder: {}}
 
 - service: recommendationservice
@@ -109,13 +113,23 @@ workload:
   memory: 220Mi
   memoryLimit: 450Mi
   concurrency: 10
-  cpuPerRequest: {exponential: 2400us}
+  cpuPerRequest: {exponential: 1070us}
+  cpuPerWakeup: 428us
   calls: [productcatalogservice/ListProducts]
 
-- {service: adservice, <<: *grpc, cpu: 200m, cpuLimit: 300m, memory: 180Mi, memoryLimit: 300Mi, readyAfter: 20s, cpuPerRequest: {exponential: 2800us}}
-- {service: paymentservice, <<: *grpc, cpuPerRequest: {exponential: 3100us}}
-- {service: emailservice, <<: *grpc, concurrency: 10, cpuPerRequest: {exponential: 2700us}}
-- {service: redis-cart, <<: *grpc, cpu: 70m, cpuLimit: 125m, memory: 200Mi, memoryLimit: 256Mi, cpuPerRequest: 160us}
+- service: adservice
+  <<: *grpc
+  cpu: 200m
+  cpuLimit: 300m
+  memory: 180Mi
+  memoryLimit: 300Mi
+  readyAfter: 20s
+  cpuPerRequest: {exponential: 291us}
+  cpuPerWakeup: 695us
+
+- {service: paymentservice, <<: *grpc, cpuPerRequest: {exponential: 1347us}}
+- {service: emailservice, <<: *grpc, concurrency: 10, cpuPerRequest: {exponential: 1065us}}
+- {service: redis-cart, <<: *grpc, cpu: 70m, cpuLimit: 125m, memory: 200Mi, memoryLimit: 256Mi, cpuPerRequest: 56.4us}
 
 events:
 - {at: 3m30s, for: 1m, degrade: adservice, wait: 500ms}

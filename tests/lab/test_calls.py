@@ -215,7 +215,7 @@ def test_a_mistake_is_rejected_before_the_run(web, db, message):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["monolith", "retry-storm"])
+@pytest.mark.parametrize("name", ["monolith", "retry-storm", "wakeups"])
 def test_the_tutorial_shows_the_output_of_its_experiments(name):
     root = Path(__file__).parents[2]
     results = lab.run(root / f"examples/lab/{name}.yaml", progress=False)
