@@ -135,5 +135,10 @@ async def test_forwards_beyond_the_limit_fail_and_the_others_stay(tmp_path, monk
     monkeypatch.setattr("kajitori.cluster.sandbox.forwarding.FORWARDS_MAX", 1)
     forwards, wanted = forwarder(tmp_path), [Wanted(name, "TCP", "127.0.0.1", 9, 0, FALLBACK) for name in "ab"]
     opened, failures = await forwards.replace("services", wanted)
+    of_pods = [replace(each, name=f"pod-{each.name}") for each in wanted]
+    opened_for_pods, failures_of_pods = await forwards.replace("pods of node-1", of_pods)
     await forwards.replace("services", [])
-    assert ([each.name for each in opened], failures) == (["a"], [(wanted[1], "a cluster forwards at most 1 ports")])
+    await forwards.replace("pods of node-1", [])
+    assert [each.name for each in (*opened, *opened_for_pods)] == ["a", "pod-a"]
+    assert failures == [(wanted[1], "the limit of 1 forwarded ports for all Services is reached")]
+    assert failures_of_pods == [(of_pods[1], "the limit of 1 forwarded ports for the pods of node-1 is reached")]

@@ -17,6 +17,12 @@ from kajitori.kit.files import replace_file
 
 FORWARDS_MAX = 1024
 """The limit for one group. Further ports are reported as failures."""
+_GROUP_DESCRIPTIONS = {
+    "services": "all Services",
+    "envoy": "all Gateway listeners and the Ingress's TCP and UDP ports",
+    "published": "--publish",
+}
+"""How a message names a group. The name of a node's group, `pods of NODE`, describes itself."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,7 +71,8 @@ class Forwarder:
                 each = by_key[key]
                 try:
                     if len(present) >= FORWARDS_MAX:
-                        raise OSError(f"a cluster forwards at most {FORWARDS_MAX} ports")
+                        subject = _GROUP_DESCRIPTIONS.get(group, f"the {group}")
+                        raise OSError(f"the limit of {FORWARDS_MAX} forwarded ports for {subject} is reached")
                     present[key] = await self._open(each, avoid)
                 except OSError as error:
                     failures.append((each, error.strerror or str(error)))
