@@ -1,7 +1,9 @@
 """The numbers of /stats/summary and /metrics, with the field names of upstream's stats/v1alpha1."""
 
+import asyncio
 import os
 import re
+from dataclasses import replace
 from pathlib import Path
 from unittest.mock import ANY
 
@@ -101,6 +103,25 @@ async def test_the_nodes_summary(measured):
         "rlimit": {"time": NOW, "maxpid": 999, "curproc": 77},
         "network": network("ens3"),
     }
+
+
+async def test_the_first_summary_after_a_pause_has_the_present_cpu_usage(measured, node, monkeypatch):
+    await node.advance(600)
+    (earlier,), busy_since_s = node.runtime.used, node.clock.now()
+
+    async def use_a_whole_core():
+        busy_ns = int((node.clock.now() - busy_since_s) * 10**9)
+        return [replace(earlier, timestamp_s=node.clock.now(), cpu_total_ns=earlier.cpu_total_ns + busy_ns)]
+
+    async def read_at_once(read):
+        """Virtual time does not wait for a thread."""
+        return read()
+
+    monkeypatch.setattr(node.runtime, "usage", use_a_whole_core)
+    monkeypatch.setattr(asyncio, "to_thread", read_at_once)
+    asked = [asyncio.create_task(measured.summary(only_cpu_and_memory=True)) for _ in range(2)]
+    await node.advance(1.5)
+    assert [each.result()["pods"][0]["containers"][0]["cpu"]["usageNanoCores"] for each in asked] == [10**9] * 2
 
 
 async def test_a_pods_summary_adds_up_its_layer_logs_and_volumes(measured):

@@ -41,6 +41,8 @@ if TYPE_CHECKING:
 
 
 PRESSURE = Path("/proc/pressure")
+STALE_S, FRESH_WINDOW_S = 30.0, 1.0
+"""CPU usage is the mean since the previous summary. If that is too old, it is measured over a short window instead."""
 
 
 class Measurements:
@@ -53,6 +55,8 @@ class Measurements:
         self._own = OwnUsage(self._config)
         started = self._node_usage()
         self._rates.rate("node", started.timestamp_s, started.cpu_total_ns)
+        self._summarized_s = clock.monotonic()
+        self._refreshing = asyncio.Lock()
 
     def _node_usage(self) -> NodeUsage:
         machine = read_node_usage(self._config.root_dir, self._clock.now())
@@ -87,6 +91,15 @@ class Measurements:
         return exposed(cadvisor_families(self._config, machine, runs, now_s, booted_s), accept)
 
     async def summary(self, *, only_cpu_and_memory: bool) -> Object:
+        """Return /stats/summary. Nothing is sampled in the background, so the first one after a pause takes longer."""
+        async with self._refreshing:
+            if self._clock.monotonic() - self._summarized_s > STALE_S:
+                await self._summarize(only_cpu_and_memory=True)
+                await self._clock.sleep(FRESH_WINDOW_S)
+            self._summarized_s = self._clock.monotonic()
+        return await self._summarize(only_cpu_and_memory=only_cpu_and_memory)
+
+    async def _summarize(self, *, only_cpu_and_memory: bool) -> Object:
         from kajitori.kubelet.server.summary import OtherStats, summary
 
         node = self._node_usage()
