@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
 from kajitori.api.meta import Object
+from kajitori.kit.errors import CommandError
 from kajitori.why.access import explain_request
 from kajitori.why.arguments import BadArguments, checked_request, connection, kind_and_name
 from kajitori.why.chain import Chain
@@ -18,6 +19,12 @@ from kajitori.why.traffic import follow_connection, follow_url
 from kajitori.why.view import View
 
 EXIT_FINDINGS, EXIT_READ_FAILED = 1, 3
+
+
+class ReadFailed(CommandError):
+    """The state of the cluster is unknown."""
+
+    exit_code = EXIT_READ_FAILED
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -29,17 +29,11 @@ from kajitori.why.dumps import DumpView
 from kajitori.why.explanation import WhyError
 from kajitori.why.facts.names import listed
 from kajitori.why.masking import hide_credentials
-from kajitori.why.questions import EXIT_READ_FAILED, Question, Response, respond
+from kajitori.why.questions import Question, ReadFailed, Response, respond
 from kajitori.why.reader import NotInDump
 from kajitori.why.view import READS_MAX, View
 
 T = TypeVar("T")
-
-
-class ReadFailed(CommandError):
-    """The state of the cluster is unknown."""
-
-    exit_code = EXIT_READ_FAILED
 
 
 def ask_cluster(options: WhyOptions, question: Question) -> Response:

@@ -129,11 +129,11 @@ def print_response(
     language: str,
     **filters: tuple[str, ...],
 ) -> None:
-    from kajitori.app.commands.why import ReadFailed, ask_cluster, ask_dump, has_kubeconfig
+    from kajitori.app.commands.why import ask_cluster, ask_dump, has_kubeconfig
     from kajitori.why.arguments import BadArguments
     from kajitori.why.filters import Criteria
     from kajitori.why.junit import render_junit
-    from kajitori.why.questions import Question
+    from kajitori.why.questions import Question, ReadFailed
     from kajitori.why.scan import Scan
     from kajitori.why.text import wrap_sentences
     from kajitori.why.translations import translate_sentence
