@@ -25,7 +25,7 @@ workload:
   readyAfter: 10s
   slo: 1s
   # The generator pauses for 1 to 10 s after each task. With redirects, 19 tasks are 28 requests.
-  users: {steps: {0s: 10, 1m: 60, 2m: 120}}
+  users: {steps: {0s: 10, 1m: 200, 2m: 500}}
   thinkTime: {uniform: [680ms, 6800ms]}
   cpuPerRequest: {exponential: 1220us}
   cpuPerWakeup: 268us
