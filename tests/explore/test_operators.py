@@ -69,7 +69,33 @@ def test_corrected_operator_gives_no_alarm(name, repetition):
 def test_printed_command_repeats_one_run():
     section = find_failure(explore("missing_secret", "faulty", "--recovery=2", "--max-runs=2")[1], "missing_secret")
     code, output = run(sys.executable, "-m", *shlex.split(section.partition("Repeat: ")[2].splitlines()[0]))
-    assert code == 1 and section in output and output.endswith("0 passed, 1 failed, 0 not reached\n")
+    assert (
+        code == 1
+        and section.partition("  Output: ")[0] in output
+        and output.endswith("0 passed, 1 failed, 0 not reached\n")
+    )
+
+
+def test_bug_is_found_and_explained_although_the_test_cleans_up(tmp_path):
+    script = (
+        f"{shlex.join(PROGRAM)} test missing_secret; kubectl wait --for=create secret/tls --timeout=60s;"
+        "kubectl get secret tls -o jsonpath='the key is {.data.key}'; kubectl delete databases,secrets --all"
+    )
+    operator = shlex.join((*PROGRAM, "faulty", "missing_secret"))
+    options = ("--recovery=1", f"--fault-point={BUGS['missing_secret'][0]}", f"--output-dir={tmp_path}")
+    code, output = run(*TEST, "--explore", "--operator", operator, *options, "--", "sh", "-c", script)
+    section = find_failure(output, "missing_secret")
+    assert code == 1 and "compared before the test's `delete databases db`" in section, output
+    saved = Path(section.partition("  Output: ")[2].splitlines()[0])
+    assert saved.is_relative_to(tmp_path) and "the key is <redacted>" in (saved / "test.log").read_text()
+
+
+@pytest.mark.parametrize(("version", "expected_code"), [("faulty", 1), ("corrected", 0)])
+def test_parent_is_deleted_while_the_operator_is_down(version, expected_code):
+    point = "--fault-point=outage:create:persistentvolumeclaims:data:1"
+    code, output = explore("missed_deletion", version, "--recovery=1", point)
+    assert code == expected_code, output
+    assert ("the user sent `delete databases db`.\n    leaked: PersistentVolumeClaim" in output) is bool(code)
 
 
 def test_loss_that_needs_an_old_parent_and_current_children_is_found():
@@ -107,7 +133,10 @@ def test_point_that_is_not_reached_does_not_pass():
     ("arguments", "message"),
     [
         ("--explore -- true", "--explore needs --operator"),
-        ("--operator x -- true", "--operator needs --explore"),
+        ("--operator x --faults kill -- true", "--faults needs --explore"),
+        ("--webhook-port 9443 -- true", "--webhook-port needs --operator"),
+        ("--operator x --etcd 1 -- true", "--operator cannot be combined"),
+        ("--operator no-such-program true", "the operator exited with code 127"),
         ("--explore --operator x --containers -- true", "cannot be combined"),
         ("--explore --operator x --ignore status.phase -- true", "write KIND[/NAME][:FIELD]"),
         ("--explore --operator x --faults lag,slow -- true", "unknown fault 'slow'"),

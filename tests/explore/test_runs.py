@@ -11,13 +11,16 @@ from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Request
 from kajitori.explore.runs.activity import SETTLE_S, Activity
+from kajitori.explore.runs.gate import Gate
 from kajitori.explore.runs.hot_loops import watch_for_hot_loops
 from kajitori.explore.runs.injector import SETTLE_MAX_S, Injector
 from kajitori.explore.runs.outdated import OutdatedReads
 from kajitori.explore.runs.process import DOWNTIME_MAX_S, OperatorProcess
 from kajitori.explore.runs.recorder import Recorder
+from kajitori.explore.runs.steps import StepHistory
 from kajitori.explore.verdict.keys import Key
 from kajitori.explore.verdict.loops import Attempt
+from kajitori.explore.verdict.plans import Plan
 from kajitori.explore.verdict.points import Write, parse_point
 from kajitori.kit.clock import SystemClock, VirtualClock
 from kajitori.storage.interface import Delete, Put
@@ -90,7 +93,8 @@ async def test_only_a_stale_state_waits_for_the_controllers(fault, busy_s, delay
     activity = Activity(clock)
     activity.is_starting = False
     point = parse_point(f"{fault}:delete:secrets:db:1")
-    respond = Injector(point, b"operator", clock, activity, 1.0, MemoryStorage()).around(application)
+    injector = Injector(Plan(point), Gate(b"operator"), clock, activity, 1.0, MemoryStorage(), StepHistory())
+    respond = injector.around(application)
     request = Request("DELETE", "/api/v1/namespaces/default/secrets/db", certificate=b"operator")
     tasks = [asyncio.create_task(activity.count_time()), asyncio.create_task(respond(request))]
     for _ in range(round(busy_s * 10)):

@@ -33,12 +33,21 @@ def explore(*arguments, **options):
 def test_correct_operator_passes_every_fault_and_its_permissions_are_listed():
     code, output = explore("correct", "--faults=all")
     assert code == 0, output
-    assert [line for line in output.splitlines() if not line.startswith("NOTE There is no `drift`")][-4:] == [
-        "",
-        "DENIED list secrets in namespace default",
-        "UNUSED Role manager in namespace default: pods: delete",
-        "Fault points: 11 passed, 0 failed, 0 not reached",
-    ]
+    assert (
+        "\n\nDENIED list secrets in namespace default\nUNUSED Role manager in namespace default: pods: delete\n"
+        in output
+    )
+    assert output.endswith("Fault points: 12 passed, 0 failed, 0 not reached\n"), output
+
+
+@pytest.mark.parametrize("expected_code", [0, 3])
+def test_operator_and_its_webhooks_run_without_exploration(tmp_path, expected_code):
+    command = command_for("correct", f"--output-dir={tmp_path}", then=f"echo tested && exit {expected_code}")
+    command.remove("--explore")
+    done = subprocess.run(command, text=True, capture_output=True, check=False)
+    assert (done.returncode, done.stdout) == (expected_code, "tested\n"), done.stderr
+    assert "DENIED list secrets" in done.stderr
+    assert ("Last output of the operator" in done.stderr) is any(tmp_path.iterdir()) is bool(expected_code)
 
 
 COUNTING_SERVERS = """

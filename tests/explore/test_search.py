@@ -2,19 +2,29 @@
 
 import asyncio
 from collections import Counter
+from itertools import takewhile
 
 import pytest
 
 from kajitori.explore.report import format_report
 from kajitori.explore.search import BASELINES_MAX, CONFIRMATIONS, CannotExplore, Search, SearchOptions
+from kajitori.explore.verdict.checkpoints import Checkpoint, Step
 from kajitori.explore.verdict.outcome import Outcome
 from kajitori.explore.verdict.points import FaultType, Write, WriteLog, list_points, parse_point
 from kajitori.explore.verdict.results import Verdict
 from tests.support.histories import record
 
+EMPTY = [Checkpoint(is_end=True)]
+
 
 def creations(*names):
     return [Write("create", "roles", name) for name in names]
+
+
+def list_lines(report, *arguments):
+    """Those of the report, without its table."""
+    *lines, summary = format_report(report, *arguments).splitlines()
+    return [*takewhile(lambda line: not line.startswith("fault "), lines), summary]
 
 
 def test_point_with_a_random_name_is_found_by_its_position():
@@ -28,14 +38,15 @@ def test_point_with_a_random_name_is_found_by_its_position():
 async def test_search_is_bounded_and_accounts_for_every_point():
     running, most = set(), []
 
-    async def run(point):
+    async def run(plan):
+        point = plan.point
         running.add(asyncio.current_task())
         await asyncio.sleep(0)
         most.append(len(running))
         running.remove(asyncio.current_task())
         fault = point and point.fault
         reached = point.write if fault in (FaultType.KILL, FaultType.REJECT) else None
-        return Outcome([[]], creations("a", "b"), reached=reached, failure="it failed" if fault == "kill" else "")
+        return Outcome(EMPTY, creations("a", "b"), reached=reached, failure="it failed" if fault == "kill" else "")
 
     report = await Search(run, SearchOptions(jobs=2, max_runs=3)).explore()
     assert max(most) == 2
@@ -44,10 +55,17 @@ async def test_search_is_bounded_and_accounts_for_every_point():
         "  The operator was killed after `create roles a`, and restarted.",
         "    it failed",
         "  Repeat: again kill:create:roles:a:1",
+        "  At kill:create:roles:a:1, it failed.",
         "",
         "NOT REACHED lose:create:roles:a:1",
         "NOTE There is no `miss` point, because the test writes nothing that the operator reads. Create and change "
         "your resource in the test, not in the setup.",
+        "fault   points  tried  left out  not reached  checkpoints compared",
+        "kill         2      1         1            0                     1",
+        "reject       2      1         1            0                     1",
+        "lose         2      1         1            1                     0",
+        "miss         0      0         0            0                     0",
+        "Objects that the operator wrote, and that were compared: up to 0 for each point",
         "Fault points: 1 passed, 1 failed, 1 not reached, 3 not tried (raise the limit of 3 runs)",
     ]
 
@@ -63,13 +81,16 @@ async def test_search_needs_a_passing_test_with_writes(outcome, message):
 async def test_runs_take_turns_after_a_port_conflict():
     running = []
 
-    async def run(point):
+    async def run(plan):
+        point = plan.point
         is_taken = bool(running)
         running.append(point)
         await asyncio.sleep(0)
         running.pop()
         failure = "in use" if is_taken else ""
-        return Outcome([[]], creations("a"), reached=point and point.write, failure=failure, has_port_conflict=is_taken)
+        return Outcome(
+            EMPTY, creations("a"), reached=point and point.write, failure=failure, has_port_conflict=is_taken
+        )
 
     text = format_report(await Search(run, SearchOptions(jobs=4)).explore())
     assert "runs took turns" in text and text.endswith("3 passed, 0 failed, 0 not reached")
@@ -79,7 +100,8 @@ async def search(history_of, **options):
     """`history_of` gets the fault point's text, or None, and the number of that run. Returns the runs too."""
     runs = Counter()
 
-    async def run(point):
+    async def run(plan):
+        point = plan.point
         name = point and str(point)
         runs[name] += 1
         return record(history_of(name, runs[name]), reached=point and point.write)
@@ -89,6 +111,7 @@ async def search(history_of, **options):
 
 BOTH = "operator creates Secret tls; operator creates Secret login"
 FIRST = "operator creates Secret tls"
+LEAK = "operator creates Pod extra"
 POINT = "kill:create:secrets:tls:1"
 
 
@@ -105,7 +128,7 @@ async def test_failed_point_is_repeated_beside_another_run_without_faults():
 async def test_difference_that_comes_and_goes_is_reported_and_fails_nothing():
     report, _ = await search(lambda point, number: FIRST if (point, number) == (POINT, 1) else BOTH)
     assert report.has_passed
-    assert format_report(report).splitlines() == [
+    assert list_lines(report) == [
         f"INTERMITTENT {POINT}",
         "  The operator was killed after `create secrets tls`, and restarted.",
         "  A repetition of this run did not have this result.",
@@ -122,7 +145,7 @@ async def test_later_run_without_faults_acquits_an_earlier_point():
         return f"{BOTH}; operator sets Secret tls color={'blue' if is_blue else 'red'}"
 
     report, _ = await search(history_of)
-    assert format_report(report).splitlines() == [
+    assert list_lines(report) == [
         "NOTE A difference in Secret default/tls (spec.color) comes and goes even without faults, "
         "so it fails no point.",
         "Fault points: 3 passed, 0 failed, 0 not reached",
@@ -154,7 +177,7 @@ async def test_hot_loop_is_one_finding_and_one_point():
     looping = f"{FIRST}; operator sets Secret tls at=1 every 0.05 s"
     report, _ = await search(lambda point, number: looping)
     assert not report.has_passed
-    assert format_report(report).splitlines() == [
+    assert list_lines(report) == [
         "FAILED without faults",
         "    the operator never stops writing: patch secrets tls, in a hot loop",
         "  If this is intended: --ignore Secret/tls:metadata.resourceVersion",
@@ -166,16 +189,129 @@ async def test_hot_loop_is_one_finding_and_one_point():
 async def test_each_fault_without_a_point_is_explained():
     report, _ = await search(lambda point, number: BOTH, faults=list(FaultType))
     notes = [line for line in format_report(report).splitlines() if line.startswith("NOTE There is no")]
-    assert [note.split("`")[1] for note in notes] == ["miss", "conflict", "lag", "stale", "drift"]
+    assert [note.split("`")[1] for note in notes] == ["miss", "conflict", "lag", "stale", "drift", "outage"]
     assert "KUBE_FEATURE_WatchListClient=false" in notes[3]
 
 
 async def test_default_search_names_the_points_that_it_leaves_out():
-    async def run(point):
-        children = [Write("delete", "roles", "a")]
-        return Outcome(
-            [[]], creations("a"), children=children, possible=[[FaultType.LAG]], reached=point and point.write
-        )
+    async def run(plan):
+        point = plan.point
+        end = Checkpoint(is_end=True, children=[Step(Write("delete", "roles", "a"))])
+        return Outcome([end], creations("a"), possible=[[FaultType.LAG]], reached=point and point.write)
 
-    text = format_report(await Search(run, SearchOptions()).explore())
-    assert "`--faults all` adds these points: 1 `lag`, 1 `drift`.\nFault points: 3 passed" in text
+    *_, note, summary = list_lines(await Search(run, SearchOptions()).explore())
+    assert note.endswith("`--faults all` adds these points: 1 `lag`, 1 `drift`.") and "3 passed" in summary
+
+
+async def test_race_that_shows_at_two_points_fails_after_all_runs_without_faults():
+    report, runs = await search(lambda point, number: f"{BOTH}; {LEAK}" if point and number == 1 else BOTH)
+    assert not report.has_passed and len(report.results_with(Verdict.FAILED)) == 2 and runs[None] == BASELINES_MAX
+    assert format_report(report).count("happened at several points, and never without a fault") == 1
+
+
+async def test_race_that_a_run_without_faults_also_has_fails_nothing():
+    def history_of(point, number):
+        return f"{BOTH}; {LEAK}" if number == (1 if point else BASELINES_MAX) else BOTH
+
+    report, _ = await search(history_of)
+    assert report.has_passed and len(report.results_with(Verdict.PASSED)) == 2
+
+
+@pytest.mark.parametrize("symptom", ["test fails", "operator creates Pod {}"])
+async def test_unrelated_races_do_not_confirm_each_other(symptom):
+    report, _ = await search(
+        lambda point, number: f"{BOTH}; {symptom.format(point)}" if point and number == 1 else BOTH
+    )
+    assert report.has_passed and len(report.results_with(Verdict.INTERMITTENT)) == 2
+
+
+async def search_plans(history_of, point=POINT):
+    """`history_of` gets the plan of a run. Returns the plans too."""
+    plans = []
+
+    async def run(plan):
+        plans.append(plan)
+        return record(history_of(plan), reached=plan.point and plan.point.write)
+
+    return await Search(run, SearchOptions(only=parse_point(point))).explore(), plans
+
+
+CLEAN_UP = "test deletes; cluster deletes Secret tls"
+REST = "cluster deletes Secret login"
+CLEANING = f"{BOTH}; test pauses; {CLEAN_UP}; {REST}"
+STOPPED = f"{BOTH}; test is stopped"
+
+
+async def test_bug_is_found_although_the_test_cleans_up():
+    def history_of(plan):
+        if plan.point:
+            return f"{FIRST}; fault happens; test pauses long; {CLEAN_UP}"
+        return STOPPED if plan.stop else CLEANING
+
+    report, _ = await search_plans(history_of)
+    assert list_lines(report)[:4] == [
+        f"FAILED {POINT}",
+        "  The operator was killed after `create secrets tls`, and restarted.",
+        "  The objects were compared before the test's `delete parents db`.",
+        "    missing: Secret default/login",
+    ]
+
+
+async def test_what_time_alone_changes_at_a_checkpoint_is_no_failure():
+    def history_of(plan):
+        if plan.point:
+            return f"{BOTH}; fault happens; {LEAK}; test pauses long; {CLEAN_UP}; {REST}; cluster deletes Pod extra"
+        return f"{BOTH}; {LEAK}; test is stopped" if plan.lingers else CLEANING
+
+    report, plans = await search_plans(history_of)
+    assert report.has_passed and sum(plan.lingers for plan in plans) == 1
+
+
+@pytest.mark.parametrize(("then", "verdict"), [(f"; {REST}", Verdict.PASSED), ("", Verdict.FAILED)])
+async def test_late_operator_is_no_failure_and_the_remainder_of_the_test_is_still_checked(then, verdict):
+    def history_of(plan):
+        if plan.point is None:
+            return CLEANING
+        if plan.is_patient:
+            return f"{BOTH}; fault happens; test pauses long; test fails"
+        return f"{BOTH}; fault happens; test pauses; {CLEAN_UP}{then}"
+
+    report, _ = await search_plans(history_of)
+    assert report.results[0].verdict is verdict
+
+
+async def test_run_with_nothing_to_compare_is_not_a_pass():
+    report, _ = await search_plans(lambda plan: f"{BOTH}; fault happens; {CLEAN_UP}; {REST}")
+    assert not report.has_passed
+    lines = list_lines(report)
+    assert lines[0] == f"NOT COMPARED {POINT}" and lines[-1].endswith(
+        "0 passed, 0 failed, 0 not reached, 1 not compared"
+    )
+
+
+@pytest.mark.parametrize(
+    ("then", "problems"), [(REST, ["leaked: Secret default/tls"]), (f"{REST}; cluster deletes Secret tls", [])]
+)
+async def test_outage_is_compared_with_runs_that_delete_the_parent_without_a_fault(then, problems):
+    def history_of(plan):
+        if plan.point:
+            return f"{BOTH}; fault happens; user deletes the parent; {then}"
+        retained = f"{BOTH}; operator creates Claim retained"
+        return f"{retained}; user deletes the parent; {REST}; cluster deletes Secret tls" if plan.deletion else retained
+
+    report, plans = await search_plans(history_of, "outage:create:secrets:tls:1")
+    assert list(map(str, report.results[0].problems)) == problems and report.has_passed is not bool(problems)
+    assert sum(plan.deletion is not None for plan in plans) == 2
+
+
+async def test_report_has_the_output_of_a_failed_test_but_not_that_of_the_operator():
+    async def run(plan):
+        outcome = record(f"{BOTH}; test fails" if plan.point else BOTH, reached=plan.point and plan.point.write)
+        noise = "event\n" * 100
+        outcome.logs = {"test": f"error: step 2 went wrong\n{noise}cleaning up", "operator": "reconciling"}
+        return outcome
+
+    report = await Search(run, SearchOptions(faults=[FaultType.KILL])).explore()
+    text = format_report(report, locate_output=lambda result: f"/saved/{result.point}")
+    assert "error: step 2 went wrong" in text and "cleaning up" in text and "reconciling" not in text
+    assert f"  Output: /saved/{POINT}\n" in text

@@ -96,6 +96,13 @@ def test_long_values_are_shown_where_they_differ():
     assert "xnew" in line and "xold" in line and len(line) < 500
 
 
+def test_secret_that_has_lost_all_its_data_names_the_keys():
+    empty = {name: value for name, value in secret("").items() if name != "data"}
+    assert Expected([secret("first one")], [secret("first one")]).compare([empty]) == [
+        'changed: Secret default/a: data.password is absent, expected "<redacted>"'
+    ]
+
+
 def test_values_of_secrets_and_their_copies_are_redacted():
     before, after = ([secret(text), make(url=f"db://me:{text}@db")] for text in ("first one", "second one"))
     assert Expected(before, before).compare(after) == [

@@ -24,7 +24,7 @@ def baseline_of(*histories, ignore=()):
 
 
 def problems(usual, faulted):
-    return [str(problem) for problem in baseline_of(usual).list_problems(record(faulted))]
+    return [str(problem) for problem in baseline_of(usual).compare(record(faulted)).problems]
 
 
 def judge(baseline, *histories, point=POINT):
@@ -94,8 +94,8 @@ def test_object_with_a_random_name_is_lost_only_if_too_few_remain():
     baseline = baseline_of("operator creates Claim a", "operator creates Claim b")
     replaced = record("operator creates Claim c; operator deletes Claim c; operator creates Claim d")
     surplus = record("operator creates Claim c; operator creates Claim d; operator deletes Claim c")
-    assert [problem.key for problem in baseline.list_problems(replaced)] == [Key("Claim", "default", "*")]
-    assert baseline.list_problems(surplus) == []
+    assert [problem.key for problem in baseline.compare(replaced).problems] == [Key("Claim", "default", "*")]
+    assert baseline.compare(surplus).problems == []
 
 
 @pytest.mark.parametrize(
@@ -139,15 +139,15 @@ def test_uneven_pauses(times_s, is_hot):
 def test_slow_changes_are_a_problem_only_if_they_are_new_and_never_pause(pace, is_problem):
     run = record(CREATE)
     run.loops = find_repeated_changes(attempts_at([1, 2, 3]), 0, pace)
-    assert bool(baseline_of(CREATE).list_problems(run)) is is_problem
+    assert bool(baseline_of(CREATE).compare(run).problems) is is_problem
     usual = Baseline([run, run])
-    assert usual.list_problems(run) == usual.list_hot_loops() == []
+    assert usual.compare(run).problems == usual.list_hot_loops() == []
 
 
 def test_resync_that_turns_into_a_hot_loop_is_a_problem():
     usual = record(CREATE)
     usual.loops = [Loop(Write("patch", "claims", "data"), Key("Claim", "default", "data"), Pace.PERIODIC)]
-    assert Baseline([usual, usual]).list_problems(record(f"{CREATE}; operator rewrites Claim data every 0.1 s"))
+    assert Baseline([usual, usual]).compare(record(f"{CREATE}; operator rewrites Claim data every 0.1 s")).problems
 
 
 def test_hot_loop_of_a_single_run_without_faults_is_only_noted():
@@ -235,14 +235,14 @@ def test_points_are_grouped_by_the_problem_that_is_closest_to_the_cause():
 )
 def test_suggested_rule_accepts_its_finding_and_no_other(then, rule):
     run = record(f"{CREATE}; {then}")
-    assert suggest_rules(baseline_of(CREATE).list_problems(run)) == [rule]
+    assert suggest_rules(baseline_of(CREATE).compare(run).problems) == [rule]
     tolerant = baseline_of(CREATE, ignore=[rule])
-    assert tolerant.list_problems(run) == []
-    assert "missing: Claim default/data" in map(str, tolerant.list_problems(record("test creates")))
+    assert tolerant.compare(run).problems == []
+    assert "missing: Claim default/data" in map(str, tolerant.compare(record("test creates")).problems)
 
 
 def test_no_rule_is_suggested_for_a_failed_test():
-    assert suggest_rules(baseline_of(CREATE).list_problems(record(f"{LEAK}; test fails"))) == []
+    assert suggest_rules(baseline_of(CREATE).compare(record(f"{LEAK}; test fails")).problems) == []
 
 
 @pytest.mark.parametrize(
@@ -264,8 +264,8 @@ def test_problem_with_another_random_name_in_each_run_persists(then, rule):
 def test_suggested_rules_also_accept_the_dependents_of_a_lost_object():
     usual = f"{CREATE}; operator creates Volume disk"
     run = record(f"{usual}; {REPLACE}; cluster deletes Volume disk; operator creates Volume disk")
-    rules = suggest_rules(baseline_of(usual).list_problems(run))
-    assert baseline_of(usual, ignore=rules).list_problems(run) == []
+    rules = suggest_rules(baseline_of(usual).compare(run).problems)
+    assert baseline_of(usual, ignore=rules).compare(run).problems == []
 
 
 def test_heartbeat_takes_no_points_from_the_work_before_it():

@@ -3,7 +3,13 @@
 A history consists of these sentences, separated by semicolons:
 
     test ANYTHING                                  a write of the test
+    test deletes [ANYTHING]                        the same, and a deletion
+    test pauses                                    a checkpoint, as before a write
+    test pauses long                               one at which the test's client may have given up
+    test is stopped
     test fails
+    fault happens                                  the checkpoints before it are not recorded
+    user deletes the parent                        as after OUTAGE
     test overtakes                                 a write that did not wait until the operator was idle
     operator creates KIND NAME
     operator creates KIND NAME for KIND            with a controller of the second kind
@@ -13,8 +19,10 @@ A history consists of these sentences, separated by semicolons:
     operator|cluster|fault deletes KIND NAME
 """
 
+from copy import deepcopy
 from dataclasses import replace
 
+from kajitori.explore.verdict.checkpoints import Checkpoint, Step
 from kajitori.explore.verdict.keys import Key
 from kajitori.explore.verdict.loops import Attempt, find_hot_loops
 from kajitori.explore.verdict.losses import Lifetime, Moment
@@ -22,6 +30,7 @@ from kajitori.explore.verdict.outcome import Outcome
 from kajitori.explore.verdict.points import Write
 
 END_S = 10.0
+NEXT_WRITE = Write("delete", "parents", "db")
 
 
 def record(history, reached=None):
@@ -29,7 +38,8 @@ def record(history, reached=None):
     for sentence in history.split(";"):
         run.revision += 1
         run.read(sentence.split())
-    run.outcome.states = [list(run.objects.values())]
+    run.take_checkpoint(is_end=not run.outcome.failure and not run.outcome.is_stopped)
+    run.outcome.written = {each.key for each in run.outcome.lifetimes}
     run.outcome.loops = find_hot_loops(run.attempts, END_S)
     return run.outcome
 
@@ -41,16 +51,46 @@ class _Run:
         self.attempts = []
         self.step = 0
         self.revision = 0
+        self.steps = []
+        self.details = {}
+
+    def take_checkpoint(self, *, is_end=False):
+        objects = deepcopy(list(self.objects.values()))
+        next_write = None if is_end or self.outcome.failure or "before_parent" in self.details else NEXT_WRITE
+        place = Checkpoint(objects, tuple(self.steps), next_write, is_end=is_end, revision=self.revision)
+        self.outcome.checkpoints.append(replace(place, **self.details))
 
     def read(self, words):
+        if words[0] in ("test", "user") or words == ["fault", "happens"]:
+            self._read_about_test(words)
+        else:
+            self._read_about_objects(words)
+
+    def _read_about_test(self, words):
         match words:
             case ["test", "fails"]:
                 self.outcome.failure = "the test exited with code 1"
-            case ["test", "overtakes"]:
+            case ["test", "pauses", *long]:
+                self.outcome.was_delayed |= bool(long)
+                self.take_checkpoint()
+            case ["test", "is", "stopped"]:
+                self.outcome.is_stopped = True
+            case ["test", verb, *_]:
                 self.step += 1
-                self.outcome.has_overtaken = True
-            case ["test", *_]:
-                self.step += 1
+                self.steps.append(Step(NEXT_WRITE if verb == "deletes" else Write("patch", "parents", "db")))
+                self.outcome.has_overtaken |= verb == "overtakes"
+            case ["fault", "happens"]:
+                self.outcome.checkpoints.clear()
+                self.outcome.steps_before_fault = len(self.steps)
+            case ["user", "deletes", "the", "parent"]:
+                self.read(["test", "deletes"])
+                self.outcome.is_stopped = True
+                self.details = {"before_parent": []} if self.outcome.reached else {}
+            case _:
+                raise ValueError(f"not a sentence of a history: {words}")
+
+    def _read_about_objects(self, words):
+        match words:
             case ["operator", "creates", kind, name]:
                 self._create(Key(kind, "default", name))
             case ["operator", "creates", kind, name, "for", controller_kind]:
@@ -83,7 +123,7 @@ class _Run:
         if actor == "operator":
             self.outcome.writes.append(_write("delete", key))
         if actor == "fault":
-            self.outcome.deleted_child = key
+            self.details = {"deleted_child": key}
         lifetimes = self.outcome.lifetimes
         at = next(at for at, each in enumerate(lifetimes) if each.key == key and each.deleted is None)
         deleted = Moment(self.step, self.revision)

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 
 from kajitori.explore.verdict.findings import Finding, group_findings, suggest_rules
+from kajitori.explore.verdict.output import TEST, format_log, format_logs
 from kajitori.explore.verdict.points import FaultPoint, FaultType
 from kajitori.explore.verdict.problems import Problem
 from kajitori.explore.verdict.results import Result, Verdict
@@ -22,9 +23,16 @@ _FAULTS = {
     FaultType.MISS: "The operator missed the events of the test's `{}`, and had to list again.",
     FaultType.CONFLICT: "The operator's `{}` conflicted with a write of another client.",
     FaultType.LAG: "The operator's watch lagged behind its own `{}`.",
-    FaultType.STALE: "The operator restarted after the test, with some or all caches from before its `{}`.",
-    FaultType.DRIFT: "After the test, another client sent `{}`.",
+    FaultType.STALE: "The operator restarted later, with some or all caches from before its `{}`.",
+    FaultType.DRIFT: "Another client sent `{}`.",
+    FaultType.OUTAGE: "The operator was killed after `{}`.",
 }
+_RARE_VERDICTS = (Verdict.NOT_COMPARED, Verdict.UNDECIDED, Verdict.INTERMITTENT)
+_COLUMNS = ("fault", "points", "tried", "left out", "not reached", "checkpoints compared")
+_NOT_COMPARED = (
+    "A point is not compared if no checkpoint after its fault could show an effect. Let the test make the same writes "
+    "in each run and wait for the operator before it cleans up, and do not --ignore all of the operator's objects."
+)
 _NO_POINT = {
     FaultType.MISS: "the test writes nothing that the operator reads. Create and change your resource in the test, "
     "not in the setup",
@@ -33,21 +41,24 @@ _NO_POINT = {
     FaultType.LAG: "the operator watches nothing that it writes. If it watches its children, let the test create some",
     FaultType.STALE: "the operator never lists with resourceVersion=0. With client-go 0.35 or later, run it with "
     "KUBE_FEATURE_WatchListClient=false",
-    FaultType.DRIFT: "the test leaves no child that could be deleted. End it while an object exists that the operator "
-    "created with a controller reference",
+    FaultType.DRIFT: "no checkpoint has a child that could be deleted. Let the test wait for an object that the "
+    "operator creates with a controller reference",
+    FaultType.OUTAGE: "the operator adds no finalizer and writes no object without an owner while a resource of the "
+    "test exists. If it does, create your resource in the test, not in the setup",
 }
 """The reason, and how to get a point. The other faults have one at every write."""
 
 
 @dataclass(slots=True)
 class Report:
-    total: int = 0
-    """The number of fault points, including those beyond the limit."""
+    faults: Sequence[FaultType] = ()
+    """Those that the user has asked for."""
+    points: Counter[FaultType] = field(default_factory=Counter)
+    """The numbers of their points, including those beyond the limit."""
     planned: int = 0
     results: list[Result] = field(default_factory=list)
     hot_loops: list[Problem] = field(default_factory=list)
     """Those of the runs without faults."""
-    faults_without_points: list[FaultType] = field(default_factory=list)
     other_points: Counter[FaultType] = field(default_factory=Counter)
     """The numbers of the points that a search with the default faults leaves out."""
     notes: set[str] = field(default_factory=set)
@@ -58,10 +69,10 @@ class Report:
 
     @property
     def has_passed(self) -> bool:
-        """A search that injected no fault has shown nothing."""
-        if self.hot_loops or self.results_with(Verdict.FAILED) or self.results_with(Verdict.UNDECIDED):
+        """A search that injected no fault, or had nothing to compare after it, has shown nothing."""
+        if self.hot_loops or any(result.fails_search for result in self.results):
             return False
-        return any(result.reached is not None for result in self.results)
+        return any(result.reached is not None and result.checkpoints for result in self.results)
 
 
 def format_progress(report: Report) -> str:
@@ -72,20 +83,23 @@ def format_progress(report: Report) -> str:
 def format_summary(report: Report) -> str:
     counts = Counter(result.verdict for result in report.results)
     shown = [Verdict.PASSED, Verdict.FAILED, Verdict.NOT_REACHED]
-    shown += [verdict for verdict in (Verdict.UNDECIDED, Verdict.INTERMITTENT) if counts[verdict]]
+    shown += [verdict for verdict in _RARE_VERDICTS if counts[verdict]]
     summary = "Fault points: " + ", ".join(f"{counts[verdict]} {verdict.lower()}" for verdict in shown)
     if interrupted := report.planned - len(report.results):
         summary += f", {interrupted} not tried (interrupted)"
-    if skipped := report.total - report.planned:
+    if skipped := report.points.total() - report.planned:
         summary += f", {skipped} not tried (raise the limit of {report.planned} runs)"
     if report.hot_loops:
         summary += "; failed without faults"
     return summary
 
 
-def format_report(report: Report, command_for: Callable[[FaultPoint], str] | None = None) -> str:
-    """`command_for` returns the command that repeats one run. The programs' output is shown only for such a run,
-    and for one that went wrong without its fault."""
+def format_report(
+    report: Report,
+    command_for: Callable[[FaultPoint], str] | None = None,
+    locate_output: Callable[[Result], str] | None = None,
+) -> str:
+    """`command_for` returns the command that repeats one run, and `locate_output` says where a run's output is."""
     lines: list[str] = []
     if report.hot_loops:
         lines += ["FAILED without faults", *_list_problems(report.hot_loops)]
@@ -96,16 +110,18 @@ def format_report(report: Report, command_for: Callable[[FaultPoint], str] | Non
     for finding in group_findings(report.results):
         example = finding.results[0]
         lines += _describe_finding(finding)
+        if locate_output is not None:
+            lines.append(f"  Output: {locate_output(example)}")
         if command_for is not None:
             lines.append(f"  Repeat: {command_for(example.point)}")
         lines += _suggest_ignore([*example.problems, *finding.further_problems])
-        if example.output and (report.total == 1 or example.reached is None):
-            lines.append(example.output)
+        lines += _show_output(finding, is_only_point=report.points.total() == 1)
         lines.append("")
     lines += [f"NOT REACHED {result.point}" for result in report.results_with(Verdict.NOT_REACHED)]
+    lines += [f"NOT COMPARED {result.point}" for result in report.results_with(Verdict.NOT_COMPARED)]
     lines += report.usage.describe_denied() + report.usage.describe_unused()
     lines += [f"NOTE {note}" for note in (*sorted(report.notes), *_describe_coverage(report))]
-    return "\n".join([*lines, format_summary(report)])
+    return "\n".join([*lines, *_tabulate_coverage(report), format_summary(report)])
 
 
 def _describe_finding(finding: Finding) -> Iterator[str]:
@@ -115,8 +131,12 @@ def _describe_finding(finding: Finding) -> Iterator[str]:
         yield "  The run failed although the fault was not injected, so the test or the operator is flaky."
     else:
         yield f"  {_FAULTS[example.point.fault].format(example.reached)}"
+    if example.deleted_parent is not None:
+        yield f"  While it was down, the user sent `{example.deleted_parent}`."
     if example.remark:
         yield f"  {example.remark}"
+    if example.differs_before is not None:
+        yield f"  The objects were compared before the test's `{example.differs_before}`."
     yield from _list_problems(example.problems)
     if others:
         points = " ".join(str(result.point) for result in others)
@@ -133,6 +153,18 @@ def _describe_finding(finding: Finding) -> Iterator[str]:
         yield from _list_problems(finding.further_problems)
 
 
+def _show_output(finding: Finding, *, is_only_point: bool) -> list[str]:
+    """That of a test that failed. That of all programs is shown only for a single point, and for a run that went wrong
+    without its fault."""
+    example = finding.results[0]
+    if is_only_point or example.reached is None:
+        return format_logs(example.logs).splitlines()
+    failed = next((result for result in finding.results if result.test_failure), None)
+    if failed is None:
+        return []
+    return [f"  At {failed.point}, {failed.test_failure}.", *format_log(TEST, failed.logs.get(TEST, ""))]
+
+
 def _list_problems(problems: Sequence[Problem]) -> Iterator[str]:
     yield from (f"    {problem}" for problem in problems[:PROBLEMS_MAX])
     if len(problems) > PROBLEMS_MAX:
@@ -145,8 +177,29 @@ def _suggest_ignore(problems: Sequence[Problem]) -> Iterator[str]:
 
 
 def _describe_coverage(report: Report) -> Iterator[str]:
-    for fault in report.faults_without_points:
-        yield f"There is no `{fault}` point, because {_NO_POINT[fault]}."
+    for fault in report.faults:
+        if not report.points[fault]:
+            yield f"There is no `{fault}` point, because {_NO_POINT[fault]}."
+    if report.results_with(Verdict.NOT_COMPARED):
+        yield _NOT_COMPARED
     if report.other_points:
         counts = ", ".join(f"{count} `{fault}`" for fault, count in report.other_points.items())
         yield f"Only the default faults were tried. `--faults all` adds these points: {counts}."
+
+
+def _tabulate_coverage(report: Report) -> Iterator[str]:
+    """What was checked, for each kind of fault."""
+    rows = [_COLUMNS, *(_count_points(report, fault) for fault in report.faults)]
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    for fault, *counts in rows:
+        yield "  ".join((fault.ljust(widths[0]), *map(str.rjust, counts, widths[1:])))
+    objects = max((result.objects for result in report.results), default=0)
+    yield f"Objects that the operator wrote, and that were compared: up to {objects} for each point"
+
+
+def _count_points(report: Report, fault: FaultType) -> tuple[str, ...]:
+    results = [result for result in report.results if result.point.fault is fault]
+    points = report.points[fault]
+    not_reached = sum(result.reached is None for result in results)
+    checkpoints = sum(result.checkpoints for result in results if result.reached is not None)
+    return tuple(map(str, (fault, points, len(results), points - len(results), not_reached, checkpoints)))

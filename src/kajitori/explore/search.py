@@ -6,17 +6,22 @@ from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import AsyncExitStack
 from dataclasses import dataclass, replace
 
-from kajitori.api.meta import Object, uid_of
+from kajitori.api.meta import uid_of
 from kajitori.explore.report import Report
 from kajitori.explore.verdict.baseline import Baseline
-from kajitori.explore.verdict.keys import IgnoreRule, Key
+from kajitori.explore.verdict.checkpoints import Checkpoint
+from kajitori.explore.verdict.expectations import EXAMPLES_MIN
+from kajitori.explore.verdict.keys import IgnoreRule
 from kajitori.explore.verdict.outcome import Outcome
+from kajitori.explore.verdict.output import format_logs
+from kajitori.explore.verdict.plans import Plan
 from kajitori.explore.verdict.points import DEFAULT_FAULTS, FaultPoint, FaultType
 from kajitori.explore.verdict.problems import Problem
-from kajitori.explore.verdict.results import Result, Verdict, has_loss, judge_point
+from kajitori.explore.verdict.results import Result, combine_results, confirm_across_points, has_loss, judge_point
+from kajitori.explore.verdict.sample import sample_points
 
 BASELINES_MAX = 12
-"""The runs without faults in one search. After that, a point is confirmed by its repetition alone."""
+"""The complete runs without faults in one search. After that, a point is confirmed by its repetition alone."""
 REPETITIONS_MAX = 2
 """A point is repeated a second time only if the first repetition does not reach it."""
 CONFIRMATIONS = 3
@@ -42,14 +47,14 @@ class SearchOptions:
 
 
 class Search:
-    """`run` runs the test once in a new cluster, with a fault or without. `progress` is called after each point."""
+    """`run` runs the test once in a new cluster, as a plan says. `progress` is called after each point."""
 
     _baseline: Baseline
     """It exists once the first two runs are recorded."""
 
     def __init__(
         self,
-        run: Callable[[FaultPoint | None], Awaitable[Outcome]],
+        run: Callable[[Plan], Awaitable[Outcome]],
         options: SearchOptions,
         progress: Callable[[Report], None] = lambda _: None,
     ) -> None:
@@ -61,8 +66,10 @@ class Search:
         self._serial_turn = asyncio.Lock()
         self._baselines_started = 2
         self._confirmations = Counter[Problem]()
-        self._suspects: dict[FaultPoint, list[Outcome]] = {}
-        """The runs of the points with problems, which a later run without faults may yet explain."""
+        self._stopped_baselines: dict[Plan, asyncio.Event] = {}
+        """The plans of the runs without faults that stop the test, and whether they are over."""
+        self._suspects: dict[FaultPoint, list[list[Outcome]]] = {}
+        """The runs of the points with problems, by stop. A later run without faults may yet explain them."""
         self.report = Report()
         """The results so far."""
 
@@ -75,20 +82,17 @@ class Search:
             async with asyncio.TaskGroup() as tasks:
                 for _ in range(self._options.jobs):
                     tasks.create_task(self._try_points(remaining))
+            await self._check_shared_problems()
         finally:
             self._conclude(planned)
         return self.report
 
-    def is_expected(self, objects: Sequence[Object], deleted_child: Key | None = None) -> bool:
-        """Whether a run with a fault has recovered."""
-        return not self._baseline.compare([objects], deleted_child)
-
     async def _record_baseline(self) -> None:
         async with asyncio.TaskGroup() as tasks:
-            started = [tasks.create_task(self._run_in_slot(None)) for _ in range(2)]
+            started = [tasks.create_task(self._run_in_slot(Plan())) for _ in range(2)]
         runs = [task.result() for task in started]
         for run in runs:
-            details = "\n".join(filter(None, (run.undecided, *run.usage.describe_denied(), run.output)))
+            details = "\n".join(filter(None, (run.undecided, *run.usage.describe_denied(), format_logs(run.logs))))
             if failure := run.describe_failure():
                 raise CannotExplore(f"without any fault, {failure}\n{details}".rstrip())
             if not run.writes:
@@ -99,16 +103,16 @@ class Search:
         options = self._options
         report = self.report
         if options.only is not None:
-            points = [options.only]
+            report.faults = [options.only.fault]
+            points = {options.only: 0}
         else:
-            faults = options.faults or DEFAULT_FAULTS
+            report.faults = options.faults or DEFAULT_FAULTS
             possible = self._baseline.list_points()
-            points = [point for point in possible if point.fault in faults]
-            report.faults_without_points = [fault for fault in faults if all(fault != each.fault for each in points)]
+            points = {point: phase for point, phase in possible.items() if point.fault in report.faults}
             if options.faults is None:
-                report.other_points = Counter(point.fault for point in possible if point.fault not in faults)
-        planned = points[: options.max_runs]
-        report.total = len(points)
+                report.other_points = Counter(point.fault for point in possible if point not in points)
+        planned = sample_points(points, options.max_runs)
+        report.points = Counter(point.fault for point in points)
         report.planned = len(planned)
         return planned
 
@@ -118,20 +122,77 @@ class Search:
             self._progress(self.report)
 
     async def _try_point(self, point: FaultPoint) -> Result:
-        runs = [await self._run_in_slot(point)]
+        runs_by_stop = []
+        results = []
+        for stop in self._baseline.list_stops(point):
+            runs, result = await self._try_plan(Plan(point, stop=stop))
+            runs_by_stop.append(runs)
+            results.append(result)
+            if result.fails_search:
+                break
+        result = combine_results(results)
+        if result.problems:
+            self._suspects[point] = [list(map(self._share_objects, runs)) for runs in runs_by_stop]
+        return result
+
+    async def _try_plan(self, plan: Plan) -> tuple[list[Outcome], Result]:
+        point = plan.point
+        assert point is not None
+        runs = [await self._run_with_fault(plan)]
         result = judge_point(point, runs, self._baseline)
+        if result.problems and await self._linger_where_it_differs(runs[0]):
+            result = judge_point(point, runs, self._baseline)
         if self._needs_confirmation(result):
             await self._extend_baseline()
             # The new run without faults may have had the same difference.
             result = judge_point(point, runs, self._baseline)
+        if runs[0].may_be_spoiled and not result.problems and plan.is_patient:
+            # The operator was only late, and the test did not survive the wait. Its remainder is still to be checked.
+            return await self._try_plan(replace(plan, is_patient=False))
         if self._needs_confirmation(result):
-            await self._repeat_point(point, runs)
+            await self._repeat_plan(plan, runs)
             result = judge_point(point, runs, self._baseline)
-        if result.problems:
-            self._suspects[point] = [self._share_objects(run) for run in runs]
-        if len(runs) > 1 and result.verdict in (Verdict.FAILED, Verdict.UNDECIDED):
+        if len(runs) > 1 and result.fails_search:
             self._confirmations.update(set(result.problems))
-        return result
+        return runs, result
+
+    async def _run_with_fault(self, plan: Plan) -> Outcome:
+        """After OUTAGE, runs without faults have to delete the same parent at the same position."""
+        baseline = self._baseline
+        run = await self._run_in_slot(replace(plan, baseline=baseline))
+        last = run.last
+        if last.before_parent is None or baseline.can_compare(last):
+            return run
+        stop = baseline.positions.locate_steps(last.steps[:-1], last.namespace)
+        if stop is None:
+            return run
+        await self._add_stopped_runs(Plan(stop=stop, deletion=baseline.positions.mask(last.steps[-1].write)))
+        if self._baseline.expectations.compare(last):
+            # The run did not know what to wait for, and may have ended too early.
+            return await self._run_in_slot(replace(plan, baseline=self._baseline))
+        return run
+
+    async def _linger_where_it_differs(self, run: Outcome) -> bool:
+        """A run that has waited at a checkpoint may be ahead of the runs without faults, which went on at once.
+        Returns whether one of those has now waited there too."""
+        differing = self._baseline.compare(run).differing
+        if differing is None and run.is_stopped:
+            differing = run.last
+        if differing is None or differing.next_write is None:
+            return False
+        await self._add_stopped_runs(Plan(stop=self._baseline.positions.locate(differing), lingers=True))
+        return True
+
+    async def _add_stopped_runs(self, plan: Plan) -> None:
+        """Points that need the same runs share them."""
+        if plan in self._stopped_baselines:
+            await self._stopped_baselines[plan].wait()
+            return
+        self._stopped_baselines[plan] = asyncio.Event()
+        async with asyncio.TaskGroup() as tasks:
+            for _ in range(1 if plan.lingers else EXAMPLES_MIN):
+                tasks.create_task(self._add_baseline_run(plan))
+        self._stopped_baselines[plan].set()
 
     def _needs_confirmation(self, result: Result) -> bool:
         problems = result.problems
@@ -142,41 +203,60 @@ class Search:
     async def _extend_baseline(self) -> None:
         if self._baselines_started < BASELINES_MAX:
             self._baselines_started += 1
-            run = self._share_objects(await self._run_in_slot(None))
-            self._baseline = Baseline([*self._baseline.runs, run], self._options.ignore)
+            await self._add_baseline_run(Plan())
 
-    async def _repeat_point(self, point: FaultPoint, runs: list[Outcome]) -> None:
+    async def _add_baseline_run(self, plan: Plan) -> None:
+        run = self._share_objects(await self._run_in_slot(replace(plan, baseline=self._baseline)))
+        self._baseline = Baseline([*self._baseline.runs, run], self._options.ignore)
+
+    async def _repeat_plan(self, plan: Plan, runs: list[Outcome]) -> None:
         for _ in range(REPETITIONS_MAX):
-            runs.append(await self._run_in_slot(point))
+            runs.append(await self._run_with_fault(plan))
             if sum(run.reached is not None for run in runs) > 1:
                 return
 
+    async def _check_shared_problems(self) -> None:
+        """Before problems that did not repeat fail the search, all remaining runs without faults may show them."""
+        results = self._judge_again()
+        if not any(result.fails_search for result in results) and confirm_across_points(results) != results:
+            async with asyncio.TaskGroup() as tasks:
+                for _ in range(BASELINES_MAX - self._baselines_started):
+                    tasks.create_task(self._extend_baseline())
+
     def _share_objects(self, run: Outcome) -> Outcome:
         """A run that is kept must not have its own copy of large CRDs."""
-        known = {uid_of(obj): obj for objects in self._baseline.runs[0].states for obj in objects}
-        states = [[known[uid_of(obj)] if known.get(uid_of(obj)) == obj else obj for obj in each] for each in run.states]
-        return replace(run, states=states)
+        known = {uid_of(obj): obj for obj in self._baseline.runs[0].last.objects}
+
+        def share(checkpoint: Checkpoint) -> Checkpoint:
+            objects = [known[uid_of(obj)] if known.get(uid_of(obj)) == obj else obj for obj in checkpoint.objects]
+            return replace(checkpoint, objects=objects)
+
+        return replace(run, checkpoints=list(map(share, run.checkpoints)))
+
+    def _judge_again(self) -> list[Result]:
+        """The results, of which those with problems are judged against all runs without faults."""
+        results = {result.point: result for result in self.report.results}
+        for point, runs_by_stop in self._suspects.items():
+            results[point] = combine_results([judge_point(point, runs, self._baseline) for runs in runs_by_stop])
+        return list(results.values())
 
     def _conclude(self, planned: Sequence[FaultPoint]) -> None:
-        """Judge the points with problems again, against all runs without faults."""
         report = self.report
-        results = {result.point: result for result in report.results}
-        for point, runs in self._suspects.items():
-            results[point] = judge_point(point, runs, self._baseline)
+        results = {result.point: result for result in confirm_across_points(self._judge_again())}
         report.results = [results[point] for point in planned if point in results]
         report.hot_loops = self._baseline.list_hot_loops()
         report.notes.update(self._baseline.list_notes())
 
-    async def _run_in_slot(self, point: FaultPoint | None) -> Outcome:
-        outcome = await self._run_without_port_conflict(point)
+    async def _run_in_slot(self, plan: Plan) -> Outcome:
+        outcome = await self._run_without_port_conflict(plan)
         self.report.usage.add(outcome.usage)
         return outcome
 
-    async def _run_without_port_conflict(self, point: FaultPoint | None) -> Outcome:
+    async def _run_without_port_conflict(self, plan: Plan) -> Outcome:
         """After a port conflict, that run is repeated, and each run takes all slots."""
         async with self._slots:
             if not self._is_serial:
-                outcome = await self._run(point)
+                outcome = await self._run(plan)
                 if not outcome.has_port_conflict or self._options.jobs == 1:
                     return outcome
                 self._is_serial = True
@@ -184,4 +264,4 @@ class Search:
         async with self._serial_turn, AsyncExitStack() as slots:
             for _ in range(self._options.jobs):
                 await slots.enter_async_context(self._slots)
-            return await self._run(point)
+            return await self._run(plan)

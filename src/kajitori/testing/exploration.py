@@ -22,7 +22,7 @@ from kajitori.testing.observed import UnusedFaultWarning
 
 MARKER_OPTIONS = (
     *("operator", "setup", "ignore", "jobs", "max_runs", "idle_s", "recovery_s", "timeout_s"),
-    *("faults", "ready", "webhook_port", "service_account", "setup_once"),
+    *("faults", "ready", "webhook_port", "service_account", "setup_once", "output_dir"),
 )
 _FLAGS = {"apiserver": "apiserver-arg", "service_account": "as"}
 _CLUSTER_OPTIONS = ("nodes", "apiserver", "kubernetes_version", "feature_gates")
@@ -51,7 +51,7 @@ class ExploredTest(pytest.Item):
             pytest.fail(report, pytrace=False)
         if not report.endswith(" 0 not reached"):
             warnings.warn(UnusedFaultWarning(report), stacklevel=1)
-        elif re.search("^(DENIED|UNUSED|NOTE) ", report, re.MULTILINE):
+        else:
             self._show_progress(f"\n{report}")
 
     def _read_options(self, folder: Path) -> dict[str, Any]:

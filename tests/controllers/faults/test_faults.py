@@ -42,8 +42,8 @@ def scenario(request, caplog):
 def explore(scenario, faults, rejection_s=0.0):
     seeds = iter((0, 1))
 
-    async def play(point):
-        return await Run(scenario, TABLE["defaults"], point, next(seeds, 0), rejection_s).play()
+    async def play(plan):
+        return await Run(scenario, TABLE["defaults"], plan.point, next(seeds, 0), rejection_s).play()
 
     options = SearchOptions(faults=faults, ignore=[IgnoreRule(text) for text in scenario.get("ignore", ())])
     report = asyncio.run(Search(play, options).explore())

@@ -35,8 +35,9 @@ from kajitori.controllers.discovery import DiscoveryController
 from kajitori.controllers.run import ControllerManager
 from kajitori.controllers.settings import Settings
 from kajitori.explore.runs.outdated import outdate_object
+from kajitori.explore.verdict.checkpoints import Checkpoint, Step
 from kajitori.explore.verdict.outcome import Outcome
-from kajitori.explore.verdict.points import FaultType, WriteLog, is_write, write_of
+from kajitori.explore.verdict.points import FaultType, Write, WriteLog, is_write, write_of
 from kajitori.scheduler.scheduler import NAME, Scheduler
 from kajitori.testing.cluster import ControlPlane
 from tests.support.controllers.transcripts import Transcript
@@ -188,19 +189,23 @@ class Run:
                     if any(writer in self.blocked for writer, _, _ in self.requests):
                         await self.clock.advance(BLOCKED_S)
                         break
-                    outcome.states.append(self._list_objects())
+                    self._take_checkpoint(outcome)
                     outcome.failure = outcome.failure or self._check_bystanders(outcome.states[-1])
                 assert not supervisor.done(), supervisor.exception()
                 self.transcript.add_metrics(self._manager.context.metrics)
                 if restarts_at_end:
                     self._process.killed.set()
                     await self.clock.advance(2)
-                    outcome.states.append(self._list_objects())
+                    self._take_checkpoint(outcome)
             finally:
                 supervisor.cancel()
                 await asyncio.gather(supervisor, return_exceptions=True)
         outcome.reached = self.log.reached
         return outcome
+
+    def _take_checkpoint(self, outcome):
+        steps = (*outcome.steps, Step(Write("update", "scenarios", "step")))
+        outcome.checkpoints.append(Checkpoint(self._list_objects(), steps))
 
     def get_target(self, info):
         resource = next(

@@ -16,15 +16,20 @@ from kajitori.apiserver.http.protocol import Application
 from kajitori.app.test_cluster.cluster import Keys, scratch_cluster
 from kajitori.app.test_cluster.command import read_cluster_options
 from kajitori.app.test_cluster.environment import EXPLORED_KUBECONFIG, KUBECONFIG, command_environment
+from kajitori.app.test_cluster.saved_output import SavedOutput
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.cluster.datadir.record import MASTERS
 from kajitori.explore.report import Report, format_progress, format_report
 from kajitori.explore.runs.activity import IGNORED, list_objects
 from kajitori.explore.runs.clusters import Cluster
+from kajitori.explore.runs.logs import read_logs
+from kajitori.explore.runs.options import RunOptions
 from kajitori.explore.runs.process import port_variables
-from kajitori.explore.runs.run import Run, RunOptions, read_output
+from kajitori.explore.runs.run import Run
 from kajitori.explore.search import CannotExplore, Search, SearchOptions
 from kajitori.explore.verdict.outcome import Outcome
+from kajitori.explore.verdict.output import format_logs
+from kajitori.explore.verdict.plans import Plan
 from kajitori.explore.verdict.points import FaultPoint
 from kajitori.explore.verdict.secret_values import hide_secret_values
 from kajitori.kit.clock import Clock
@@ -81,6 +86,7 @@ def explore(
     nodes: int | Path,
     apiserver: Sequence[str],
     command_for: Callable[[FaultPoint], str],
+    output: SavedOutput,
 ) -> int:
     """Print the report, and return the exit code. Raises CommandError."""
     checked, flags = read_cluster_options(nodes, apiserver)
@@ -94,7 +100,8 @@ def explore(
         except asyncio.CancelledError:
             return 128 + signals.SIGINT
     gc.freeze()  # the interpreter would spend seconds on collecting the last clusters before it exits
-    sys.stdout.write(f"\n{format_report(report, command_for)}\n")
+    places = {result.point: output.save(str(result.point), result.logs) for result in report.results if result.problems}
+    sys.stdout.write(f"\n{format_report(report, command_for, lambda result: places[result.point])}\n")
     if len(report.results) < report.planned:
         return 128 + signals.SIGINT
     return 0 if report.has_passed else 1
@@ -105,15 +112,15 @@ async def _search(run: RunOptions, options: SearchOptions, nodes: Nodes, flags: 
     assert task is not None
     signals.on_signal((signals.SIGINT, signals.SIGTERM, signals.SIGHUP), lambda _: task.cancel())
     _show_progress("[0/?] recording two runs without faults")
-    template = await _make_template(run, nodes, flags, folder)
+    template = await make_template(run, nodes, flags, folder)
     gc.freeze()
     gc.enable()
     delays_s = iter((0.0, STAGGER_S))
 
-    async def play(point: FaultPoint | None) -> Outcome:
+    async def play(plan: Plan) -> Outcome:
         await asyncio.sleep(next(delays_s, 0.0))
         with TemporaryDirectory(dir=folder, ignore_cleanup_errors=True) as own, port_variables() as ports:
-            return await Run(template, run, Path(own), point, ports).play(search.is_expected)
+            return await Run(template, run, Path(own), plan, ports).play()
 
     options = replace(options, ignore=(*IGNORED, *options.ignore))
     search = Search(play, options, lambda report: _show_progress(format_progress(report)))
@@ -125,7 +132,8 @@ async def _search(run: RunOptions, options: SearchOptions, nodes: Nodes, flags: 
         return search.report
 
 
-async def _make_template(run: RunOptions, nodes: Nodes, flags: Sequence[str], folder: Path) -> ScratchTemplate:
+async def make_template(run: RunOptions, nodes: Nodes, flags: Sequence[str], folder: Path) -> ScratchTemplate:
+    """Raises CannotExplore."""
     keys = Keys.made_in(folder / "pki", time.time())
     operator = issue_person(keys.pki.ca, "operator", (MASTERS,), time.time())
     storage = MemoryStorage()
@@ -133,7 +141,10 @@ async def _make_template(run: RunOptions, nodes: Nodes, flags: Sequence[str], fo
         if run.setup_once:
             keys.write_kubeconfig(folder / KUBECONFIG, cluster.port)
             if failure := await _set_up_once(run, folder):
-                output = hide_secret_values(read_output(folder), list_objects(cluster.server))
+                objects = list_objects(cluster.server)
+                output = format_logs(
+                    {name: hide_secret_values(log, objects) for name, log in read_logs(folder).items()}
+                )
                 raise CannotExplore(f"the --setup-once command {failure}\n{output}".rstrip())
         return ScratchTemplate(keys, operator, storage.copy(), nodes, flags)
 

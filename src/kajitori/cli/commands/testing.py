@@ -10,7 +10,7 @@ import click
 from kajitori.app.flags.features import FEATURE_GATES_HELP, feature_flags
 from kajitori.app.flags.number_or_file import NumberOrFile
 from kajitori.cli.help import Command
-from kajitori.cli.options.exploration import ExploringCommand, check_exploration, exploration_options, run_exploration
+from kajitori.cli.options.exploration import ExploringCommand, check_exploration, exploration_options, run_with_operator
 from kajitori.cli.options.shared import from_option
 from kajitori.cluster.host.linux_features import require_linux
 from kajitori.upstream.release import RELEASE, RELEASES
@@ -29,6 +29,7 @@ _gates_option = click.option("--feature-gates", multiple=True, metavar="NAME=BOO
         "kajitori test --nodes 3 -- kubectl get nodes",
         "kajitori test --kubernetes-version 1.34 -- helm install web ./chart",
         "kajitori test --from prod -- kubectl drain worker-1 --ignore-daemonsets",
+        "kajitori test --operator bin/manager --webhook-port 9443 -- ./test.sh",
         "kajitori test --explore --operator bin/manager -- ./test.sh",
     ),
 )
@@ -95,8 +96,8 @@ def test(
 
         sys.exit(run_with_containers(command, nodes, apiserver_arg, image))
     gc.disable()  # startup creates no garbage; the collector is enabled when the cluster is ready
-    if exploration["explore"]:
-        sys.exit(run_exploration(command, nodes, apiserver_arg, exploration))
+    if exploration["operator"]:
+        sys.exit(run_with_operator(command, nodes, apiserver_arg, exploration))
     from kajitori.app.test_cluster.command import run_with_cluster
 
     sys.exit(run_with_cluster(command, nodes, apiserver_arg, source, etcd or 0))

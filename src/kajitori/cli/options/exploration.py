@@ -1,4 +1,4 @@
-"""The options of `kajitori test --explore`."""
+"""The options of `kajitori test --operator` and `--explore`."""
 
 import os
 import shlex
@@ -14,15 +14,18 @@ from kajitori.cli.help import Command
 from kajitori.kit.system.resources import cores
 
 _IS_PLAIN = "kajitori.without-exploration"
+_OPERATOR_OPTIONS = ("operator", "setup", "setup_once", "ready", "webhook_port", "as", "timeout", "output_dir")
+"""These also work without --explore."""
 _SECONDS = click.FloatRange(0.1, 86400)
 F = TypeVar("F", bound=Callable[..., Any])
 
 
 class ExploringCommand(Command):
-    """Without --explore, its options belong to COMMAND, as in `kajitori test kubectl wait --timeout=5s`."""
+    """Without --explore and `--`, these options belong to COMMAND, as in `kajitori test kubectl wait --timeout=5s`."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        ctx.meta[_IS_PLAIN] = "--explore" not in args and "--" not in args
+        begins_with_operator = bool(args) and args[0].partition("=")[0] == "--operator"
+        ctx.meta[_IS_PLAIN] = "--explore" not in args and "--" not in args and not begins_with_operator
         return super().parse_args(ctx, args)
 
     def make_parser(self, ctx: click.Context) -> Any:
@@ -38,8 +41,12 @@ def _seconds_option(name: str, default: float, text: str) -> Callable[[F], F]:
 
 def exploration_options(command: F) -> F:
     options: list[Callable[[F], F]] = [
-        click.option("--explore", is_flag=True, help="Repeat COMMAND once per fault point. The options below need it."),
-        click.option("--operator", metavar="COMMAND", help="Shell command that runs the operator."),
+        click.option("--explore", is_flag=True, help="Repeat COMMAND once per fault point of the --operator."),
+        click.option(
+            "--operator",
+            metavar="COMMAND",
+            help="Shell command that runs the operator beside COMMAND. The options below need it.",
+        ),
         click.option("--setup", metavar="COMMAND", help="Shell command that runs before the operator starts."),
         click.option(
             "--setup-once",
@@ -55,10 +62,18 @@ def exploration_options(command: F) -> F:
         ),
         click.option("--as", metavar="NAMESPACE/NAME", help="Run the operator as this ServiceAccount."),
         click.option(
+            "--output-dir",
+            type=click.Path(file_okay=False, writable=True, path_type=Path),
+            metavar="DIR",
+            help="Save the output of failed runs below this directory. [default: the temporary directory]",
+        ),
+        _seconds_option("--timeout", 120, "Time limit of each run; without --explore, of the operator's start."),
+        click.option(
             "--faults",
             multiple=True,
             metavar="NAMES",
-            help="kill, reject, lose, miss, conflict, lag, stale, drift, or all. [default: the first four]",
+            help="kill, reject, lose, miss, conflict, lag, stale, drift, outage, or all. This and the options below "
+            "need --explore. [default: the first four]",
         ),
         click.option("--ignore", multiple=True, metavar="KIND[/NAME][:FIELD]", help="Do not compare this. Repeatable."),
         click.option("--fault-point", metavar="POINT", help="Try only this fault point from a report."),
@@ -70,16 +85,15 @@ def exploration_options(command: F) -> F:
             type=click.IntRange(1, 10000),
             default=500,
             metavar="N",
-            help="Fault points to try. [default: 500]",
+            help="Fault points to try, as a sample of all faults and phases of the test. [default: 500]",
         ),
         _seconds_option("--idle", 1, "Time without changes after which the operator is done."),
         click.option(
             "--recovery",
             type=_SECONDS,
             metavar="SECONDS",
-            help="Time after COMMAND in which a difference may disappear. [default: 15; 75 after a failed write]",
+            help="Time in which a difference may disappear. [default: 15; 75 after a failed write]",
         ),
-        _seconds_option("--timeout", 120, "Time limit of each run."),
     ]
     for option in reversed(options):
         command = option(command)
@@ -90,22 +104,28 @@ def check_exploration(options: Mapping[str, Any]) -> None:
     """Raises UsageError."""
     context = click.get_current_context()
     given = [name for name in options if context.get_parameter_source(name) is ParameterSource.COMMANDLINE]
-    if given and not options["explore"]:
-        raise click.UsageError(f"--{given[0].replace('_', '-')} needs --explore")
-    if options["explore"] and not options["operator"]:
-        raise click.UsageError("--explore needs --operator COMMAND")
-    if options["explore"] and any(context.params[name] for name in ("containers", "source", "etcd")):
-        raise click.UsageError("--explore cannot be combined with --containers, --from or --etcd")
+    for name in given:
+        flag = f"--{name.replace('_', '-')}"
+        if name not in _OPERATOR_OPTIONS and not options["explore"]:
+            raise click.UsageError(f"{flag} needs --explore")
+        if not options["operator"]:
+            raise click.UsageError(f"{flag} needs --operator COMMAND")
+    if given and any(context.params[name] for name in ("containers", "source", "etcd")):
+        flag = "--explore" if options["explore"] else "--operator"
+        raise click.UsageError(f"{flag} cannot be combined with --containers, --from or --etcd")
     if options["webhook_port"] and (options["jobs"] or 1) > 1:
         raise click.UsageError("parallel runs cannot share a webhook port: use --jobs 1 or --webhook-port 0")
 
 
-def run_exploration(
+def run_with_operator(
     test: Sequence[str], nodes: int | Path, apiserver: Sequence[str], options: Mapping[str, Any]
 ) -> int:
+    """Run the test once, or with --explore once per fault point. Returns the exit code."""
     from kajitori.app.test_cluster.exploration import explore
+    from kajitori.app.test_cluster.operator import run_once
+    from kajitori.app.test_cluster.saved_output import SavedOutput
+    from kajitori.explore.runs.options import RunOptions
     from kajitori.explore.runs.permissions import parse_account
-    from kajitori.explore.runs.run import RunOptions
     from kajitori.explore.search import SearchOptions
     from kajitori.explore.verdict.keys import IgnoreRule
     from kajitori.explore.verdict.points import FaultPoint, parse_faults, parse_point
@@ -133,13 +153,16 @@ def run_exploration(
         webhook_port=options["webhook_port"],
         account=account,
     )
+    output = SavedOutput(options["output_dir"])
+    if not options["explore"]:
+        return run_once(run, nodes, apiserver, output)
 
     def command_for(point: FaultPoint) -> str:
         if outer := os.environ.get(REPEAT_COMMAND):
             return f"{outer}{shlex.quote(str(point))}"
         return shlex.join(["kajitori", "test", *_given_options(), "--fault-point", str(point), "--", *test])
 
-    return explore(run, search, nodes, apiserver, command_for)
+    return explore(run, search, nodes, apiserver, command_for, output)
 
 
 def _given_options() -> Iterator[str]:

@@ -81,9 +81,14 @@ class Activity:
                 self.touch()
 
     async def wait_until_idle(
-        self, idle_s: float, within_s: float = math.inf, is_done: Callable[[], bool] = lambda: True
+        self,
+        idle_s: float,
+        within_s: float = math.inf,
+        is_done: Callable[[], bool] = lambda: True,
+        patience_s: float = math.inf,
     ) -> bool:
-        """Wait until nothing has happened for `idle_s` and `is_done`. Returns False after `within_s`."""
+        """Wait until nothing has happened for `idle_s` and `is_done`. Returns False after `within_s`, or when nothing
+        has happened for `patience_s`."""
         deadline_s = self.now_s + within_s
         checked_s = None
         while self.now_s < deadline_s:
@@ -91,6 +96,8 @@ class Activity:
                 checked_s = self._last_s
                 if is_done():
                     return True
+            if self.is_quiet(patience_s) and not self.is_behind:
+                return False
             await self._clock.sleep(POLL_S)
         return False
 

@@ -3,89 +3,81 @@
 import asyncio
 from collections.abc import Collection, Coroutine
 from contextlib import suppress
-from dataclasses import replace
 from typing import Any
-from urllib.parse import quote
-from weakref import WeakSet
 
-import orjson
-
-from kajitori.api.difference import difference
-from kajitori.api.errors import Expired, InternalError, NotFound, StatusError
+from kajitori.api.errors import Expired, InternalError, NotFound
 from kajitori.api.meta import Object, is_deleting
 from kajitori.apiserver.http.disruption import INJECTED, TOO_OLD, OpenWatch, drop_connection, expired_watch
-from kajitori.apiserver.http.protocol import Application, HttpConnection
-from kajitori.apiserver.requests.info import RequestInfo, is_long_running, request_info
-from kajitori.apiserver.requests.negotiation import decode_body
-from kajitori.apiserver.requests.query import Query
-from kajitori.apiserver.requests.response import JSON, Response
+from kajitori.apiserver.http.protocol import Application
+from kajitori.apiserver.requests.info import RequestInfo, request_info
+from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.responses import status_response
 from kajitori.apiserver.requests.types import Request
 from kajitori.explore.runs.activity import POLL_S, SETTLE_S, Activity
 from kajitori.explore.runs.clusters import Cluster
+from kajitori.explore.runs.gate import Gate
 from kajitori.explore.runs.outdated import OutdatedReads, accepts_any_state, outdate_object
 from kajitori.explore.runs.recorder import Recorder
+from kajitori.explore.runs.steps import Parent, StepHistory
+from kajitori.explore.runs.writes import (
+    describe_content,
+    has_resource_version,
+    identify,
+    is_persistent_write,
+    preview_content,
+    read_metadata,
+    read_object,
+)
+from kajitori.explore.verdict.contents import Content
 from kajitori.explore.verdict.keys import Key
 from kajitori.explore.verdict.loops import Attempt
-from kajitori.explore.verdict.points import (
-    ANY_NAME,
-    FaultPoint,
-    FaultType,
-    Write,
-    WriteLog,
-    is_write,
-    write_of,
-)
-from kajitori.kit.clock import Clock, within
+from kajitori.explore.verdict.plans import Plan
+from kajitori.explore.verdict.points import RETRIED_FAULTS, FaultType, Write, WriteContext, WriteLog
+from kajitori.kit.clock import Clock
 from kajitori.storage.interface import Storage
 
-STEP_DELAY_MAX_S = 8.0
-"""The longest that a write of the test waits for the operator. Some clients give up after 10 s."""
 SETTLE_MAX_S = 1.0
 _BEFORE_WRITE = (FaultType.REJECT, FaultType.CONFLICT, FaultType.LAG)
+_KILLING = (FaultType.KILL, FaultType.OUTAGE)
 
 
 class Injector:
-    """`certificate` identifies the operator, in DER. Every other client is the test."""
-
     def __init__(
         self,
-        point: FaultPoint | None,
-        certificate: bytes,
+        plan: Plan,
+        gate: Gate,
         clock: Clock,
         activity: Activity,
         idle_s: float,
         storage: Storage,
+        history: StepHistory,
     ) -> None:
+        point = plan.point
         self._fault = point.fault if point else None
-        self.operator_log = WriteLog(None if self._fault in (FaultType.MISS, FaultType.DRIFT) else point)
+        self.operator_log = WriteLog(
+            None if self._fault in (FaultType.MISS, FaultType.DRIFT) else point,
+            plan.baseline.fingerprints if plan.baseline else None,
+        )
         self.test_log = WriteLog(point if self._fault is FaultType.MISS else None)
         self.recorder = Recorder(storage)
-        self.has_connected = False
-        self.has_overtaken = False
-        """See `Outcome`."""
-        self._killed: asyncio.Future[int] = asyncio.Future()
-        """Done from the fault point until the next process starts. No request of the operator is served meanwhile."""
+        self.steps_before_fault = 0
+        self.parent: Parent | None = None
+        """The object that OUTAGE has to delete."""
         self.sighted = asyncio.Event()
         """Cleared while the operator misses changes."""
         self.sighted.set()
         self.read_resources: set[str] = set()
-        self.leases: set[tuple[str, str]] = set()
-        """The name and namespace of each Lease that the operator has written."""
-        self._certificate = certificate
+        self._gate = gate
         self._clock = clock
         self._activity = activity
         self._idle_s = idle_s
         self._storage = storage
+        self._history = history
         self._cluster: Cluster | None = None
-        self._requested: set[tuple[str, str]] = set()
-        self._connections: WeakSet[HttpConnection] = WeakSet()
         self._reads = OutdatedReads(activity)
         self._lists_any_state = False
         self._stale_revision = 0
         self._steps_before_stale = 0
-        self._unseen: set[str] = set()
-        """The paths of the objects that the test has written since it last waited for the operator."""
         self._missed_path = ""
         self._timer: asyncio.Task[None] | None = None
 
@@ -99,6 +91,10 @@ class Injector:
         if self._fault is FaultType.STALE and not self._reads.backdated_lists:
             return None
         return self.operator_log.reached or self.test_log.reached
+
+    def may_retry(self) -> bool:
+        """Whether the operator has seen an error."""
+        return self._fault in RETRIED_FAULTS and self.reached is not None
 
     def list_outdated_inputs(self) -> set[str]:
         """The cached resources that the test has updated since the STALE point. Empty if no others are cached.
@@ -116,6 +112,7 @@ class Injector:
         STALE point."""
         lists_before = self._reads.backdated_lists.total()
         self._reads.rewind(self._stale_revision, resources)
+        self.steps_before_fault = len(self._history.steps)
         self._kill()
         await self._activity.wait_until(lambda: self._reads.backdated_lists.total() > lists_before, within_s)
         await self._activity.wait_until(lambda: self._activity.is_quiet(self._idle_s), 4 * self._idle_s)
@@ -123,37 +120,24 @@ class Injector:
 
     def _kill(self) -> None:
         self._activity.is_starting = True
-        if not self._killed.done():
-            self._killed.set_result(0)
+        self._gate.kill()
 
     async def _catch_up_after(self, delay_s: float) -> None:
         await self._activity.sleep(delay_s)
         self._activity.touch()
         self._reads.catch_up()
 
-    def expect_new_process(self) -> asyncio.Future[int]:
-        """Returns a future that is done when the new process is to be killed."""
-        self._abort_connections()
-        self._requested.clear()
-        self._killed = asyncio.Future()
-        return self._killed
-
     def close(self) -> None:
         if self._timer is not None:
             self._timer.cancel()
-        self._abort_connections()
         self.sighted.set()
-
-    def _abort_connections(self) -> None:
-        for connection in list(self._connections):
-            connection.abort()
 
     def around(self, application: Application) -> Application:
         def respond(request: Request) -> Coroutine[Any, Any, Response]:
             info = request_info(request.method, request.path, request.query)
-            if request.certificate == self._certificate:
+            if self._gate.is_operator(request):
                 return self._serve_operator(application, request, info)
-            if self._cluster is not None and _is_persistent_write(request, info):
+            if self._cluster is not None and is_persistent_write(request, info):
                 return self._serve_step(application, request, info)
             return application(request)
 
@@ -162,21 +146,14 @@ class Injector:
     # The operator's requests
 
     async def _serve_operator(self, application: Application, request: Request, info: RequestInfo) -> Response:
-        if isinstance(request.connection, HttpConnection):
-            self._connections.add(request.connection)
-        self.has_connected = True
-        if self._killed.done():
-            return await drop_connection(request)
         if info.resource == "leases":
-            if request.method != "GET":
-                self.leases.add((_identify(request, info)[0].name, info.namespace))
             return await application(request)
         if not self.sighted.is_set():
             await self.sighted.wait()
             if info.verb == "watch" and request.query.get("resourceVersion") not in ("", "0"):
                 return expired_watch()
         self._note_request(info)
-        if _is_persistent_write(request, info):
+        if is_persistent_write(request, info):
             return await self._serve_write(application, request, info)
         self._lists_any_state |= accepts_any_state(request, info)
         response = await application(self._reads.backdate(request, info))
@@ -186,41 +163,88 @@ class Injector:
         return response
 
     def _note_request(self, info: RequestInfo) -> None:
-        if (info.verb, info.path) not in self._requested:
-            self._requested.add((info.verb, info.path))
+        if (info.verb, info.path) not in self._gate.requested:
+            self._gate.requested.add((info.verb, info.path))
             self._activity.touch()
         if info.resource and info.verb in ("get", "list", "watch"):
             self.read_resources.add(info.resource)
             self._activity.is_starting = False
 
     async def _serve_write(self, application: Application, request: Request, info: RequestInfo) -> Response:
-        write, path = _identify(request, info)
-        if self._fault is FaultType.STALE and self.operator_log.is_next(write):
+        write, path = identify(request, info)
+        log = self.operator_log
+        if self._fault is FaultType.STALE and log.is_next(write):
             await self._wait_for_controllers()
-        before = await self._read(path)
+        before = await read_object(self._cluster, path)
         revision = await self._storage.revision()
         possible = self._list_possible_faults(request, info)
-        log = self.operator_log
-        is_due = self._fault in _BEFORE_WRITE and self._fault in (FaultType.REJECT, *possible) and log.is_next(write)
-        if is_due and await _would_change(application, request, info, before) and log.is_next(write):
-            log.record(write)
-            response = await self._inject_before_write(application, request, info)
-            await self._record_attempt(write, info, revision, has_effect=response.status < 300)
-            return response
+        if self._fault in _BEFORE_WRITE and self._fault in (FaultType.REJECT, *possible) and log.is_next(write):
+            content = await preview_content(application, request, info, before)
+            if content is not None and log.is_next(write, content):
+                self._record_write(write, (), self._describe_context(info, content), can_inject=True)
+                response = await self._inject_before_write(application, request, info)
+                await self._record_attempt(write, info, revision, has_effect=response.status < 300)
+                return response
         response = await application(request)
-        is_unchanged = info.verb != "create" and before is not None and before == await self._read(path)
-        has_effect = response.status < 300 and not is_unchanged
+        after = await read_object(self._cluster, path) if info.verb != "create" else None
+        has_effect = response.status < 300 and (after is None or after != before)
         await self._record_attempt(write, info, revision, has_effect=has_effect)
         if not has_effect:
             return response
-        fault = log.record(write, possible, can_inject=self._fault not in _BEFORE_WRITE)
+        needs_content = self._fault is None or log.needs_content(write)
+        content = describe_content(request, info, before, after) if needs_content else frozenset()
+        if self._fault is None and self._tests_clean_up(request, info, write, before, after):
+            possible.append(FaultType.OUTAGE)
+        context = self._describe_context(info, content)
+        fault = self._record_write(write, possible, context, can_inject=self._fault not in _BEFORE_WRITE)
+        if fault is not None:
+            await self._inject_after_write(fault, info, revision)
+        return await drop_connection(request) if fault in (*_KILLING, FaultType.LOSE) else response
+
+    def _describe_context(self, info: RequestInfo, content: Content = frozenset()) -> WriteContext:
+        return WriteContext(content, info.namespace, len(self._history.steps), self._history.phase)
+
+    def _record_write(
+        self, write: Write, possible: Collection[FaultType], context: WriteContext, *, can_inject: bool
+    ) -> FaultType | None:
+        fault = self.operator_log.record(write, possible, context, can_inject=can_inject)
+        if fault is not None:
+            self.steps_before_fault = context.steps
+        return fault
+
+    async def _inject_after_write(self, fault: FaultType, info: RequestInfo, revision_before: int) -> None:
         if fault is FaultType.STALE:
-            self._stale_revision = revision
+            self._stale_revision = revision_before
             self._steps_before_stale = len(self.test_log.writes)
-        if fault is FaultType.KILL:
+        if fault is FaultType.OUTAGE:
+            self.parent = self._choose_parent(info)
+        if fault in _KILLING:
             self._kill()
             await self._clock.sleep(POLL_S)  # the process must end without seeing an error
-        return await drop_connection(request) if fault in (FaultType.KILL, FaultType.LOSE) else response
+
+    def _choose_parent(self, info: RequestInfo) -> Parent | None:
+        if self._cluster is None:
+            return None
+        return self._history.choose_parent(self._cluster.server, self.read_resources, info.namespace)
+
+    def _tests_clean_up(
+        self, request: Request, info: RequestInfo, write: Write, before: Object | None, after: Object | None
+    ) -> bool:
+        """Whether deleting the parent after this write leaves work for the operator: the write adds a finalizer, or it
+        is to an object that the garbage collector would not delete."""
+        if info.verb == "create":
+            is_owned = bool(read_metadata(request, "ownerReferences"))
+        elif after is not None and not is_deleting(after):
+            is_owned = bool(after["metadata"].get("ownerReferences"))
+        else:
+            return False
+        adds_finalizer = len(_list_finalizers(after)) > len(_list_finalizers(before))
+        if is_owned and not adds_finalizer:
+            return False
+        parent = self._choose_parent(info)
+        if parent is None:
+            return False
+        return adds_finalizer or (parent.resource.plural, parent.key.name) != (info.resource, write.name)
 
     async def _wait_for_controllers(self) -> None:
         """The state before a write includes the consequences of earlier ones, such as the removal of a deleted
@@ -236,7 +260,7 @@ class Injector:
 
     def _list_possible_faults(self, request: Request, info: RequestInfo) -> list[FaultType]:
         conditions = {
-            FaultType.CONFLICT: info.verb in ("update", "patch") and _has_resource_version(request),
+            FaultType.CONFLICT: info.verb in ("update", "patch") and has_resource_version(request),
             FaultType.LAG: bool(self._reads.watches_of(info)),
             FaultType.STALE: self._lists_any_state,
         }
@@ -256,28 +280,14 @@ class Injector:
             self._timer = asyncio.create_task(self._catch_up_after(self._idle_s))
         return await application(request)
 
-    async def _read(self, path: str) -> Object | None:
-        if not path or self._cluster is None:
-            return None
-        status, _, body = await self._cluster.client.raw("GET", quote(path))
-        return orjson.loads(body) if status == 200 else None
-
     # The test's writes
 
     async def _serve_step(self, application: Application, request: Request, info: RequestInfo) -> Response:
-        """The operator sees each state of an object before the test changes it again, unless it is to miss one."""
-        write, path = _identify(request, info)
+        write, path = identify(request, info)
         path = path.removesuffix(f"/{info.subresource}")
-        is_fault_point = self.test_log.record(write) is not None
-        if self.sighted.is_set() and (is_fault_point or path in self._unseen):
-            try:
-                await within(self._clock, STEP_DELAY_MAX_S, self._activity.wait_until_idle(self._idle_s))
-            except TimeoutError:
-                self.has_overtaken = True
-            self._unseen.clear()
-        if path:
-            self._unseen.add(path)
+        is_fault_point = self.test_log.record(write, (), self._describe_context(info)) is not None
         if is_fault_point:
+            self.steps_before_fault = len(self._history.steps)
             self._hide_changes(path)
         await self.recorder.record_step()
         response = await application(request)
@@ -302,43 +312,10 @@ class Injector:
 
     async def _show_changes(self, delay_s: float) -> None:
         await self._activity.sleep(delay_s)
-        self._requested.clear()
+        self._gate.requested.clear()
         self._activity.is_starting = True
         self.sighted.set()
 
 
-def _is_persistent_write(request: Request, info: RequestInfo) -> bool:
-    return is_write(info) and not is_long_running(info) and not request.query.get("dryRun")
-
-
-def _has_resource_version(request: Request) -> bool:
-    media = request.headers.get("content-type", "")
-    if request.method == "PATCH":
-        media = "application/yaml" if "yaml" in media else JSON
-    with suppress(StatusError, LookupError, TypeError):
-        body = decode_body(request.body, media)
-        if isinstance(body, list):
-            return any(operation["path"] == "/metadata/resourceVersion" for operation in body)
-        return bool(body["metadata"]["resourceVersion"])
-    return False
-
-
-def _identify(request: Request, info: RequestInfo) -> tuple[Write, str]:
-    """The write, and the path of its object if it has a name."""
-    if info.name:
-        return write_of(info, ""), request.path
-    name = ""
-    with suppress(StatusError, LookupError, TypeError):  # the server reports a malformed body
-        name = str(decode_body(request.body, request.headers.get("content-type", ""))["metadata"]["name"] or "")
-    write = write_of(info, name)
-    return write, "" if write.name == ANY_NAME else f"{request.path.rstrip('/')}/{name}"
-
-
-async def _would_change(application: Application, request: Request, info: RequestInfo, before: Object | None) -> bool:
-    if info.verb in ("create", "deletecollection"):
-        return before is None
-    if info.verb == "delete":
-        return before is not None and not is_deleting(before)
-    headers = {**request.headers, "accept": JSON, "accept-encoding": ""}
-    response = await application(replace(request, query=Query(f"dryRun=All&{request.query.text}"), headers=headers))
-    return response.status < 300 and bool(difference(before or {}, orjson.loads(response.body or b"{}")))
+def _list_finalizers(obj: Object | None) -> list[str]:
+    return (obj["metadata"].get("finalizers") or []) if obj else []

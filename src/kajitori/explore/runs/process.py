@@ -73,6 +73,13 @@ class OperatorProcess:
         """One exit is a valid way to handle an error."""
         return len(self.exit_codes) > 1 and not self.is_stable()
 
+    def describe_crash_loop(self) -> str:
+        """Empty unless the operator keeps exiting with an error."""
+        codes = self.exit_codes
+        if self.keeps_exiting() and codes[-1]:
+            return f"the operator keeps exiting: {len(codes)} times, last with code {codes[-1]}"
+        return ""
+
     async def wait_until_stable(self, within_s: float) -> None:
         """The process that runs after `within_s` is the last one to get the time to prove itself."""
         await self._activity.wait_until(self.is_stable, within_s)

@@ -113,6 +113,17 @@ class Recorder:
     def _moment_of(self, revision: int) -> Moment:
         return Moment(bisect_left(self._step_revisions, revision), revision)
 
+    def list_written(self, registry: Registry) -> set[Key]:
+        """The objects that the operator has created, changed or deleted."""
+        resources = _index_by_prefix(registry)
+        written = {change.key for change in self._changes if change.key.name != ANY_NAME}
+        unnamed = [change for change in self._changes if change.key.name == ANY_NAME]
+        for span in self._spans if unnamed else ():
+            key = _parse_key(span.stored_key, resources)
+            if any(change.includes(key, span.created) for change in unnamed):
+                written.add(key)
+        return written
+
     def list_children(self, registry: Registry, objects: Sequence[Object]) -> list[Child]:
         """The objects that the operator created and should create again, oldest first."""
         resources = _index_by_prefix(registry)

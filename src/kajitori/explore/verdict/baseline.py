@@ -2,54 +2,88 @@
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from functools import cached_property
 from itertools import dropwhile
+from typing import NamedTuple
 
-from kajitori.api.meta import Object, is_deleting
-from kajitori.explore.verdict.keys import OWNERS, VERSION, IgnoreRule, Key, is_ignored
+from kajitori.explore.verdict.catalog import Entry, build_catalog
+from kajitori.explore.verdict.checkpoints import Checkpoint, Position, Positions
+from kajitori.explore.verdict.contents import Fingerprints
+from kajitori.explore.verdict.expectations import Expectations
+from kajitori.explore.verdict.keys import VERSION, IgnoreRule, Key, is_ignored, key_of
 from kajitori.explore.verdict.loops import Loop, Pace
-from kajitori.explore.verdict.losses import KeptObjects
+from kajitori.explore.verdict.losses import KeptObjects, Lifetime, cut_lifetimes
 from kajitori.explore.verdict.outcome import Outcome
-from kajitori.explore.verdict.points import FaultPoint, FaultType, Write, list_points, list_read_points
+from kajitori.explore.verdict.points import FaultPoint, FaultType, Write
 from kajitori.explore.verdict.problems import Problem, Symptom
-from kajitori.explore.verdict.states import ExpectedState
 
 _NORMAL_EXITS = "the operator keeps exiting with code 0"
 _OVERTAKEN = (
     "Even without faults, the operator was still busy when the test changed an object again, so `miss` may find "
     "nothing. Try a less busy machine, or a shorter --idle."
 )
+_PARALLEL = (
+    "The test writes in several namespaces at once, so each namespace has its own checkpoints. Objects outside these "
+    "namespaces are compared only at the end."
+)
+
+
+class Comparison(NamedTuple):
+    """How a run differs from those without faults, and how much of it could be compared."""
+
+    problems: list[Problem]
+    differing: Checkpoint | None
+    """The checkpoint whose differences are among the problems."""
+    checkpoints: int
+    """The number that was compared. It is 0 if none of them could have shown an effect of the fault."""
+    objects: int
+    """The number of objects at those checkpoints that the operator wrote."""
 
 
 class Baseline:
-    """`runs` begins with two that have passed. Each further one can only show that more varies by chance."""
+    """`runs` begins with two that have passed. Each further one can only show that more varies by chance, or add a
+    checkpoint at which it was stopped."""
 
     def __init__(self, runs: Sequence[Outcome], ignore: Sequence[IgnoreRule] = ()) -> None:
         self.runs = runs
         self.failed_runs = [run for run in runs if run.describe_failure()]
-        self._passed = [run for run in runs if not run.describe_failure()]
+        usable = [run for run in runs if not run.describe_failure()]
         if not any(run.has_overtaken for run in runs[:2]):
             # A run in which the operator missed a state had a fault after all, and would excuse its effects.
-            self._passed = [run for run in self._passed if not run.has_overtaken]
+            usable = [run for run in usable if not run.has_overtaken]
+        self._passed = [run for run in usable if not run.is_stopped]
         self._ignore = ignore
-        checkpoints = zip(*(run.states for run in self._passed), strict=True)
-        self._expected = [ExpectedState(examples, ignore) for examples in checkpoints]
+        # Points and positions must keep their meaning during a search, so only the first two runs define them.
+        first = runs[:2]
+        self.positions = Positions([run.steps for run in first], is_parallel=any(run.is_parallel for run in first))
+        self.fingerprints = Fingerprints([[context.content for context in run.contexts] for run in first])
+        self.expectations = Expectations(usable, self.positions, ignore)
         self._kept = KeptObjects([run.lifetimes for run in self._passed], ignore)
-        self._loops = [loop for run in self._passed for loop in run.loops]
+        self._loops = [loop for run in usable for loop in run.loops]
 
-    def list_points(self) -> list[FaultPoint]:
-        """Those of all kinds of fault."""
-        return [point for point in self._list_all_points() if not self._is_repetition(point)]
+    @cached_property
+    def _catalog(self) -> dict[FaultPoint, Entry]:
+        return build_catalog(self.runs[:2], self.positions, self.fingerprints)
 
-    def _list_all_points(self) -> list[FaultPoint]:
-        writes = [run.writes for run in self._passed]
-        points = list_points(writes, (FaultType.KILL, FaultType.REJECT, FaultType.LOSE))
-        points += list_points([run.steps for run in self._passed], (FaultType.MISS,))
-        points += list_read_points(writes, [run.possible for run in self._passed])
-        return points + list_points([run.children for run in self._passed], (FaultType.DRIFT,))
+    def list_points(self) -> dict[FaultPoint, int]:
+        """Those of all kinds of fault, each with its phase of the test."""
+        return {point: entry.phase for point, entry in self._catalog.items() if not self._is_repetition(point)}
+
+    def list_stops(self, point: FaultPoint) -> Sequence[Position | None]:
+        """Where the runs of a point stop the test. A point that the user has named by its position among the writes
+        may have a fingerprint here."""
+        if point in self._catalog:
+            return self._catalog[point].stops
+        for known, entry in self._catalog.items():
+            is_alike = known.fault is point.fault and known.write in point.write.list_patterns()
+            if is_alike and entry.ordinal == point.number:
+                return entry.stops
+        return (None,)
 
     def _is_repetition(self, point: FaultPoint) -> bool:
         """A loop would give as many points as the run has time for."""
-        if point.number == 1 or point.fault in (FaultType.MISS, FaultType.DRIFT):
+        ordinal = self._catalog[point].ordinal
+        if ordinal == 1:
             return False
         paces = {loop.pace for loop in self._find_loops(point.write)}
         if not paces:
@@ -57,42 +91,75 @@ class Baseline:
         if Pace.HOT in paces:
             return True
         # A heartbeat may be the same kind of write as the steps of the operator's work.
-        return point.number > max(self._count_during_work(point.write, run) for run in self._passed)
+        return ordinal > max(self._count_during_work(point.write, run) for run in self._passed)
 
     def _find_loops(self, write: Write) -> list[Loop]:
-        return [loop for loop in self._loops if loop.has_effect and loop.write in (write, write.with_any_name())]
+        return [loop for loop in self._loops if loop.has_effect and loop.write.without_times() in write.list_patterns()]
 
     def _count_during_work(self, write: Write, run: Outcome) -> int:
         """How often the write occurs until the last one that is in no loop, and once more."""
         during_work = dropwhile(self._find_loops, reversed(run.writes))
-        return 1 + sum(write in (each, each.with_any_name()) for each in during_work)
+        return 1 + sum(write in each.list_patterns() for each in during_work)
 
-    def list_problems(self, run: Outcome) -> list[Problem]:
-        problems = [Problem(Symptom.FAILURE, run.failure)] if run.failure else []
+    def can_compare(self, checkpoint: Checkpoint) -> bool:
+        return self.expectations.knows(self.positions.locate(checkpoint))
+
+    def compare(self, run: Outcome, fault: FaultType | None = None) -> Comparison:
+        checkpoints = run.checkpoints[:-1] if run.may_be_spoiled else run.checkpoints
+        checkpoints = list(filter(self.can_compare, checkpoints))
+        differing, differences = self._find_differences(checkpoints)
+        problems = self._list_problems_of_history(run) + differences
+        present = {key_of(obj) for each in checkpoints for obj in self.positions.select_objects(each)}
+        objects = sum(key in present for key in run.written if not self._is_ignored(key))
+        can_show = objects > 0 or self._can_show_fault_without_objects(run, checkpoints, fault)
+        return Comparison(problems, differing, len(checkpoints) if can_show else 0, objects)
+
+    def _find_differences(self, checkpoints: Sequence[Checkpoint]) -> tuple[Checkpoint | None, list[Problem]]:
+        """The first checkpoint that has any. Those of later ones may only follow from them."""
+        for checkpoint in checkpoints:
+            if differences := self.expectations.compare(checkpoint):
+                return checkpoint, differences
+        return None, []
+
+    def _list_problems_of_history(self, run: Outcome) -> list[Problem]:
+        problems = [Problem(Symptom.FAILURE, run.failure)] if run.failure and not run.may_be_spoiled else []
         if run.crash_loop:
             problems.append(Problem(Symptom.EXITS, run.crash_loop))
         if run.exits_normally and not any(each.exits_normally for each in self._passed):
             problems.append(Problem(Symptom.EXITS, _NORMAL_EXITS))
-        problems += self._kept.list_losses(run.lifetimes, run.deleted_child)
+        problems += self._list_losses(run)
         problems += dict.fromkeys(loop.as_problem() for loop in run.loops if self._is_new(loop))
-        return problems + self.compare(run.states, run.deleted_child)
+        return problems
 
-    def compare(self, states: Sequence[Sequence[Object]], deleted_child: Key | None = None) -> list[Problem]:
-        """The differences at the first checkpoint that has any."""
-        if deleted_child is not None:
-            return self._check_repair(deleted_child, states[-1])
-        differences = (expected.compare(objects) for expected, objects in zip(self._expected, states, strict=False))
-        return next(filter(None, differences), [])
+    def _list_losses(self, run: Outcome) -> list[Problem]:
+        last = run.last
+        if not run.is_stopped:
+            return self._kept.list_losses(run.lifetimes, last.deleted_child)
+        if last.before_parent is not None or not self.can_compare(last):
+            return []
+        # What the test deletes later on does not excuse a deletion here.
+        examples = self.expectations.list_examples(self.positions.locate(last))
+        kept = KeptObjects([self._list_lifetimes_at(*example) for example in examples], self._ignore)
+        return kept.list_losses(self._list_lifetimes_at(run, last), last.deleted_child)
 
-    def _check_repair(self, child: Key, objects: Sequence[Object]) -> list[Problem]:
-        """Only the child is compared: a correct operator may count the repair, or generate a new password."""
-        if is_ignored(self._ignore, child, OWNERS):
-            return []
-        remaining = [obj for obj in objects if not is_deleting(obj)]
-        key = self._expected[-1].find_shortage(child, remaining)
-        if key is None:
-            return []
-        return [Problem(Symptom.UNREPAIRED, f"not recreated: {key}", key, OWNERS)]
+    def _list_lifetimes_at(self, run: Outcome, checkpoint: Checkpoint) -> list[Lifetime]:
+        lifetimes = cut_lifetimes(run.lifetimes, checkpoint.revision)
+        return [each for each in lifetimes if self.positions.covers(checkpoint, each.key.namespace)]
+
+    def _is_ignored(self, key: Key) -> bool:
+        return any(rule.is_for_objects and rule.matches(key) for rule in self._ignore)
+
+    def _can_show_fault_without_objects(
+        self, run: Outcome, checkpoints: Sequence[Checkpoint], fault: FaultType | None
+    ) -> bool:
+        """The absence of the operator's objects says something, unless the test has removed them since the fault."""
+        if not checkpoints or (run.written and all(map(self._is_ignored, run.written))):
+            return False
+        earlier = run.steps[: run.steps_before_fault]
+        if fault in (FaultType.MISS, FaultType.OUTAGE) or (earlier and earlier[-1].is_deletion):
+            # It is the removal that is being tested.
+            return True
+        return not any(step.is_deletion for step in checkpoints[0].steps[len(earlier) :])
 
     def _is_new(self, loop: Loop) -> bool:
         if loop.pace is Pace.PERIODIC or is_ignored(self._ignore, loop.key, VERSION):
@@ -120,13 +187,15 @@ class Baseline:
         for loop in self._list_unignored_loops(Pace.HOT, Pace.ENDLESS):
             if loop.as_problem() not in reported:
                 yield f"Even without faults, {loop.as_problem()}."
-        for write in dict.fromkeys(point.write for point in self._list_all_points() if self._is_repetition(point)):
+        for write in dict.fromkeys(point.write for point in self._catalog if self._is_repetition(point)):
             if all(loop.pace is not Pace.HOT for loop in self._find_loops(write)):  # a hot loop has been named
                 yield f"The operator keeps repeating `{write}`, so its later repetitions are no fault points."
         if any(run.exits_normally for run in self._passed):
             yield f"Even without faults, {_NORMAL_EXITS}."
         if any(run.has_overtaken for run in self._passed):
             yield _OVERTAKEN
+        if self.positions.is_parallel:
+            yield _PARALLEL
         if self.failed_runs:
             share = f"{len(self.failed_runs)} of {len(self.runs)}"
             yield f"In {share} runs without faults, {self.failed_runs[0].describe_failure()}."
@@ -141,7 +210,8 @@ class Baseline:
             return {}
         initial = Baseline(self._passed[:2], self._ignore)
         variations: dict[Key, list[str]] = {}
-        for problem in dict.fromkeys(problem for run in later for problem in initial.compare(run.states)):
+        checkpoints = (checkpoint for run in later for checkpoint in run.checkpoints)
+        for problem in dict.fromkeys(problem for each in checkpoints for problem in initial.expectations.compare(each)):
             if problem.key is not None:
                 variations.setdefault(problem.key, []).extend(filter(None, [problem.path]))
         return variations

@@ -5,7 +5,7 @@ The final objects do not show such a loss: an empty volume of the same name look
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from kajitori.explore.verdict.keys import IDENTITY, IgnoreRule, Key, RandomNames, is_ignored
 from kajitori.explore.verdict.points import Write
@@ -43,6 +43,14 @@ class Lifetime:
     def is_disposable(self) -> bool:
         """An object that was created for a pod or a Job is meant to go with it."""
         return self.key.kind in DISPOSABLE_KINDS or self.controller_kind in DISPOSABLE_KINDS
+
+
+def cut_lifetimes(lifetimes: Iterable[Lifetime], revision: int) -> list[Lifetime]:
+    """The lifetimes as they were known at a revision."""
+    begun = (each for each in lifetimes if each.created.revision <= revision)
+    return [
+        replace(each, deleted=None) if each.deleted and each.deleted.revision > revision else each for each in begun
+    ]
 
 
 class KeptObjects:

@@ -83,6 +83,8 @@ def _normalize_object(obj: Object) -> Object:
     result: Object = _drop_bookkeeping(obj)
     for name in _OPTIONAL_MAPS:  # so that a difference names the entry
         result["metadata"].setdefault(name, {})
+    if (obj["apiVersion"], obj["kind"]) == ("v1", "Secret"):
+        result.setdefault("data", {})
     if isinstance(status := obj.get("status"), dict) and "observedGeneration" in status:
         is_current = status["observedGeneration"] == obj["metadata"].get("generation")
         result["status"]["observedGeneration"] = "<current>" if is_current else "<outdated>"

@@ -36,6 +36,8 @@ class Problem:
     """The field to ignore, or empty for the whole object."""
     followers: tuple[Key, ...] = field(default=(), compare=False)
     """The objects that were lost with this one. Accepting the loss takes a rule for each."""
+    is_surplus: bool = False
+    """Whether there are too many objects, and not too few."""
 
     def __str__(self) -> str:
         return self.text
@@ -55,8 +57,9 @@ def find_in_all(problem: Problem, runs: Sequence[Sequence[Problem]]) -> Problem 
     return replace(problem, key=key, path=_mask([each.path for each in examples]))
 
 
-def _outline(problem: Problem) -> tuple[Symptom, str, str]:
-    return problem.symptom, problem.key.kind if problem.key else "", LAST_PART.sub("", problem.path)
+def _outline(problem: Problem) -> tuple[Symptom, bool, str, str]:
+    kind = problem.key.kind if problem.key else ""
+    return problem.symptom, problem.is_surplus, kind, LAST_PART.sub("", problem.path)
 
 
 def _mask(texts: list[str]) -> str:

@@ -63,6 +63,11 @@ class ExpectedState:
                 return candidate
         return None
 
+    def count_variations(self) -> int:
+        """The number of fields and of objects in which the examples differ."""
+        counts = [self._count_examples(key) for key in {key for groups in self._groups for key in groups}]
+        return sum(map(len, self._varying.values())) + sum(max(each) - min(each) for each in counts)
+
     def _count_examples(self, key: Key) -> list[int]:
         return [len(groups.get(key, [])) for groups in self._groups]
 
@@ -87,8 +92,9 @@ class ExpectedState:
         return groups
 
     def _describe(self, key: Key, actual: list[Object], known: Sequence[Object]) -> Iterator[Problem]:
-        if text := _describe_count(key, len(actual), self._count_examples(key)):
-            yield Problem(Symptom.COUNT, text, key)
+        usual = self._count_examples(key)
+        if text := _describe_count(key, len(actual), usual):
+            yield Problem(Symptom.COUNT, text, key, is_surplus=len(actual) > max(usual))
         for old, new in self._pair(key, self._expected.get(key, []), actual):
             if paths := self._changed_paths(key, old, new):
                 shown = {change["path"]: change for change in difference(redacted(old), redacted(new, old))}

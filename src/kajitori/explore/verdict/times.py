@@ -26,6 +26,11 @@ _UNIX = re.compile(r"(?<![^\W_])(\d{10})(?:\.\d+|(?:\d{3}){0,3})(?![^\W_])")
 _DIGITS = re.compile(r"\d:\d\d|\d{4}")
 
 
+def mask_times_in_name(name: str) -> str:
+    """The name with `*` for each time. The date of the run is unknown here, so any ten digits count as a Unix time."""
+    return _UNIX.sub("*", _TEXT.sub("*", name)) if _DIGITS.search(name) else name
+
+
 def newest_creation_s(objects: Iterable[Object]) -> float:
     newest = max((obj["metadata"].get("creationTimestamp", "") for obj in objects), default="")
     return datetime.fromisoformat(newest).timestamp() if newest else 0.0

@@ -1,0 +1,185 @@
+"""Takes the checkpoints of one run. A write of the test waits meanwhile.
+
+A run without faults waits until the operator is idle. A run with a fault knows which objects to expect, and goes on as
+soon as they are there. If they are not, it waits for the whole time of a recovery, because an operator may be late.
+"""
+
+from collections.abc import Awaitable
+from dataclasses import replace
+
+from kajitori.explore.runs.activity import POLL_S, list_objects
+from kajitori.explore.runs.clusters import Cluster
+from kajitori.explore.runs.hot_loops import watch_for_hot_loops
+from kajitori.explore.runs.injector import Injector
+from kajitori.explore.runs.options import OUT_OF_TIME, START_S, STILL_BUSY, RunOptions
+from kajitori.explore.runs.programs import Programs
+from kajitori.explore.runs.steps import StepHistory
+from kajitori.explore.verdict.checkpoints import Checkpoint, Step
+from kajitori.explore.verdict.keys import key_of
+from kajitori.explore.verdict.loops import HOT_S, Loop
+from kajitori.explore.verdict.plans import Plan
+from kajitori.kit.clock import within
+
+STEP_DELAY_MAX_S = 8.0
+"""The longest that a write of the test waits for an operator that is not late. Some clients give up after 10 s."""
+CHECKPOINTS_MAX = 80
+"""Further writes of the test get none. The second half is reserved for deletions, which remove the evidence."""
+PAUSE_S = 2 * POLL_S
+"""The objects are compared with the expected ones whenever they have not changed for this long."""
+OVERLOAD_FACTOR = 3
+"""On an overloaded machine, a wait for recovery takes at most this many times as long."""
+
+
+class Checkpoints:
+    def __init__(
+        self, plan: Plan, options: RunOptions, programs: Programs, injector: Injector, history: StepHistory
+    ) -> None:
+        self.taken: list[Checkpoint] = []
+        self.hot_loops: list[Loop] = []
+        self.crash_loop = ""
+        self.was_delayed = False
+        """See `Outcome`."""
+        self.has_left_operator_behind = False
+        """Whether the test went on although the objects were not as expected."""
+        self.extra_time_s = 0.0
+        """What the waits add to the time limit of the test."""
+        self._plan = plan
+        self._options = options
+        self._programs = programs
+        self._activity = programs.activity
+        self._injector = injector
+        self._history = history
+        self._visits = 0
+        self._has_differed = False
+        self._was_idle_since_fault = False
+
+    async def wait_until_idle(self) -> bool:
+        """Returns False if the operator is still busy when the test has to go on."""
+        is_idle = await self._finish_within(STEP_DELAY_MAX_S, self._activity.wait_until_idle(self._options.idle_s))
+        self._was_idle_since_fault = self._injector.reached is not None
+        return is_idle
+
+    async def visit(self, cluster: Cluster, step: Step, *, has_waited: bool, is_in_batch: bool) -> None:
+        """Take the checkpoint before the step, if there is one. `has_waited` is whether the step has already waited
+        for the operator."""
+        if self._visits >= (CHECKPOINTS_MAX if step.is_deletion else CHECKPOINTS_MAX // 2):
+            return
+        if self._plan.point is None:
+            is_settled = has_waited or self._activity.is_quiet(self._options.idle_s)
+            if is_settled or (not is_in_batch and self._may_have_work(step)):
+                await self._visit_without_fault(cluster, step, is_settled=is_settled)
+        elif self._plan.baseline is not None and self._plan.baseline.can_compare(self._locate(step)):
+            await self._visit_with_fault(cluster, step, has_waited=has_waited)
+
+    def _may_have_work(self, step: Step) -> bool:
+        """False while the test only prepares the cluster. An operator may not even start before it has its CRDs."""
+        written = {each.write.resource.split("/")[0] for each in self._history.steps}
+        return step.is_deletion or bool(self._injector.operator_log.writes or written & self._injector.read_resources)
+
+    async def _visit_without_fault(self, cluster: Cluster, step: Step, *, is_settled: bool) -> None:
+        self._visits += 1
+        if not is_settled:
+            await self._spend_extra_time(STEP_DELAY_MAX_S, self.wait_until_idle())
+        await self._look_for_hot_loops(step)
+        self.taken.append(await self.take(cluster, self._locate(step)))
+
+    async def _visit_with_fault(self, cluster: Cluster, step: Step, *, has_waited: bool) -> None:
+        def is_expected() -> bool:
+            return self.is_expected(cluster, self._locate(step))
+
+        self._visits += 1
+        if not has_waited:
+            await self._spend_extra_time(STEP_DELAY_MAX_S, self._keep_pace(cluster, step))
+        if self._injector.reached is None:
+            return
+        await self._look_for_hot_loops(step)
+        await self._look_for_crash_loop(step)
+        undecided = ""
+        if not is_expected():
+            if self._has_differed or not self._plan.is_patient:
+                self.has_left_operator_behind = True
+                return
+            undecided = await self._wait_for_recovery(cluster, step)
+            self._has_differed = not is_expected()
+        self.taken.append(await self.take(cluster, replace(self._locate(step), undecided=undecided)))
+
+    async def _keep_pace(self, cluster: Cluster, step: Step) -> None:
+        """Let the operator get as far as it does without faults. After the fault it has to become idle once, because
+        a restarted operator can spoil objects that were already right."""
+
+        def has_new_fault() -> bool:
+            return self._injector.reached is not None and not self._was_idle_since_fault
+
+        if not has_new_fault():
+            await self._activity.wait_until_idle(
+                PAUSE_S, is_done=lambda: self.is_expected(cluster, self._locate(step)), patience_s=self._options.idle_s
+            )
+        if has_new_fault():
+            await self.wait_until_idle()
+
+    async def _wait_for_recovery(self, cluster: Cluster, step: Step) -> str:
+        """Returns why the operator may yet recover."""
+        recovery_s = self._options.choose_recovery_s(may_retry=self._injector.may_retry())
+
+        async def wait() -> None:
+            await self._activity.wait_until_idle(0.0, START_S)
+            await self._activity.wait_until_idle(
+                PAUSE_S, recovery_s, lambda: self.is_expected(cluster, self._locate(step))
+            )
+
+        self.was_delayed = True
+        if not await self._spend_extra_time(START_S + OVERLOAD_FACTOR * recovery_s, wait()):
+            return OUT_OF_TIME
+        return "" if self._activity.is_quiet(min(self._options.idle_s, recovery_s)) else STILL_BUSY
+
+    async def _look_for_hot_loops(self, step: Step) -> None:
+        """A deletion would end the loop before the end of the run can show it."""
+
+        async def watch() -> None:
+            attempts = self._injector.recorder.attempts
+            self.hot_loops += await watch_for_hot_loops(attempts, self._activity, self._programs.clock)
+
+        if step.is_deletion and not self.hot_loops:
+            await self._spend_extra_time(OVERLOAD_FACTOR * HOT_S, watch())
+
+    async def _look_for_crash_loop(self, step: Step) -> None:
+        operator = self._programs.operator
+        if step.is_deletion and not self.crash_loop and not operator.is_stable() and operator.exit_codes[-1]:
+            recovery_s = self._options.choose_recovery_s()
+            self.was_delayed = True
+            if await self._spend_extra_time(OVERLOAD_FACTOR * recovery_s, operator.wait_until_stable(recovery_s)):
+                self.crash_loop = operator.describe_crash_loop()
+
+    async def _spend_extra_time(self, limit_s: float, wait: Awaitable[object]) -> bool:
+        """Returns whether the wait ended in time."""
+        clock = self._programs.clock
+        deadline_s = clock.monotonic() + limit_s
+        self.extra_time_s += limit_s
+        try:
+            return await self._finish_within(limit_s, wait)
+        finally:
+            self.extra_time_s -= deadline_s - clock.monotonic()
+
+    async def _finish_within(self, limit_s: float, wait: Awaitable[object]) -> bool:
+        try:
+            await within(self._programs.clock, limit_s, wait)
+        except TimeoutError:
+            return False
+        return True
+
+    def _locate(self, step: Step) -> Checkpoint:
+        return Checkpoint(steps=tuple(self._history.steps), next_write=step.write, namespace=step.namespace)
+
+    def is_expected(self, cluster: Cluster, place: Checkpoint) -> bool:
+        """Whether the current objects are those that the runs without faults have at this place."""
+        assert self._plan.baseline is not None
+        return not self._plan.baseline.expectations.compare(replace(place, objects=list_objects(cluster.server)))
+
+    async def take(self, cluster: Cluster, place: Checkpoint) -> Checkpoint:
+        """`place` with the current objects."""
+        objects = list_objects(cluster.server)
+        children = []
+        if self._plan.point is None:
+            found = self._injector.recorder.list_children(cluster.server.registry, objects)
+            children = [Step(child.deletion, key_of(child.obj).namespace) for child in found]
+        return replace(place, objects=objects, children=children, revision=await self._programs.storage.revision())

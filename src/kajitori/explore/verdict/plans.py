@@ -1,0 +1,23 @@
+"""What one run has to do."""
+
+from dataclasses import dataclass
+
+from kajitori.explore.verdict.baseline import Baseline
+from kajitori.explore.verdict.checkpoints import Position
+from kajitori.explore.verdict.points import FaultPoint, Write
+
+
+@dataclass(frozen=True, slots=True)
+class Plan:
+    point: FaultPoint | None = None
+    """None for a run without faults."""
+    baseline: Baseline | None = None
+    """None for the first two runs."""
+    stop: Position | None = None
+    """Where the test is stopped. What otherwise follows the end of the test then happens there."""
+    deletion: Write | None = None
+    """The parent that a run without faults deletes at `stop`, to show what should remain after OUTAGE."""
+    lingers: bool = False
+    """Whether a run without faults stays at `stop` for the time of a recovery, to show what time alone changes."""
+    is_patient: bool = True
+    """Whether a write of the test waits for the whole time of a recovery, if the objects are not as expected."""
