@@ -1,6 +1,7 @@
 """The state of a run, without a cluster."""
 
 import asyncio
+from base64 import b64encode
 
 import orjson
 import pytest
@@ -10,6 +11,7 @@ from kajitori.apiserver.requests.info import request_info
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Request
+from kajitori.explore.runs import logs
 from kajitori.explore.runs.activity import SETTLE_S, Activity
 from kajitori.explore.runs.gate import Gate
 from kajitori.explore.runs.hot_loops import watch_for_hot_loops
@@ -198,3 +200,20 @@ async def test_burst_of_writes_is_a_hot_loop_only_if_it_goes_on_after_the_run(bu
         await clock.advance(0.1)
     counting.cancel()
     assert bool(watching.result()) is is_hot
+
+
+@pytest.mark.parametrize(("limit", "expected"), [(2, "the password was <redacted>"), (1, "(withheld")])
+async def test_value_of_a_deleted_secret_is_redacted_or_the_output_is_withheld(monkeypatch, limit, expected):
+    monkeypatch.setattr(logs, "SECRET_VALUES_MAX", limit)
+    clock = VirtualClock()
+    storage = MemoryStorage()
+    redactor = logs.Redactor(storage)
+    following = asyncio.create_task(redactor.follow())
+    await clock.settle()
+    for password in (b"first one", b"second one"):
+        value = orjson.dumps({"data": {"password": b64encode(password).decode()}})
+        await storage.commit(Put("/registry/core/secrets/default/login", value))
+    await storage.commit(Delete("/registry/core/secrets/default/login"))
+    await clock.settle()
+    following.cancel()
+    assert redactor.redact({"test": "the password was first one"}, [])["test"].startswith(expected)
