@@ -222,6 +222,15 @@ def test_points_are_grouped_by_the_problem_that_is_closest_to_the_cause():
     assert list(map(str, findings[0].further_problems)) == ["the test exited with code 1"]
 
 
+def test_run_that_has_two_bugs_does_not_merge_their_findings():
+    color, size = (f"operator sets Claim data {field}=wrong" for field in ("color", "size"))
+    results = [
+        judge(baseline_of(CREATE), f"{CREATE}; {bugs}", point=parse_point(f"kill:patch:claims:data:{number}"))
+        for number, bugs in enumerate((f"{color}; {size}", color, size), 1)
+    ]
+    assert [[result.point.number for result in each.results] for each in group_findings(results)] == [[1, 2], [3]]
+
+
 @pytest.mark.parametrize(
     ("then", "rule"),
     [

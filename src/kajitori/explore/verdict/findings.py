@@ -29,21 +29,21 @@ def group_findings(results: Sequence[Result]) -> list[Finding]:
     """Points are one finding if they share a problem of the symptom that is closest to the cause."""
     findings = []
     for verdict in (Verdict.FAILED, Verdict.UNDECIDED, Verdict.INTERMITTENT):
-        remaining = [result for result in results if result.verdict is verdict]
-        while remaining:
-            group = _collect_related(remaining)
-            findings.append(Finding(group))
-            remaining = [result for result in remaining if result not in group]
+        findings += map(Finding, _group_by_cause([result for result in results if result.verdict is verdict]))
     return findings
 
 
-def _collect_related(results: Sequence[Result]) -> list[Result]:
-    """The first result, and those that are connected with it through shared causes."""
-    causes_by_result = [_list_causes(result) for result in results]
-    causes = causes_by_result[0]
-    while (connected := causes.union(*(each for each in causes_by_result if each & causes))) != causes:
-        causes = connected
-    return [result for result, own in zip(results, causes_by_result, strict=True) if own & causes]
+def _group_by_cause(results: Sequence[Result]) -> list[list[Result]]:
+    """The results with the fewest problems define the causes, so that a run with two bugs does not merge them."""
+    problems_by_result = [_list_causes(result) for result in results]
+    causes: list[set[Hashable]] = []
+    for problems in sorted(problems_by_result, key=len):
+        if all(problems.isdisjoint(cause) for cause in causes):
+            causes.append(problems)
+    groups = defaultdict[int, list[Result]](list)
+    for result, problems in zip(results, problems_by_result, strict=True):
+        groups[next(at for at, cause in enumerate(causes) if problems & cause)].append(result)
+    return list(groups.values())
 
 
 def _list_causes(result: Result) -> set[Hashable]:
