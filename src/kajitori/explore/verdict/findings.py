@@ -27,7 +27,7 @@ class Finding:
 
 def group_findings(results: Sequence[Result]) -> list[Finding]:
     """Points are one finding if they share a problem of the symptom that is closest to the cause."""
-    findings = []
+    findings: list[Finding] = []
     for verdict in (Verdict.FAILED, Verdict.UNDECIDED, Verdict.INTERMITTENT):
         findings += map(Finding, _group_by_cause([result for result in results if result.verdict is verdict]))
     return findings
