@@ -120,6 +120,7 @@ def test_readings_are_averaged_by_pod_and_assigned_by_name_and_namespace(tmp_pat
         ({"light": ""}, "light.txt: no pod belongs to the service web"),
         ({"light": top((DB, 20), (WEB, 400))}, f"light.txt:3: {WEB} uses 400m, but the experiment limits web to 200m"),
         ({"light": top((WEB, 80), (DB, 9), (DB, 9), ("db-1", 9))}, "light.txt:5: db-1 is in only 1 of the 2 readings"),
+        ({"saturated": top((DB, 9), (WEB, 80), (WEB, 200))}, f"full.txt:3: {WEB} uses 80m, but its median"),
         ({"saturated": top((DB, 9), (WEB, 38), (WEB, 199), (WEB, 200))}, f"full.txt:3: {WEB} uses 38m, but its median"),
         ({"light": top((WEB, 195), (DB, 20))}, "light.txt: a pod of the light run uses 90% of its CPU limit"),
         ({"rates": (100, 20)}, "the rate of --light must be lower"),
@@ -128,6 +129,7 @@ def test_readings_are_averaged_by_pod_and_assigned_by_name_and_namespace(tmp_pat
         ({"experiment": GUESSED.replace("wait: 1ms", "wait: 1")}, "e.yaml:5: workload[1].wait"),
         ({"experiment": GUESSED.replace("wait: 1ms", "users: 1")}, "e.yaml:3: workload: a run has one request rate"),
         ({"experiment": GUESSED + "sweep: {a: [1]}"}, "e.yaml:7: sweep: the measured runs had one setting"),
+        ({"experiment": GUESSED + "mode: real"}, "e.yaml:7: mode: real pods have their own costs"),
         ({"experiment": GUESSED.replace("cpu: 8", "cpu: 1")}, "e.yaml: nodes: only 0 of the 1 measured pods of db"),
     ],
 )

@@ -91,14 +91,37 @@ def test_a_server_that_answered_until_it_timed_out_was_only_slow(started, restar
         "state": {"running": {"startedAt": "2026-12-29T03:59:10Z"}},
         "lastState": {"terminated": ended},
     }
+    web["status"]["conditions"][0]["lastTransitionTime"] = "2026-12-29T03:59:10Z"
     failed = event(web, "Unhealthy", NO_CONNECTION) | {"lastTimestamp": ended["finishedAt"], "count": 30}
     assert [(each.case, each.state) for each in findings(web, failed)] == expected
 
 
-@pytest.mark.parametrize(("last", "cases"), [("03:59:52", ["warning"]), ("03:59:10", [])])
-def test_the_failures_of_a_probe_that_has_passed_since_are_history(last, cases):
+@pytest.mark.parametrize(
+    ("setting", "started"),
+    [
+        ("startupProbe: {periodSeconds: 2, failureThreshold: 30, grpc: {port: 80}}", "03:58:00"),
+        ("lifecycle: {preStop: {sleep: {seconds: 15}}}", "03:58:35"),
+    ],
+    ids=["slow-start", "slow-stop"],
+)
+def test_a_slow_start_or_stop_does_not_show_that_a_probe_has_passed(setting, started):
+    web = pod("web", f"livenessProbe: {{periodSeconds: 2, grpc: {{port: 80}}}}, {setting}")
+    web["spec"]["terminationGracePeriodSeconds"] = 30
+    ended = {"exitCode": 143, "startedAt": f"2026-12-29T{started}Z", "finishedAt": "2026-12-29T03:58:59Z"}
+    state = {"running": {"startedAt": "2026-12-29T03:59:10Z"}}
+    web["status"]["containerStatuses"][0] |= {"restartCount": 2, "state": state, "lastState": {"terminated": ended}}
+    failed = event(web, "Unhealthy", "Liveness probe failed: timeout: health rpc did not complete within 1s")
+    assert [(each.case, each.state) for each in findings(web, failed)] == [("timeout", "broken")]
+
+
+@pytest.mark.parametrize(
+    ("last", "count", "cases"),
+    [("03:59:52", 5, ["warning"]), ("03:59:10", 5, []), ("03:59:10", 25, ["warning"])],
+    ids=["failing", "passing", "events-dropped"],
+)
+def test_the_failures_of_a_probe_that_has_passed_since_are_history(last, count, cases):
     web = pod("web", "livenessProbe: {grpc: {port: 80}}")
-    failed = event(web, "Unhealthy", NO_CONNECTION) | {"lastTimestamp": f"2026-12-29T{last}Z", "count": 5}
+    failed = event(web, "Unhealthy", NO_CONNECTION) | {"lastTimestamp": f"2026-12-29T{last}Z", "count": count}
     assert [each.case for each in findings(web, failed)] == cases
 
 

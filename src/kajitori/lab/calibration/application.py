@@ -28,6 +28,8 @@ class Application:
         with with_lines(path, text):
             if self.document.has("sweep"):
                 raise self.document.error("sweep", "the measured runs had one setting: remove the sweep to calibrate")
+            if self.document.fields.get("mode") == "real":
+                raise self.document.error("mode", "real pods have their own costs: remove `mode: real` to calibrate")
         self.experiment = load(path)
         self.sources = {source.service.key.name: source for source in self.experiment.services}
         with with_lines(path, text):

@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from statistics import fmean, median
+from statistics import fmean, median_high
 from typing import NamedTuple
 
 from kajitori.configuration.section import BadConfiguration, read_file
@@ -62,7 +62,7 @@ def _read_rows(path: Path) -> Iterator[_Reading]:
     """Yield the rows of a file, without its headers and empty lines. Raises BadConfiguration."""
     data = read_file(path)
     for line, written in enumerate(decoded(data, detected(data)).split("\n"), start=1):
-        text = written.strip()
+        text = written.removeprefix("\ufeff").strip()  # joined files have a byte order mark each
         if not text or _HEADER.fullmatch(text):
             continue
         row = _ROW.fullmatch(text)
@@ -105,7 +105,7 @@ def _average_pods(path: Path, service: Service, pods: Sequence[Sequence[_Reading
 
 def _check_steady(path: Path, readings: Sequence[_Reading]) -> None:
     """Reject a pod's reading that is far from its others, as one from before the load is. Raises BadConfiguration."""
-    usual_milli = median(reading.cpu_milli for reading in readings)
+    usual_milli = median_high(reading.cpu_milli for reading in readings)
     for reading in readings:
         if abs(reading.cpu_milli - usual_milli) > max(_OUTLIER_MILLI, usual_milli / 2):
             raise BadConfiguration(

@@ -52,7 +52,7 @@ def calibrate(path: Path, light_run: SavedRun, saturated_run: SavedRun) -> Calib
     if application.is_saturated(light):
         raise BadConfiguration(
             f"{light_run.path}: a pod of the light run uses {AT_LIMIT:.0%} of its CPU limit or more: "
-            "measure again with about a quarter of the saturated run's rate"
+            "measure again with about a sixth of the saturated run's rate"
         )
 
     costs = _find_costs(application, light, saturated)

@@ -168,7 +168,7 @@ async def find(pod: Object, view: View) -> Observations:
         is_waiting = bool(failure and failure.known in ("connection", "api_server")) or await _misses_server(each, view)
         field, event = failing
         is_killing = bool(await each.killing_probe(view))
-        has_worked = is_killing and bool(had_passed(each.spec[field], each.failure(view.now_s) or {}, pod))
+        has_worked = is_killing and bool(had_passed(each.spec[field], each.failure(view.now_s) or {}, each))
         probe = _Probe(each, field, event, is_killing, is_waiting, has_worked)
         found = await _check_form(probe, view) or await _check_port(probe, view) or await _read_error(probe, view)
         about = {

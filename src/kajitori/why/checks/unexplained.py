@@ -9,7 +9,7 @@ from kajitori.api.objects.pods import is_terminal, phase
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import containers
-from kajitori.why.facts.probes import has_passed_since, probe_of
+from kajitori.why.facts.probes import has_passed_since, may_lack_events, probe_of
 from kajitori.why.facts.status import describe_age, event_age_s, has_lasted, is_idle, last_written, quoted, summary_of
 from kajitori.why.kinds import is_a, is_custom, workload_kind
 from kajitori.why.observations import UNDER_WAY, Hint, Observations
@@ -48,6 +48,8 @@ async def find(obj: Object, view: View) -> Observations:
     needs_events = is_silent or not is_settled
     events = await view.warnings(obj) if needs_events else (await view.warned(namespace_of(obj))).get(uid_of(obj), [])
     recent = [e for e in events if event_age_s(e, view.now_s) < _WARNINGS_S and e.get("reason") not in _HARMLESS]
+    if is_settled and is_a(obj, core.POD) and not may_lack_events(events):
+        recent = [each for each in recent if not _is_of_passing_probe(each, obj, view)]
     event = next((each for each in recent if needs_events or _still_holds(each, obj, view)), None)
     if event and (is_settled or not workload_kind(obj)):
         about = {"error": event.get("message") or ""}
@@ -71,8 +73,7 @@ def _still_holds(event: Object, obj: Object, view: View) -> bool:
         return False
     if is_a(obj, core.POD):
         ready_at = (condition_of(obj, "Ready") or {}).get("lastTransitionTime") or ""
-        is_over = is_terminal(obj) or _is_of_passing_probe(event, obj, view)
-        return is_repeating and not is_over and last_seen(event) > ready_at[:19]
+        return is_repeating and not is_terminal(obj) and last_seen(event) > ready_at[:19]
     if view.is_scan and not is_repeating:
         return False
     if is_a(obj, networking.INGRESS, networking.NETWORK_POLICY, core.CONFIG_MAP):  # no status shows their repair

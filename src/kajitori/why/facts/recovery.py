@@ -10,14 +10,19 @@ from kajitori.api.times import parse_timestamp
 from kajitori.why.decision import Restart, has_recovered
 from kajitori.why.facts.containers import RECOVERED_FROM, WITH_NODE, Container, containers, has_restarted, run_time_s
 from kajitori.why.facts.network_log import CLOCK_ERROR_S, failures_of
-from kajitori.why.facts.probes import grace_period_s, had_passed, has_passed_since, has_timed_out, time_to_restart_s
+from kajitori.why.facts.probes import (
+    grace_period_s,
+    had_passed,
+    has_passed_since,
+    has_timed_out,
+    may_lack_events,
+    time_to_restart_s,
+)
 from kajitori.why.facts.status import event_age_s
 from kajitori.why.view import View
 
 _FIRST_CALLS_S = 5
 """The time that a program gets to make its first calls."""
-_EVENTS_KEPT = 20
-"""Beyond about this many events of a pod, the kubelet's rate limit drops some."""
 
 
 async def mark_restarts(pod: Object, view: View) -> Object:
@@ -59,10 +64,11 @@ async def _describe_restart(container: Container, ended: Object, view: View) -> 
         return replace(restart, has_lost_trigger=bool(container.status.get("started")))
     if not await _passes_liveness_probe(container, event, up_s, view):
         return restart
-    if had_passed(container.spec[field], ended, container.pod) is False:
+    has_worked = had_passed(container.spec[field], ended, container)
+    if has_worked is False:
         return replace(restart, has_lost_trigger=True)
     # A program that hangs after a while also passes at first in every run.
-    return replace(restart, has_only_paused=has_timed_out(event))
+    return replace(restart, has_only_paused=bool(has_worked) and has_timed_out(event))
 
 
 async def _passes_liveness_probe(container: Container, event: Object, up_s: float, view: View) -> bool:
@@ -72,8 +78,7 @@ async def _passes_liveness_probe(container: Container, event: Object, up_s: floa
     quiet_s = min(up_s - probe.get("initialDelaySeconds", 0), *(event_age_s(each, view.now_s) for each in failures))
     if not has_passed_since(probe, quiet_s):
         return False
-    may_lack_events = sum(each.get("count") or 1 for each in warnings) >= _EVENTS_KEPT
-    return not may_lack_events or up_s > time_to_restart_s(probe) + grace_period_s(probe, container.pod)
+    return not may_lack_events(warnings) or up_s > time_to_restart_s(probe) + grace_period_s(probe, container.pod)
 
 
 async def _reaches_servers(container: Container, ended: Object, up_s: float, view: View) -> bool:
