@@ -1,5 +1,7 @@
 """Which checkpoints of two runs are compared."""
 
+from dataclasses import replace
+
 import pytest
 
 from kajitori.apiserver.requests.info import request_info
@@ -50,6 +52,19 @@ def test_later_clean_up_does_not_excuse_a_loss_in_a_stopped_run():
 def test_comparison_says_how_much_it_covers(faulted, ignore, checkpoints, objects):
     comparison = compare(faulted, ignore=ignore)
     assert (comparison.problems, comparison.checkpoints, comparison.objects) == ([], checkpoints, objects)
+
+
+def test_fault_in_a_finalizer_is_not_compared_after_the_deletion_of_the_namespace():
+    usual = record(f"{CREATE}; {DELETE}; fault happens")
+    usual.checkpoints = [replace(usual.last, steps=(*usual.steps, Step(Write("delete", "namespaces", "default"))))]
+    assert Baseline([usual, usual]).compare(usual).checkpoints == 0
+
+
+def test_value_of_a_secret_that_is_gone_is_redacted_in_a_difference():
+    usual = record(f"{CREATE}; operator sets Claim data dsn=db://swordfish")
+    usual.secrets = [{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": ""}, "data": {"0": "c3dvcmRmaXNo"}}]
+    (problem,) = Baseline([usual, usual]).compare(record(CREATE)).problems
+    assert str(problem).endswith('expected "db://<redacted>"')
 
 
 def make(name, namespace="default", **data):
@@ -112,3 +127,9 @@ def test_writes_share_a_checkpoint_until_the_test_looks_at_something_else(reads,
     for path in reads:
         batch.note_read(request_info("GET", path, Query()))
     assert batch.add(Step(Write(verb, "secrets", "b"), "default"), f"{SECRETS}/b") is is_in_batch
+
+
+def test_deletion_of_another_resource_has_its_own_checkpoint():
+    batch = Batch()
+    deletions = [Step(Write("delete", resource, "a"), "a") for resource in ("secrets", "secrets", "namespaces")]
+    assert [batch.add(step, "") for step in deletions] == [False, True, False]

@@ -82,7 +82,7 @@ def test_bug_is_found_and_explained_although_the_test_cleans_up(tmp_path):
         "kubectl get secret tls -o jsonpath='the key is {.data.key}'; kubectl delete databases,secrets --all"
     )
     operator = shlex.join((*PROGRAM, "faulty", "missing_secret"))
-    options = ("--recovery=1", f"--fault-point={BUGS['missing_secret'][0]}", f"--output-dir={tmp_path}")
+    options = ("--recovery=1", f"--fault-point={BUGS['missing_secret'][0]}", f"--save-output={tmp_path}")
     code, output = run(*TEST, "--explore", "--operator", operator, *options, "--", "sh", "-c", script)
     section = find_failure(output, "missing_secret")
     assert code == 1 and "compared before the test's `delete databases db`" in section, output
@@ -136,7 +136,8 @@ def test_point_that_is_not_reached_does_not_pass():
         ("--operator x --faults kill -- true", "--faults needs --explore"),
         ("--webhook-port 9443 -- true", "--webhook-port needs --operator"),
         ("--operator x --etcd 1 -- true", "--operator cannot be combined"),
-        ("--operator no-such-program true", "the operator exited with code 127"),
+        ("--operator no-such-program -- true", "the operator exited with code 127"),
+        ("--nodes 2 --operator x true", "--operator needs `--` before COMMAND"),
         ("--explore --operator x --containers -- true", "cannot be combined"),
         ("--explore --operator x --ignore status.phase -- true", "write KIND[/NAME][:FIELD]"),
         ("--explore --operator x --faults lag,slow -- true", "unknown fault 'slow'"),

@@ -98,6 +98,11 @@ PHASES = {
 def test_budget_samples_every_fault_and_every_phase(budget):
     sample = sample_points(PHASES, budget)
     faults = Counter(point.fault for point in sample)
-    assert len(set(sample)) == budget and sample == sample_points(dict(PHASES), budget)
+    assert len(set(sample)) == budget and set(sample) == set(sample_points(dict(reversed(PHASES.items())), budget))
     assert faults.pop(FaultType.DRIFT) == 1 and max(faults.values()) - min(faults.values()) <= 1
     assert {PHASES[point] for point in sample} == {0, 1, 2, 3}
+
+
+def test_each_fault_of_a_sample_takes_another_write():
+    points = {FaultPoint(fault, UPDATE, number): 0 for fault in FaultType for number in range(1, 10)}
+    assert {point.number for point in sample_points(points, len(FaultType))} == set(range(1, 10))

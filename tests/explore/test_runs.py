@@ -217,3 +217,13 @@ async def test_value_of_a_deleted_secret_is_redacted_or_the_output_is_withheld(m
     await clock.settle()
     following.cancel()
     assert redactor.redact({"test": "the password was first one"}, [])["test"].startswith(expected)
+
+
+async def test_value_in_a_rejected_request_is_redacted():
+    redactor = logs.Redactor(MemoryStorage())
+    body = orjson.dumps({"stringData": {"password": "swordfish"}})
+    request = Request(
+        "POST", "/api/v1/namespaces/default/secrets", headers={"content-type": "application/json"}, body=body
+    )
+    await redactor.around(lambda _: asyncio.sleep(0, Response(500)))(request)
+    assert redactor.redact({"operator": "cannot store swordfish"}, []) == {"operator": "cannot store <redacted>"}

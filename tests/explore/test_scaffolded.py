@@ -42,7 +42,7 @@ def test_correct_operator_passes_every_fault_and_its_permissions_are_listed():
 
 @pytest.mark.parametrize("expected_code", [0, 3])
 def test_operator_and_its_webhooks_run_without_exploration(tmp_path, expected_code):
-    command = command_for("correct", f"--output-dir={tmp_path}", then=f"echo tested && exit {expected_code}")
+    command = command_for("correct", f"--save-output={tmp_path}", then=f"echo tested && exit {expected_code}")
     command.remove("--explore")
     done = subprocess.run(command, text=True, capture_output=True, check=False)
     assert (done.returncode, done.stdout) == (expected_code, "tested\n"), done.stderr

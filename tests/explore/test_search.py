@@ -7,7 +7,14 @@ from itertools import takewhile
 import pytest
 
 from kajitori.explore.report import format_report
-from kajitori.explore.search import BASELINES_MAX, CONFIRMATIONS, CannotExplore, Search, SearchOptions
+from kajitori.explore.search import (
+    BASELINES_MAX,
+    CONFIRMATIONS,
+    RACE_BASELINES_MAX,
+    CannotExplore,
+    Search,
+    SearchOptions,
+)
 from kajitori.explore.verdict.checkpoints import Checkpoint, Step
 from kajitori.explore.verdict.outcome import Outcome
 from kajitori.explore.verdict.points import FaultType, Write, WriteLog, list_points, parse_point
@@ -57,7 +64,7 @@ async def test_search_is_bounded_and_accounts_for_every_point():
         "  Repeat: again kill:create:roles:a:1",
         "  At kill:create:roles:a:1, it failed.",
         "",
-        "NOT REACHED lose:create:roles:a:1",
+        "NOT REACHED lose:create:roles:b:1",
         "NOTE There is no `miss` point, because the test writes nothing that the operator reads. Create and change "
         "your resource in the test, not in the setup.",
         "fault   points  tried  left out  not reached  checkpoints compared",
@@ -65,7 +72,7 @@ async def test_search_is_bounded_and_accounts_for_every_point():
         "reject       2      1         1            0                     1",
         "lose         2      1         1            1                     0",
         "miss         0      0         0            0                     0",
-        "Objects that the operator wrote, and that were compared: up to 0 for each point",
+        "The largest comparison covered 0 of the objects that the operator wrote.",
         "Fault points: 1 passed, 1 failed, 1 not reached, 3 not tried (raise the limit of 3 runs)",
     ]
 
@@ -205,16 +212,26 @@ async def test_default_search_names_the_points_that_it_leaves_out():
 
 async def test_race_that_shows_at_two_points_fails_after_all_runs_without_faults():
     report, runs = await search(lambda point, number: f"{BOTH}; {LEAK}" if point and number == 1 else BOTH)
-    assert not report.has_passed and len(report.results_with(Verdict.FAILED)) == 2 and runs[None] == BASELINES_MAX
+    assert not report.has_passed and len(report.results_with(Verdict.FAILED)) == 2 and runs[None] == RACE_BASELINES_MAX
     assert format_report(report).count("happened at several points, and never without a fault") == 1
 
 
 async def test_race_that_a_run_without_faults_also_has_fails_nothing():
     def history_of(point, number):
-        return f"{BOTH}; {LEAK}" if number == (1 if point else BASELINES_MAX) else BOTH
+        return f"{BOTH}; {LEAK}" if number == (1 if point else BASELINES_MAX + 1) else BOTH
+
+    report, runs = await search(history_of)
+    assert report.has_passed and len(report.results_with(Verdict.PASSED)) == 2 and runs[None] == BASELINES_MAX + 1
+
+
+async def test_race_is_not_confirmed_if_an_overtaken_run_without_faults_has_it():
+    def history_of(point, number):
+        if point is None and number == 3:
+            return f"{BOTH}; test overtakes; {LEAK}"
+        return f"{BOTH}; {LEAK}" if point and number == 1 else BOTH
 
     report, _ = await search(history_of)
-    assert report.has_passed and len(report.results_with(Verdict.PASSED)) == 2
+    assert report.has_passed and len(report.results_with(Verdict.INTERMITTENT)) == 2
 
 
 @pytest.mark.parametrize("symptom", ["test fails", "operator creates Pod {}"])
@@ -280,12 +297,33 @@ async def test_late_operator_is_no_failure_and_the_remainder_of_the_test_is_stil
     assert report.results[0].verdict is verdict
 
 
+async def test_what_the_wait_at_a_checkpoint_lets_happen_is_no_failure_at_the_end():
+    def history_of(plan):
+        if plan.lingers:
+            assert plan.awaits_retry
+            return f"{BOTH}; {LEAK}; test is stopped"
+        if plan.point and len(plan.baseline.runs) == 2:
+            return f"{BOTH}; fault happens; {LEAK}; test pauses in vain; {CLEAN_UP}; {REST}"
+        return CLEANING
+
+    report, plans = await search_plans(history_of, "reject:create:secrets:tls:1")
+    assert report.results[0].verdict is Verdict.PASSED and sum(plan.point is not None for plan in plans) == 2
+
+
+async def test_test_that_does_not_survive_the_waits_is_explored_without_them():
+    report, plans = await search_plans(
+        lambda plan: f"{BOTH}; test pauses long; test fails" if plan.is_patient else BOTH
+    )
+    assert report.has_passed and [plan.is_patient for plan in plans] == [True, True, False, False, False]
+    assert "its clean-up may hide a bug" in format_report(report)
+
+
 async def test_run_with_nothing_to_compare_is_not_a_pass():
     report, _ = await search_plans(lambda plan: f"{BOTH}; fault happens; {CLEAN_UP}; {REST}")
     assert not report.has_passed
     lines = list_lines(report)
     assert lines[0] == f"NOT COMPARED {POINT}" and lines[-1].endswith(
-        "0 passed, 0 failed, 0 not reached, 1 not compared"
+        "0 passed, 0 failed, 0 not reached, 1 not compared; nothing was checked"
     )
 
 

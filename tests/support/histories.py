@@ -6,6 +6,7 @@ A history consists of these sentences, separated by semicolons:
     test deletes [ANYTHING]                        the same, and a deletion
     test pauses                                    a checkpoint, as before a write
     test pauses long                               one at which the test's client may have given up
+    test pauses in vain                            one at which the time for recovery ran out
     test is stopped
     test fails
     fault happens                                  the checkpoints before it are not recorded
@@ -54,11 +55,11 @@ class _Run:
         self.steps = []
         self.details = {}
 
-    def take_checkpoint(self, *, is_end=False):
+    def take_checkpoint(self, *, is_end=False, has_differed=False):
         objects = deepcopy(list(self.objects.values()))
         next_write = None if is_end or self.outcome.failure or "before_parent" in self.details else NEXT_WRITE
         place = Checkpoint(objects, tuple(self.steps), next_write, is_end=is_end, revision=self.revision)
-        self.outcome.checkpoints.append(replace(place, **self.details))
+        self.outcome.checkpoints.append(replace(place, has_differed=has_differed, **self.details))
 
     def read(self, words):
         if words[0] in ("test", "user") or words == ["fault", "happens"]:
@@ -72,7 +73,7 @@ class _Run:
                 self.outcome.failure = "the test exited with code 1"
             case ["test", "pauses", *long]:
                 self.outcome.was_delayed |= bool(long)
-                self.take_checkpoint()
+                self.take_checkpoint(has_differed="vain" in long)
             case ["test", "is", "stopped"]:
                 self.outcome.is_stopped = True
             case ["test", verb, *_]:

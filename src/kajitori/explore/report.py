@@ -91,6 +91,8 @@ def format_summary(report: Report) -> str:
         summary += f", {skipped} not tried (raise the limit of {report.planned} runs)"
     if report.hot_loops:
         summary += "; failed without faults"
+    elif not report.has_passed and not any(result.fails_search for result in report.results):
+        summary += "; nothing was checked"
     return summary
 
 
@@ -194,7 +196,7 @@ def _tabulate_coverage(report: Report) -> Iterator[str]:
     for fault, *counts in rows:
         yield "  ".join((fault.ljust(widths[0]), *map(str.rjust, counts, widths[1:])))
     objects = max((result.objects for result in report.results), default=0)
-    yield f"Objects that the operator wrote, and that were compared: up to {objects} for each point"
+    yield f"The largest comparison covered {objects} of the objects that the operator wrote."
 
 
 def _count_points(report: Report, fault: FaultType) -> tuple[str, ...]:

@@ -15,17 +15,24 @@ from kajitori.explore.verdict.keys import IgnoreRule
 from kajitori.explore.verdict.outcome import Outcome
 from kajitori.explore.verdict.output import format_logs
 from kajitori.explore.verdict.plans import Plan
-from kajitori.explore.verdict.points import DEFAULT_FAULTS, FaultPoint, FaultType
+from kajitori.explore.verdict.points import DEFAULT_FAULTS, RETRIED_FAULTS, FaultPoint, FaultType
 from kajitori.explore.verdict.problems import Problem
 from kajitori.explore.verdict.results import Result, combine_results, confirm_across_points, has_loss, judge_point
 from kajitori.explore.verdict.sample import sample_points
 
 BASELINES_MAX = 12
 """The complete runs without faults in one search. After that, a point is confirmed by its repetition alone."""
+RACE_BASELINES_MAX = 30
+"""The limit when a problem that comes and goes is about to fail the search. A race of one run in seven then escapes
+all of them in one search of a hundred."""
 REPETITIONS_MAX = 2
 """A point is repeated a second time only if the first repetition does not reach it."""
 CONFIRMATIONS = 3
 """A problem that has persisted at this many points is believed at further ones."""
+_IMPATIENT_TEST = (
+    "The test failed when its writes waited at checkpoints, and passed without those waits. So it has fewer "
+    "checkpoints, and its clean-up may hide a bug. Give its client a timeout of at least 10 s."
+)
 _FIXED_PORT = (
     "The operator's port was in use, so runs took turns. For parallel runs, pass it $KAJITORI_HEALTH_PORT, "
     "$KAJITORI_METRICS_PORT and $KAJITORI_WEBHOOK_PORT."
@@ -63,6 +70,8 @@ class Search:
         self._progress = progress
         self._slots = asyncio.Semaphore(options.jobs)
         self._is_serial = False
+        self._is_patient = True
+        """See `Plan`. It is False if the test does not survive the waits of a run without faults."""
         self._serial_turn = asyncio.Lock()
         self._baselines_started = 2
         self._confirmations = Counter[Problem]()
@@ -88,9 +97,11 @@ class Search:
         return self.report
 
     async def _record_baseline(self) -> None:
-        async with asyncio.TaskGroup() as tasks:
-            started = [tasks.create_task(self._run_in_slot(Plan())) for _ in range(2)]
-        runs = [task.result() for task in started]
+        runs = await self._run_twice()
+        if any(run.may_be_spoiled for run in runs):
+            self._is_patient = False
+            self.report.notes.add(_IMPATIENT_TEST)
+            runs = await self._run_twice()
         for run in runs:
             details = "\n".join(filter(None, (run.undecided, *run.usage.describe_denied(), format_logs(run.logs))))
             if failure := run.describe_failure():
@@ -98,6 +109,11 @@ class Search:
             if not run.writes:
                 raise CannotExplore(f"the operator changed nothing: does it use KUBECONFIG?\n{details}".rstrip())
         self._baseline = Baseline(runs, self._options.ignore)
+
+    async def _run_twice(self) -> list[Outcome]:
+        async with asyncio.TaskGroup() as tasks:
+            started = [tasks.create_task(self._run_in_slot(Plan(is_patient=self._is_patient))) for _ in range(2)]
+        return [task.result() for task in started]
 
     def _plan_points(self) -> list[FaultPoint]:
         options = self._options
@@ -125,7 +141,7 @@ class Search:
         runs_by_stop = []
         results = []
         for stop in self._baseline.list_stops(point):
-            runs, result = await self._try_plan(Plan(point, stop=stop))
+            runs, result = await self._try_plan(Plan(point, stop=stop, is_patient=self._is_patient))
             runs_by_stop.append(runs)
             results.append(result)
             if result.fails_search:
@@ -135,20 +151,23 @@ class Search:
             self._suspects[point] = [list(map(self._share_objects, runs)) for runs in runs_by_stop]
         return result
 
-    async def _try_plan(self, plan: Plan) -> tuple[list[Outcome], Result]:
+    async def _try_plan(self, plan: Plan, *, is_first: bool = True) -> tuple[list[Outcome], Result]:
         point = plan.point
         assert point is not None
         runs = [await self._run_with_fault(plan)]
         result = judge_point(point, runs, self._baseline)
-        if result.problems and await self._linger_where_it_differs(runs[0]):
+        if result.problems and await self._linger_where_it_differs(runs[0], point):
             result = judge_point(point, runs, self._baseline)
         if self._needs_confirmation(result):
             await self._extend_baseline()
             # The new run without faults may have had the same difference.
             result = judge_point(point, runs, self._baseline)
+        if runs[0].is_cut_short and not result.problems and is_first:
+            # The runs without faults now explain the difference, but the later checkpoints are still to be compared.
+            return await self._try_plan(plan, is_first=False)
         if runs[0].may_be_spoiled and not result.problems and plan.is_patient:
             # The operator was only late, and the test did not survive the wait. Its remainder is still to be checked.
-            return await self._try_plan(replace(plan, is_patient=False))
+            return await self._try_plan(replace(plan, is_patient=False, has_seen_recovery=True), is_first=False)
         if self._needs_confirmation(result):
             await self._repeat_plan(plan, runs)
             result = judge_point(point, runs, self._baseline)
@@ -172,7 +191,7 @@ class Search:
             return await self._run_in_slot(replace(plan, baseline=self._baseline))
         return run
 
-    async def _linger_where_it_differs(self, run: Outcome) -> bool:
+    async def _linger_where_it_differs(self, run: Outcome, point: FaultPoint) -> bool:
         """A run that has waited at a checkpoint may be ahead of the runs without faults, which went on at once.
         Returns whether one of those has now waited there too."""
         differing = self._baseline.compare(run).differing
@@ -180,7 +199,8 @@ class Search:
             differing = run.last
         if differing is None or differing.next_write is None:
             return False
-        await self._add_stopped_runs(Plan(stop=self._baseline.positions.locate(differing), lingers=True))
+        stop = self._baseline.positions.locate(differing)
+        await self._add_stopped_runs(Plan(stop=stop, lingers=True, awaits_retry=point.fault in RETRIED_FAULTS))
         return True
 
     async def _add_stopped_runs(self, plan: Plan) -> None:
@@ -200,13 +220,14 @@ class Search:
             return bool(problems)
         return not has_loss(problems) and any(self._confirmations[problem] < CONFIRMATIONS for problem in problems)
 
-    async def _extend_baseline(self) -> None:
-        if self._baselines_started < BASELINES_MAX:
+    async def _extend_baseline(self, limit: int = BASELINES_MAX) -> None:
+        if self._baselines_started < limit:
             self._baselines_started += 1
             await self._add_baseline_run(Plan())
 
     async def _add_baseline_run(self, plan: Plan) -> None:
-        run = self._share_objects(await self._run_in_slot(replace(plan, baseline=self._baseline)))
+        plan = replace(plan, baseline=self._baseline, is_patient=self._is_patient)
+        run = self._share_objects(await self._run_in_slot(plan))
         self._baseline = Baseline([*self._baseline.runs, run], self._options.ignore)
 
     async def _repeat_plan(self, plan: Plan, runs: list[Outcome]) -> None:
@@ -216,12 +237,14 @@ class Search:
                 return
 
     async def _check_shared_problems(self) -> None:
-        """Before problems that did not repeat fail the search, all remaining runs without faults may show them."""
-        results = self._judge_again()
-        if not any(result.fails_search for result in results) and confirm_across_points(results) != results:
+        """Before problems that did not repeat fail the search, further runs without faults may show them."""
+        while self._baselines_started < RACE_BASELINES_MAX:
+            results = self._judge_again()
+            if confirm_across_points(results, self._baseline) == results:
+                return
             async with asyncio.TaskGroup() as tasks:
-                for _ in range(BASELINES_MAX - self._baselines_started):
-                    tasks.create_task(self._extend_baseline())
+                for _ in range(self._options.jobs):
+                    tasks.create_task(self._extend_baseline(RACE_BASELINES_MAX))
 
     def _share_objects(self, run: Outcome) -> Outcome:
         """A run that is kept must not have its own copy of large CRDs."""
@@ -242,7 +265,10 @@ class Search:
 
     def _conclude(self, planned: Sequence[FaultPoint]) -> None:
         report = self.report
-        results = {result.point: result for result in confirm_across_points(self._judge_again())}
+        judged = self._judge_again()
+        if self._baselines_started >= RACE_BASELINES_MAX:
+            judged = confirm_across_points(judged, self._baseline)
+        results = {result.point: result for result in judged}
         report.results = [results[point] for point in planned if point in results]
         report.hot_loops = self._baseline.list_hot_loops()
         report.notes.update(self._baseline.list_notes())

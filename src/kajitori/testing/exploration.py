@@ -22,7 +22,7 @@ from kajitori.testing.observed import UnusedFaultWarning
 
 MARKER_OPTIONS = (
     *("operator", "setup", "ignore", "jobs", "max_runs", "idle_s", "recovery_s", "timeout_s"),
-    *("faults", "ready", "webhook_port", "service_account", "setup_once", "output_dir"),
+    *("faults", "ready", "webhook_port", "service_account", "setup_once", "save_output"),
 )
 _FLAGS = {"apiserver": "apiserver-arg", "service_account": "as"}
 _CLUSTER_OPTIONS = ("nodes", "apiserver", "kubernetes_version", "feature_gates")

@@ -14,7 +14,7 @@ from kajitori.cli.help import Command
 from kajitori.kit.system.resources import cores
 
 _IS_PLAIN = "kajitori.without-exploration"
-_OPERATOR_OPTIONS = ("operator", "setup", "setup_once", "ready", "webhook_port", "as", "timeout", "output_dir")
+_OPERATOR_OPTIONS = ("operator", "setup", "setup_once", "ready", "webhook_port", "as", "timeout", "save_output")
 """These also work without --explore."""
 _SECONDS = click.FloatRange(0.1, 86400)
 F = TypeVar("F", bound=Callable[..., Any])
@@ -24,8 +24,7 @@ class ExploringCommand(Command):
     """Without --explore and `--`, these options belong to COMMAND, as in `kajitori test kubectl wait --timeout=5s`."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        begins_with_operator = bool(args) and args[0].partition("=")[0] == "--operator"
-        ctx.meta[_IS_PLAIN] = "--explore" not in args and "--" not in args and not begins_with_operator
+        ctx.meta[_IS_PLAIN] = "--explore" not in args and "--" not in args
         return super().parse_args(ctx, args)
 
     def make_parser(self, ctx: click.Context) -> Any:
@@ -62,7 +61,7 @@ def exploration_options(command: F) -> F:
         ),
         click.option("--as", metavar="NAMESPACE/NAME", help="Run the operator as this ServiceAccount."),
         click.option(
-            "--output-dir",
+            "--save-output",
             type=click.Path(file_okay=False, writable=True, path_type=Path),
             metavar="DIR",
             help="Save the output of failed runs below this directory. [default: the temporary directory]",
@@ -103,6 +102,9 @@ def exploration_options(command: F) -> F:
 def check_exploration(options: Mapping[str, Any]) -> None:
     """Raises UsageError."""
     context = click.get_current_context()
+    program = context.params["command"][0].partition("=")[0]
+    if program.startswith("--") and program[2:].replace("-", "_") in options:
+        raise click.UsageError(f"{program} needs `--` before COMMAND, as in `--operator bin/manager -- ./test.sh`")
     given = [name for name in options if context.get_parameter_source(name) is ParameterSource.COMMANDLINE]
     for name in given:
         flag = f"--{name.replace('_', '-')}"
@@ -153,7 +155,7 @@ def run_with_operator(
         webhook_port=options["webhook_port"],
         account=account,
     )
-    output = SavedOutput(options["output_dir"])
+    output = SavedOutput(options["save_output"])
     if not options["explore"]:
         return run_once(run, nodes, apiserver, output)
 

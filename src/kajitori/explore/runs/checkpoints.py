@@ -11,7 +11,7 @@ from kajitori.explore.runs.activity import POLL_S, list_objects
 from kajitori.explore.runs.clusters import Cluster
 from kajitori.explore.runs.hot_loops import watch_for_hot_loops
 from kajitori.explore.runs.injector import Injector
-from kajitori.explore.runs.options import OUT_OF_TIME, START_S, STILL_BUSY, RunOptions
+from kajitori.explore.runs.options import BASELINE_IDLE_FACTOR, OUT_OF_TIME, START_S, STILL_BUSY, RunOptions
 from kajitori.explore.runs.programs import Programs
 from kajitori.explore.runs.steps import StepHistory
 from kajitori.explore.verdict.checkpoints import Checkpoint, Step
@@ -22,6 +22,8 @@ from kajitori.kit.clock import within
 
 STEP_DELAY_MAX_S = 8.0
 """The longest that a write of the test waits for an operator that is not late. Some clients give up after 10 s."""
+HARMLESS_DELAY_S = 4.0
+"""A test may fail because of a longer wait for a checkpoint. The most impatient clients give up after 5 s."""
 CHECKPOINTS_MAX = 80
 """Further writes of the test get none. The second half is reserved for deletions, which remove the evidence."""
 PAUSE_S = 2 * POLL_S
@@ -56,17 +58,18 @@ class Checkpoints:
     async def wait_until_idle(self) -> bool:
         """Returns False if the operator is still busy when the test has to go on."""
         is_idle = await self._finish_within(STEP_DELAY_MAX_S, self._activity.wait_until_idle(self._options.idle_s))
-        self._was_idle_since_fault = self._injector.reached is not None
+        self._was_idle_since_fault |= is_idle and self._injector.reached is not None
         return is_idle
 
     async def visit(self, cluster: Cluster, step: Step, *, has_waited: bool, is_in_batch: bool) -> None:
         """Take the checkpoint before the step, if there is one. `has_waited` is whether the step has already waited
         for the operator."""
-        if self._visits >= (CHECKPOINTS_MAX if step.is_deletion else CHECKPOINTS_MAX // 2):
+        if self._has_differed or self._visits >= (CHECKPOINTS_MAX if step.is_deletion else CHECKPOINTS_MAX // 2):
             return
         if self._plan.point is None:
             is_settled = has_waited or self._activity.is_quiet(self._options.idle_s)
-            if is_settled or (not is_in_batch and self._may_have_work(step)):
+            may_wait = self._plan.is_patient and not is_in_batch
+            if is_settled or (may_wait and self._may_have_work(step)):
                 await self._visit_without_fault(cluster, step, is_settled=is_settled)
         elif self._plan.baseline is not None and self._plan.baseline.can_compare(self._locate(step)):
             await self._visit_with_fault(cluster, step, has_waited=has_waited)
@@ -78,8 +81,11 @@ class Checkpoints:
 
     async def _visit_without_fault(self, cluster: Cluster, step: Step, *, is_settled: bool) -> None:
         self._visits += 1
-        if not is_settled:
-            await self._spend_extra_time(STEP_DELAY_MAX_S, self.wait_until_idle())
+        if self._plan.is_patient and (step.is_deletion or not is_settled):
+            # A deletion ends the operator's work for good, as the end of the test does.
+            idle_s = self._options.idle_s * (BASELINE_IDLE_FACTOR if step.is_deletion else 1)
+            self.was_delayed = True
+            await self._spend_extra_time(STEP_DELAY_MAX_S, self._activity.wait_until_idle(idle_s))
         await self._look_for_hot_loops(step)
         self.taken.append(await self.take(cluster, self._locate(step)))
 
@@ -88,20 +94,27 @@ class Checkpoints:
             return self.is_expected(cluster, self._locate(step))
 
         self._visits += 1
-        if not has_waited:
+        if self._plan.is_patient and not has_waited:
             await self._spend_extra_time(STEP_DELAY_MAX_S, self._keep_pace(cluster, step))
         if self._injector.reached is None:
+            return
+        if self._plan.is_patient and not self._was_idle_since_fault:
+            await self._wait_for_restart()
+        if not self._was_idle_since_fault:
+            # The objects may be right only because the operator has not looked at them yet.
+            self.has_left_operator_behind = True
             return
         await self._look_for_hot_loops(step)
         await self._look_for_crash_loop(step)
         undecided = ""
         if not is_expected():
-            if self._has_differed or not self._plan.is_patient:
+            if not self._plan.is_patient:
                 self.has_left_operator_behind = True
                 return
             undecided = await self._wait_for_recovery(cluster, step)
             self._has_differed = not is_expected()
-        self.taken.append(await self.take(cluster, replace(self._locate(step), undecided=undecided)))
+        place = replace(self._locate(step), has_differed=self._has_differed, undecided=undecided)
+        self.taken.append(await self.take(cluster, place))
 
     async def _keep_pace(self, cluster: Cluster, step: Step) -> None:
         """Let the operator get as far as it does without faults. After the fault it has to become idle once, because
@@ -116,6 +129,18 @@ class Checkpoints:
             )
         if has_new_fault():
             await self.wait_until_idle()
+
+    async def _wait_for_restart(self) -> None:
+        """An operator that is never idle has shown what it does once it has been running for a while."""
+        working_s = STEP_DELAY_MAX_S + self._options.idle_s
+
+        async def wait() -> None:
+            if await self._activity.wait_until_idle(0.0, START_S):
+                await self._activity.wait_until_idle(self._options.idle_s, working_s)
+                self._was_idle_since_fault = True
+
+        self.was_delayed = True
+        await self._spend_extra_time(OVERLOAD_FACTOR * (START_S + working_s), wait())
 
     async def _wait_for_recovery(self, cluster: Cluster, step: Step) -> str:
         """Returns why the operator may yet recover."""
@@ -144,7 +169,8 @@ class Checkpoints:
 
     async def _look_for_crash_loop(self, step: Step) -> None:
         operator = self._programs.operator
-        if step.is_deletion and not self.crash_loop and not operator.is_stable() and operator.exit_codes[-1]:
+        may_wait = step.is_deletion and self._plan.is_patient
+        if may_wait and not self.crash_loop and not operator.is_stable() and operator.exit_codes[-1]:
             recovery_s = self._options.choose_recovery_s()
             self.was_delayed = True
             if await self._spend_extra_time(OVERLOAD_FACTOR * recovery_s, operator.wait_until_stable(recovery_s)):
@@ -153,12 +179,14 @@ class Checkpoints:
     async def _spend_extra_time(self, limit_s: float, wait: Awaitable[object]) -> bool:
         """Returns whether the wait ended in time."""
         clock = self._programs.clock
-        deadline_s = clock.monotonic() + limit_s
+        began_s = clock.monotonic()
         self.extra_time_s += limit_s
         try:
             return await self._finish_within(limit_s, wait)
         finally:
-            self.extra_time_s -= deadline_s - clock.monotonic()
+            waited_s = clock.monotonic() - began_s
+            self.extra_time_s -= limit_s - waited_s
+            self.was_delayed |= self._plan.is_patient and waited_s > HARMLESS_DELAY_S
 
     async def _finish_within(self, limit_s: float, wait: Awaitable[object]) -> bool:
         try:

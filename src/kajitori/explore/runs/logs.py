@@ -1,14 +1,22 @@
 """Reads what the programs of a run have printed, without the values of Secrets."""
 
 import os
-from collections.abc import Iterable
+from base64 import b64decode, b64encode
+from collections.abc import Coroutine, Iterable
+from contextlib import suppress
 from pathlib import Path
+from typing import Any
 
 import orjson
 
+from kajitori.api.errors import StatusError
 from kajitori.api.kinds.core import SECRET
 from kajitori.api.meta import Object
+from kajitori.apiserver.http.protocol import Application
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import Request
 from kajitori.apiserver.store.documents import prefix_of
+from kajitori.explore.runs.writes import read_body
 from kajitori.explore.verdict.secret_values import hide_secret_values
 from kajitori.storage.interface import Compacted, Storage
 
@@ -50,14 +58,41 @@ class Redactor:
             self._has_all_values = False
 
     def _remember(self, stored: bytes) -> None:
+        self._add((orjson.loads(stored).get("data") or {}).values())
+
+    def _add(self, encoded: Iterable[str]) -> None:
         if self._has_all_values:
-            self._values.update((orjson.loads(stored).get("data") or {}).values())
+            self._values.update(encoded)
             self._has_all_values = len(self._values) <= SECRET_VALUES_MAX
 
+    def around(self, application: Application) -> Application:
+        """A program may log a request that a fault has kept from being stored."""
+
+        def respond(request: Request) -> Coroutine[Any, Any, Response]:
+            if request.body and "/secrets" in request.path:
+                self._add(b64encode(value).decode() for value in _list_sent_values(request))
+            return application(request)
+
+        return respond
+
+    def list_secrets(self) -> list[Object]:
+        """Secrets that have all the values."""
+        data = {str(at): value for at, value in enumerate(self._values)}
+        return [{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": ""}, "data": data}]
+
     def redact(self, logs: dict[str, str], objects: Iterable[Object]) -> dict[str, str]:
-        """`objects` have the names that stay readable, even if a value is a part of them."""
+        """`objects` have the names that stay readable, even if a value is a part of them, and further Secrets."""
         if not self._has_all_values:
             return dict.fromkeys(logs, _WITHHELD)
-        secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": ""}, "data": dict(enumerate(self._values))}
-        known = [secret, *objects]
+        known = [*self.list_secrets(), *objects]
         return {name: hide_secret_values(text, known) for name, text in logs.items()}
+
+
+def _list_sent_values(request: Request) -> list[bytes]:
+    """Those in the body of a request for a Secret. The server reports a malformed body."""
+    values = []
+    with suppress(StatusError, AttributeError, TypeError, ValueError):
+        body = read_body(request)
+        values += [value.encode() for value in (body.get("stringData") or {}).values() if value]
+        values += [b64decode(value) for value in (body.get("data") or {}).values() if value]
+    return values

@@ -10,6 +10,8 @@ START_S = 30.0
 RECOVERY_S = 15.0
 RETRY_S = 75.0
 """The default time for recovery after the operator saw an error. kopf retries a handler after 60 s."""
+BASELINE_IDLE_FACTOR = 3
+"""A run without faults waits this many times as long for further writes, because nothing says when it is complete."""
 STILL_BUSY = "Objects were still changing when the time for recovery ended. Raise --recovery."
 OUT_OF_TIME = "The waits for the operator take longer on a busy machine. Use fewer --jobs, or raise --timeout."
 

@@ -47,6 +47,9 @@ class Batch:
         self._last = step
         self._read_paths.clear()
         is_alike = last is not None and (last.write.verb, last.namespace) == (step.write.verb, step.namespace)
+        if last is not None and step.is_deletion and last.write.resource != step.write.resource:
+            # It could remove what a finalizer of the last object has left behind.
+            return False
         return is_alike and not has_looked_around
 
 

@@ -69,7 +69,8 @@ class Programs:
 
         def intercept(application: Application) -> Application:
             application = self.identity.around(application)
-            return self.gate.around(around(self._webhooks.around(application) if self._webhooks else application))
+            application = around(self._webhooks.around(application) if self._webhooks else application)
+            return self._redactor.around(self.gate.around(application))
 
         self._own.mkdir()
         with closing(self.clock):
@@ -171,6 +172,10 @@ class Programs:
 
     def look_for_port_conflict(self) -> None:
         self.has_port_conflict |= bool(_PORT_CONFLICT.search(format_logs(read_logs(self._folder))))
+
+    def list_secrets(self) -> list[Object]:
+        """See `Outcome.secrets`."""
+        return self._redactor.list_secrets()
 
     def read_logs(self, objects: Iterable[Object]) -> dict[str, str]:
         """See `Redactor.redact`."""

@@ -14,7 +14,15 @@ from kajitori.explore.runs.checkpoints import Checkpoints
 from kajitori.explore.runs.clusters import Cluster, Template
 from kajitori.explore.runs.hot_loops import watch_for_hot_loops
 from kajitori.explore.runs.injector import Injector
-from kajitori.explore.runs.options import OUT_OF_TIME, RECOVERY_S, RETRY_S, START_S, STILL_BUSY, RunOptions
+from kajitori.explore.runs.options import (
+    BASELINE_IDLE_FACTOR,
+    OUT_OF_TIME,
+    RECOVERY_S,
+    RETRY_S,
+    START_S,
+    STILL_BUSY,
+    RunOptions,
+)
 from kajitori.explore.runs.pacer import Pacer
 from kajitori.explore.runs.process import DOWNTIME_MAX_S
 from kajitori.explore.runs.programs import FAILED_STARTS_MAX, Programs
@@ -70,7 +78,13 @@ class Run:
                 outcome = await self._record_outcome(cluster, failure)
         programs.look_for_port_conflict()
         objects = {id(obj): obj for objects in outcome.states for obj in objects}
-        return replace(outcome, logs=programs.read_logs(objects.values()), has_port_conflict=programs.has_port_conflict)
+        elsewhere = self._plan.baseline.secrets if self._plan.baseline else ()
+        return replace(
+            outcome,
+            logs=programs.read_logs([*objects.values(), *elsewhere]),
+            secrets=programs.list_secrets(),
+            has_port_conflict=programs.has_port_conflict,
+        )
 
     async def _record_outcome(self, cluster: Cluster, failure: str) -> Outcome:
         injector = self._injector
@@ -101,8 +115,7 @@ class Run:
             crash_loop=self._outcome.crash_loop or checkpoints.crash_loop,
             usage=self._programs.identity.measure_usage(last.objects),
         )
-        if failure and checkpoints.has_left_operator_behind and not self._plan.is_patient:
-            # A run is impatient only after a patient one has seen the operator recover.
+        if failure and checkpoints.has_left_operator_behind and self._plan.has_seen_recovery:
             outcome.undecided = outcome.undecided or _LATE_RECOVERY
         return outcome
 
@@ -207,7 +220,7 @@ class Run:
 
     async def _wait_after_failure(self, cluster: Cluster) -> None:
         if self._checkpoints.was_delayed:
-            # A checkpoint has the result. What follows may be an effect of the delay.
+            # The failure may be an effect of the delay. A checkpoint has the result, or else the run is repeated.
             return
         await self._wait_for_late_retry()
         await self._wait_for_crash_loop()
@@ -222,7 +235,7 @@ class Run:
         def is_done() -> bool:
             place = self._locate_end()
             baseline = self._plan.baseline
-            if self._is_abandoned():
+            if self._is_abandoned() or any(each.has_differed for each in self._checkpoints.taken):
                 return True
             if self._fault is None or baseline is None or not baseline.can_compare(place):
                 return not _has_deletions(cluster)
@@ -231,7 +244,7 @@ class Run:
         await self._injector.sighted.wait()
         await self._wait_for_recovery(is_done)
         if self._plan.lingers:
-            await self._activity.sleep(self._options.choose_recovery_s())
+            await self._activity.sleep(self._options.choose_recovery_s(may_retry=self._plan.awaits_retry))
         if self._plan.deletion is not None and await self._delete_planned_parent(cluster):
             await self._wait_for_recovery(is_done)
         if self._fault is FaultType.STALE and self._injector.operator_log.reached:
@@ -285,9 +298,8 @@ class Run:
         return True
 
     async def _wait_for_recovery(self, is_done: Callable[[], bool]) -> None:
-        """A run without faults waits longer, because nothing says when it is complete."""
         activity = self._activity
-        idle_s = self._options.idle_s * (1 if self._fault else 3)
+        idle_s = self._options.idle_s * (1 if self._fault else BASELINE_IDLE_FACTOR)
         half_s = (idle_s + self._options.choose_recovery_s()) / 2
         await activity.wait_until_idle(0.0, START_S)
         has_recovered = await activity.wait_until_idle(idle_s, half_s, is_done)

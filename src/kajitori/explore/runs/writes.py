@@ -41,12 +41,17 @@ def identify(request: Request, info: RequestInfo) -> tuple[Write, str]:
     return write, "" if write.name == ANY_NAME else f"{request.path.rstrip('/')}/{name}"
 
 
-def has_resource_version(request: Request) -> bool:
+def read_body(request: Request) -> Any:
+    """The object or the patch. Raises StatusError."""
     media = request.headers.get("content-type", "")
     if request.method == "PATCH":
         media = "application/yaml" if "yaml" in media else JSON
+    return decode_body(request.body, media)
+
+
+def has_resource_version(request: Request) -> bool:
     with suppress(StatusError, LookupError, TypeError):
-        body = decode_body(request.body, media)
+        body = read_body(request)
         if isinstance(body, list):
             return any(operation["path"] == "/metadata/resourceVersion" for operation in body)
         return bool(body["metadata"]["resourceVersion"])

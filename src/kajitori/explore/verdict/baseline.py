@@ -6,6 +6,7 @@ from functools import cached_property
 from itertools import dropwhile
 from typing import NamedTuple
 
+from kajitori.api.meta import Object
 from kajitori.explore.verdict.catalog import Entry, build_catalog
 from kajitori.explore.verdict.checkpoints import Checkpoint, Position, Positions
 from kajitori.explore.verdict.contents import Fingerprints
@@ -51,6 +52,7 @@ class Baseline:
         if not any(run.has_overtaken for run in runs[:2]):
             # A run in which the operator missed a state had a fault after all, and would excuse its effects.
             usable = [run for run in usable if not run.has_overtaken]
+        self._set_aside = [run for run in runs if all(run is not each for each in usable)]
         self._passed = [run for run in usable if not run.is_stopped]
         self._ignore = ignore
         # Points and positions must keep their meaning during a search, so only the first two runs define them.
@@ -58,6 +60,7 @@ class Baseline:
         self.positions = Positions([run.steps for run in first], is_parallel=any(run.is_parallel for run in first))
         self.fingerprints = Fingerprints([[context.content for context in run.contexts] for run in first])
         self.expectations = Expectations(usable, self.positions, ignore)
+        self.secrets = [secret for run in runs for secret in run.secrets]
         self._kept = KeptObjects([run.lifetimes for run in self._passed], ignore)
         self._loops = [loop for run in usable for loop in run.loops]
 
@@ -105,19 +108,24 @@ class Baseline:
         return self.expectations.knows(self.positions.locate(checkpoint))
 
     def compare(self, run: Outcome, fault: FaultType | None = None) -> Comparison:
-        checkpoints = run.checkpoints[:-1] if run.may_be_spoiled else run.checkpoints
-        checkpoints = list(filter(self.can_compare, checkpoints))
-        differing, differences = self._find_differences(checkpoints)
+        checkpoints = list(filter(self.can_compare, run.list_valid_checkpoints()))
+        differing, differences = self._find_differences(checkpoints, [*self.secrets, *run.secrets])
         problems = self._list_problems_of_history(run) + differences
         present = {key_of(obj) for each in checkpoints for obj in self.positions.select_objects(each)}
         objects = sum(key in present for key in run.written if not self._is_ignored(key))
         can_show = objects > 0 or self._can_show_fault_without_objects(run, checkpoints, fault)
         return Comparison(problems, differing, len(checkpoints) if can_show else 0, objects)
 
-    def _find_differences(self, checkpoints: Sequence[Checkpoint]) -> tuple[Checkpoint | None, list[Problem]]:
+    def list_unexplained(self) -> set[Problem]:
+        """The problems of the runs without faults that are no examples, because they failed or were overtaken."""
+        return {problem for run in self._set_aside for problem in self.compare(run).problems}
+
+    def _find_differences(
+        self, checkpoints: Sequence[Checkpoint], secrets: Sequence[Object]
+    ) -> tuple[Checkpoint | None, list[Problem]]:
         """The first checkpoint that has any. Those of later ones may only follow from them."""
         for checkpoint in checkpoints:
-            if differences := self.expectations.compare(checkpoint):
+            if differences := self.expectations.compare(checkpoint, secrets):
                 return checkpoint, differences
         return None, []
 
@@ -156,10 +164,13 @@ class Baseline:
         if not checkpoints or (run.written and all(map(self._is_ignored, run.written))):
             return False
         earlier = run.steps[: run.steps_before_fault]
-        if fault in (FaultType.MISS, FaultType.OUTAGE) or (earlier and earlier[-1].is_deletion):
+        if fault in (FaultType.MISS, FaultType.OUTAGE):
             # It is the removal that is being tested.
             return True
-        return not any(step.is_deletion for step in checkpoints[0].steps[len(earlier) :])
+        deleted = {step.write.resource for step in checkpoints[0].steps[len(earlier) :] if step.is_deletion}
+        # A fault in a finalizer still shows after the test has deleted further objects of that kind.
+        finalized = {step.write.resource for step in earlier[-1:] if step.is_deletion}
+        return deleted <= finalized
 
     def _is_new(self, loop: Loop) -> bool:
         if loop.pace is Pace.PERIODIC or is_ignored(self._ignore, loop.key, VERSION):

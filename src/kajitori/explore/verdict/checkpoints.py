@@ -44,6 +44,8 @@ class Checkpoint:
     """The object that DRIFT deleted."""
     before_parent: Sequence[Object] | None = None
     """After OUTAGE has deleted the parent, the objects as they were before the test created it."""
+    has_differed: bool = False
+    """Whether the time for recovery ran out here. Timers may have fired, so later checkpoints do not count."""
     undecided: str = ""
     """Why a difference might yet have disappeared."""
 

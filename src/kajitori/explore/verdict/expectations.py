@@ -31,7 +31,7 @@ class Expectations:
         examples = self._examples.get(position, ()) if position is not None else ()
         return [(run, checkpoint) for run, checkpoints in examples for checkpoint in checkpoints]
 
-    def compare(self, checkpoint: Checkpoint) -> list[Problem]:
+    def compare(self, checkpoint: Checkpoint, secrets: Sequence[Object] = ()) -> list[Problem]:
         """The differences from the most similar state at this position. Empty if no state is known there."""
         position = self._positions.locate(checkpoint)
         if position is None or not self.knows(position):
@@ -39,7 +39,7 @@ class Expectations:
         if position not in self._states:
             self._states[position] = self._build_states(position)
         objects = self._positions.select_objects(checkpoint)
-        compared = [(state, state.compare(objects)) for state in self._states[position]]
+        compared = [(state, state.compare(objects, secrets)) for state in self._states[position]]
         expected, problems = min(compared, key=lambda pair: len(pair[1]))
         if checkpoint.deleted_child is not None:
             return self._check_repair(expected, checkpoint.deleted_child, objects)

@@ -49,6 +49,8 @@ class Outcome:
     """Why the operator may yet recover."""
     logs: dict[str, str] = field(default_factory=dict)
     """The output of each program, without the values of Secrets."""
+    secrets: Sequence[Object] = ()
+    """Secrets with all values that the run has seen, also those that are gone at its checkpoints."""
     has_port_conflict: bool = False
     usage: Usage = field(default_factory=Usage)
 
@@ -68,6 +70,17 @@ class Outcome:
     def may_be_spoiled(self) -> bool:
         """Whether the test's failure may be the effect of our delay, and not of the fault."""
         return self.was_delayed and bool(self.failure)
+
+    @property
+    def is_cut_short(self) -> bool:
+        return any(checkpoint.has_differed for checkpoint in self.checkpoints)
+
+    def list_valid_checkpoints(self) -> list[Checkpoint]:
+        """Those that a wait at an earlier one cannot have affected."""
+        for at, checkpoint in enumerate(self.checkpoints):
+            if checkpoint.has_differed:
+                return self.checkpoints[: at + 1]
+        return self.checkpoints[:-1] if self.may_be_spoiled else self.checkpoints
 
     def describe_failure(self) -> str:
         """Why the run is of no use as a baseline. Empty if it is."""

@@ -19,5 +19,10 @@ class Plan:
     """The parent that a run without faults deletes at `stop`, to show what should remain after OUTAGE."""
     lingers: bool = False
     """Whether a run without faults stays at `stop` for the time of a recovery, to show what time alone changes."""
+    awaits_retry: bool = False
+    """Whether that is the longer time after a failed write."""
     is_patient: bool = True
-    """Whether a write of the test waits for the whole time of a recovery, if the objects are not as expected."""
+    """Whether a write of the test waits for its checkpoint. Without that, a checkpoint is taken only if the operator
+    happens to be done."""
+    has_seen_recovery: bool = False
+    """Whether an earlier run of the point had the expected objects at each checkpoint, though late."""

@@ -13,7 +13,10 @@ from kajitori.explore.verdict.problems import Problem, Symptom, find_in_all
 SIGHTINGS_MIN = 2
 """A problem that does not repeat at one point is believed when this many points have it."""
 _FLAKY_TEST = "A run without faults has failed too. Make the test and the operator pass reliably."
-_SEEN_ELSEWHERE = "This does not happen in every run, but it happened at several points, and never without a fault."
+_SEEN_ELSEWHERE = (
+    "This does not happen in every run, but it happened at several points, and never without a fault. "
+    "One point alone may pass, so check a fix with the whole search."
+)
 
 
 class Verdict(StrEnum):
@@ -134,12 +137,13 @@ def combine_results(results: Sequence[Result]) -> Result:
     return replace(heaviest, checkpoints=checkpoints, objects=max(result.objects for result in results))
 
 
-def confirm_across_points(results: Sequence[Result]) -> list[Result]:
+def confirm_across_points(results: Sequence[Result], baseline: Baseline) -> list[Result]:
     """The results, with FAILED for each INTERMITTENT one whose problem another point has too. A race need not repeat
     at one point. A failed test does not count, because its exit code does not say whether the symptom is the same."""
     credible = [result for result in results if result.reached is not None and not result.is_doubtful]
     sightings = Counter(problem for result in credible for problem in set(result.problems))
     without_fault = {problem for result in results if result.reached is None for problem in result.problems}
+    without_fault |= baseline.list_unexplained()
 
     def is_confirmed(problem: Problem) -> bool:
         is_specific = problem.symptom is not Symptom.FAILURE

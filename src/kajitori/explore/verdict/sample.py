@@ -10,13 +10,14 @@ def sample_points(phases: Mapping[FaultPoint, int], budget: int) -> list[FaultPo
     """At most `budget` of the points, in their order. `phases` has each point's phase of the test.
 
     The kinds of fault take turns, and each takes the phase that has had the fewest runs. The same points always give
-    the same sample.
+    the same sample, in whatever order the operator made its writes.
     """
     if len(phases) <= budget:
         return list(phases)
     groups = defaultdict[tuple[FaultType, int], list[FaultPoint]](list)
-    for point, phase in phases.items():
-        groups[point.fault, phase].append(point)
+    faults = [fault for fault in FaultType if any(point.fault is fault for point in phases)]
+    for point in sorted(phases, key=lambda point: (faults.index(point.fault), phases[point], str(point))):
+        groups[point.fault, phases[point]].append(point)
     by_fault = Counter[FaultType]()
     by_phase = Counter[int]()
     by_group = Counter[tuple[FaultType, int]]()
@@ -26,12 +27,13 @@ def sample_points(phases: Mapping[FaultPoint, int], budget: int) -> list[FaultPo
         by_fault[fault] += 1
         by_phase[phase] += 1
         by_group[fault, phase] += 1
-    chosen = {point for group, count in by_group.items() for point in _spread(groups[group], count)}
+    chosen = set[FaultPoint]()
+    for (fault, phase), count in by_group.items():
+        chosen.update(_spread(groups[fault, phase], count, offset=faults.index(fault) / len(faults)))
     return [point for point in phases if point in chosen]
 
 
-def _spread(points: list[FaultPoint], count: int) -> list[FaultPoint]:
-    """The first and the last of the points, and others at even distances."""
-    if count == 1:
-        return points[:1]
-    return [points[at * (len(points) - 1) // (count - 1)] for at in range(count)]
+def _spread(points: list[FaultPoint], count: int, offset: float) -> list[FaultPoint]:
+    """Points at even distances. `offset` is a fraction of that distance, so that each fault takes other writes."""
+    shift = int(offset * len(points))
+    return [points[(at * len(points) + shift) // count] for at in range(count)]

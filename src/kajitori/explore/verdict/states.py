@@ -44,12 +44,12 @@ class ExpectedState:
                 self._varying.setdefault(key, []).extend(change for pair in pairs for change in _list_variations(*pair))
         self._copies = find_copies([self._read_texts(objects) for objects in examples])
 
-    def compare(self, objects: Sequence[Object]) -> list[Problem]:
-        """One problem for each difference, without the values of Secrets."""
+    def compare(self, objects: Sequence[Object], secrets: Sequence[Object] = ()) -> list[Problem]:
+        """One problem for each difference, without the values of Secrets. `secrets` has those of other moments."""
         if objects in self._examples:
             return []
         actual = self._group(normalize(objects, self._constant))
-        known = [*self._examples[0], *objects]
+        known = [*self._examples[0], *objects, *secrets]
         keys = sorted({*self._expected, *actual})
         problems = [problem for key in keys for problem in self._describe(key, actual.get(key, []), known)]
         return problems + (list_mismatches(self._copies, self._read_texts(objects)) if self._copies else [])
