@@ -67,13 +67,13 @@ async def test_search_is_bounded_and_accounts_for_every_point():
         "NOT REACHED lose:create:roles:b:1",
         "NOTE There is no `miss` point, because the test writes nothing that the operator reads. Create and change "
         "your resource in the test, not in the setup.",
-        "fault   points  tried  left out  not reached  checkpoints compared",
-        "kill         2      1         1            0                     1",
-        "reject       2      1         1            0                     1",
-        "lose         2      1         1            1                     0",
-        "miss         0      0         0            0                     0",
+        "fault   points  tried  left out  not reached  not compared  checkpoints compared",
+        "kill         2      1         1            0             0                     1",
+        "reject       2      1         1            0             0                     1",
+        "lose         2      1         1            1             0                     0",
+        "miss         0      0         0            0             0                     0",
         "The largest comparison covered 0 of the objects that the operator wrote.",
-        "Fault points: 1 passed, 1 failed, 1 not reached, 3 not tried (raise the limit of 3 runs)",
+        "Fault points: 1 passed, 1 failed, 1 not reached, 3 not tried (raise the limit of 3 runs with --max-runs)",
     ]
 
 

@@ -28,7 +28,7 @@ _FAULTS = {
     FaultType.OUTAGE: "The operator was killed after `{}`.",
 }
 _RARE_VERDICTS = (Verdict.NOT_COMPARED, Verdict.UNDECIDED, Verdict.INTERMITTENT)
-_COLUMNS = ("fault", "points", "tried", "left out", "not reached", "checkpoints compared")
+_COLUMNS = ("fault", "points", "tried", "left out", "not reached", "not compared", "checkpoints compared")
 _NOT_COMPARED = (
     "A point is not compared if no checkpoint after its fault could show an effect. Let the test make the same writes "
     "in each run and wait for the operator before it cleans up, and do not --ignore all of the operator's objects."
@@ -88,7 +88,7 @@ def format_summary(report: Report) -> str:
     if interrupted := report.planned - len(report.results):
         summary += f", {interrupted} not tried (interrupted)"
     if skipped := report.points.total() - report.planned:
-        summary += f", {skipped} not tried (raise the limit of {report.planned} runs)"
+        summary += f", {skipped} not tried (raise the limit of {report.planned} runs with --max-runs)"
     if report.hot_loops:
         summary += "; failed without faults"
     elif not report.has_passed and not any(result.fails_search for result in report.results):
@@ -203,5 +203,7 @@ def _count_points(report: Report, fault: FaultType) -> tuple[str, ...]:
     results = [result for result in report.results if result.point.fault is fault]
     points = report.points[fault]
     not_reached = sum(result.reached is None for result in results)
+    not_compared = sum(result.verdict is Verdict.NOT_COMPARED for result in results)
     checkpoints = sum(result.checkpoints for result in results if result.reached is not None)
-    return tuple(map(str, (fault, points, len(results), points - len(results), not_reached, checkpoints)))
+    left_out = points - len(results)
+    return tuple(map(str, (fault, points, len(results), left_out, not_reached, not_compared, checkpoints)))

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import Counter
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import AsyncExitStack
 from dataclasses import dataclass, replace
 
@@ -40,7 +40,11 @@ _FIXED_PORT = (
 
 
 class CannotExplore(Exception):
-    """The runs without faults give nothing to compare with."""
+    """The runs without faults give nothing to compare with. `logs` is the output of the run that shows it."""
+
+    def __init__(self, message: str, logs: Mapping[str, str] | None = None) -> None:
+        super().__init__(message)
+        self.logs = logs or {}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -105,9 +109,10 @@ class Search:
         for run in runs:
             details = "\n".join(filter(None, (run.undecided, *run.usage.describe_denied(), format_logs(run.logs))))
             if failure := run.describe_failure():
-                raise CannotExplore(f"without any fault, {failure}\n{details}".rstrip())
+                raise CannotExplore(f"without any fault, {failure}\n{details}".rstrip(), run.logs)
             if not run.writes:
-                raise CannotExplore(f"the operator changed nothing: does it use KUBECONFIG?\n{details}".rstrip())
+                message = f"the operator changed nothing: does it use KUBECONFIG?\n{details}"
+                raise CannotExplore(message.rstrip(), run.logs)
         self._baseline = Baseline(runs, self._options.ignore)
 
     async def _run_twice(self) -> list[Outcome]:

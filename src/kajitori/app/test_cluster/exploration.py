@@ -96,7 +96,8 @@ def explore(
         try:
             report = event_loop.run(_search(run, search, checked, flags, folder))
         except CannotExplore as error:
-            raise CommandError(str(error)) from None
+            saved = f"\n  Output: {output.save('without-faults', error.logs)}" if any(error.logs.values()) else ""
+            raise CommandError(f"{error}{saved}") from None
         except asyncio.CancelledError:
             return 128 + signals.SIGINT
     gc.freeze()  # the interpreter would spend seconds on collecting the last clusters before it exits

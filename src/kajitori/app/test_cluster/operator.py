@@ -95,7 +95,7 @@ class _PlainRun:
         lines = programs.identity.measure_usage(objects).describe_denied()
         if codes := programs.operator.exit_codes:
             lines.append(f"NOTE Exits of the operator: {len(codes)}, the last with code {codes[-1]}.")
-        if has_failed or any(codes):
-            logs = programs.read_logs(objects)
+        logs = programs.read_logs(objects)
+        if (has_failed or any(codes)) and any(logs.values()):
             lines += [*format_logs(logs).splitlines(), f"  Output: {self._output.save('run', logs)}"]
         return lines

@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from kajitori.api.errors import StatusError
-from kajitori.api.kinds.core import POD
+from kajitori.api.kinds.core import NAMESPACE, POD
 from kajitori.api.meta import Object, is_deleting, uid_of
 from kajitori.explore.runs.activity import POLL_S, list_objects
 from kajitori.explore.runs.checkpoints import Checkpoints
@@ -37,6 +37,8 @@ from kajitori.explore.verdict.points import RETRIED_FAULTS, FaultType, WriteLog
 
 RECOVERIES_MAX = 3
 """A run waits for recovery after the test, and after each of the two restarts of STALE."""
+NAMESPACE_DELETION_S = 10.0
+"""The namespace controller's own delays are not the operator's, so a short time for recovery is extended by this."""
 _LATE_RETRY = "The operator retried after the test had failed. Give the test a longer timeout."
 _LATE_RECOVERY = "The operator recovers, but later than the test expects. Give the test a longer timeout."
 
@@ -242,15 +244,15 @@ class Run:
             return self._checkpoints.is_expected(cluster, place)
 
         await self._injector.sighted.wait()
-        await self._wait_for_recovery(is_done)
+        await self._wait_for_recovery(cluster, is_done)
         if self._plan.lingers:
             await self._activity.sleep(self._options.choose_recovery_s(may_retry=self._plan.awaits_retry))
         if self._plan.deletion is not None and await self._delete_planned_parent(cluster):
-            await self._wait_for_recovery(is_done)
+            await self._wait_for_recovery(cluster, is_done)
         if self._fault is FaultType.STALE and self._injector.operator_log.reached:
-            await self._restart_with_stale_caches(is_done)
+            await self._restart_with_stale_caches(cluster, is_done)
         if self._fault is FaultType.DRIFT and await self._delete_child(cluster):
-            await self._wait_for_recovery(is_done)
+            await self._wait_for_recovery(cluster, is_done)
         hot_loops = await watch_for_hot_loops(self._injector.recorder.attempts, self._activity, self._clock)
         self._outcome.loops = [*hot_loops, *self._outcome.loops]
 
@@ -265,15 +267,15 @@ class Run:
         parent = self._history.find_parent(cluster.server, is_planned)
         return parent is not None and await self._delete_parent(cluster, parent)
 
-    async def _restart_with_stale_caches(self, is_done: Callable[[], bool]) -> None:
+    async def _restart_with_stale_caches(self, cluster: Cluster, is_done: Callable[[], bool]) -> None:
         """First all caches are old, and then only those of the operator's inputs. An old child often hides a bug,
         because its update conflicts and ends the reconciliation."""
         await self._injector.restart_in_the_past(START_S)
-        await self._wait_for_recovery(is_done)
+        await self._wait_for_recovery(cluster, is_done)
         inputs = self._injector.list_outdated_inputs()
         if inputs and is_done():
             await self._injector.restart_in_the_past(START_S, inputs)
-            await self._wait_for_recovery(is_done)
+            await self._wait_for_recovery(cluster, is_done)
 
     async def _delete_child(self, cluster: Cluster) -> bool:
         """Returns whether the child of the fault point exists."""
@@ -297,7 +299,7 @@ class Run:
         self._deleted_child = key
         return True
 
-    async def _wait_for_recovery(self, is_done: Callable[[], bool]) -> None:
+    async def _wait_for_recovery(self, cluster: Cluster, is_done: Callable[[], bool]) -> None:
         activity = self._activity
         idle_s = self._options.idle_s * (1 if self._fault else BASELINE_IDLE_FACTOR)
         half_s = (idle_s + self._options.choose_recovery_s()) / 2
@@ -307,6 +309,8 @@ class Run:
         has_recovered = has_recovered or await activity.wait_until_idle(idle_s, half_s, is_done)
         if not has_recovered and self._injector.may_retry() and not self._options.recovery_s and not is_done():
             has_recovered = await activity.wait_until_idle(idle_s, RETRY_S - RECOVERY_S, is_done)
+        if not has_recovered and any(map(is_deleting, cluster.server.objects.cached_list(NAMESPACE))):
+            has_recovered = await activity.wait_until_idle(idle_s, NAMESPACE_DELETION_S, is_done)
         await self._operator.wait_until_stable(2 * half_s)
         self._outcome.loops = []
         self._outcome.undecided = ""
