@@ -84,6 +84,7 @@ def test_stale_caches_and_drift_come_before_the_clean_up():
     stops = {str(point): baseline.list_stops(point) for point in baseline.list_points()}
     assert stops["drift:delete:services:db:1"] == (clean_up,)
     assert stops["stale:update:databases/status:db:1"] == (clean_up, None)
+    assert baseline.list_stops(parse_point("stale:update:databases/status:*:1")) == (clean_up, None)
     assert stops["stale:update:databases/status:db:2"] == stops["kill:update:databases/status:db:1"] == (None,)
 
 

@@ -98,9 +98,9 @@ class Checkpoints:
             await self._spend_extra_time(STEP_DELAY_MAX_S, self._keep_pace(cluster, step))
         if self._injector.reached is None:
             return
-        if self._plan.is_patient and not self._was_idle_since_fault:
+        if self._plan.is_patient and not self._has_shown_fault(step):
             await self._wait_for_restart()
-        if not self._was_idle_since_fault:
+        if not self._has_shown_fault(step):
             # The objects may be right only because the operator has not looked at them yet.
             self.has_left_operator_behind = True
             return
@@ -116,18 +116,22 @@ class Checkpoints:
         place = replace(self._locate(step), has_differed=self._has_differed, undecided=undecided)
         self.taken.append(await self.take(cluster, place))
 
+    def _has_shown_fault(self, step: Step) -> bool:
+        """A restarted operator can spoil objects that were already right. So it has to become idle once before a
+        deletion removes them. After another write, a later checkpoint can still show that."""
+        return self._was_idle_since_fault or not (step.is_deletion or self._activity.is_starting)
+
     async def _keep_pace(self, cluster: Cluster, step: Step) -> None:
-        """Let the operator get as far as it does without faults. After the fault it has to become idle once, because
-        a restarted operator can spoil objects that were already right."""
+        """Let the operator get as far as it does without faults."""
 
-        def has_new_fault() -> bool:
-            return self._injector.reached is not None and not self._was_idle_since_fault
+        def needs_idle_operator() -> bool:
+            return step.is_deletion and self._injector.reached is not None and not self._was_idle_since_fault
 
-        if not has_new_fault():
+        if not needs_idle_operator():
             await self._activity.wait_until_idle(
                 PAUSE_S, is_done=lambda: self.is_expected(cluster, self._locate(step)), patience_s=self._options.idle_s
             )
-        if has_new_fault():
+        if needs_idle_operator():
             await self.wait_until_idle()
 
     async def _wait_for_restart(self) -> None:

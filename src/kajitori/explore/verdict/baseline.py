@@ -78,8 +78,8 @@ class Baseline:
         if point in self._catalog:
             return self._catalog[point].stops
         for known, entry in self._catalog.items():
-            is_alike = known.fault is point.fault and known.write in point.write.list_patterns()
-            if is_alike and entry.ordinal == point.number:
+            is_alike = known.write in point.write.list_patterns() or point.write in known.write.list_patterns()
+            if is_alike and known.fault is point.fault and entry.ordinal == point.number:
                 return entry.stops
         return (None,)
 
