@@ -67,7 +67,7 @@ def test_corrected_operator_gives_no_alarm(name, repetition):
 
 
 def test_printed_command_repeats_one_run():
-    section = find_failure(explore("missing_secret", "faulty", "--recovery=2", "--max-runs=2")[1], "missing_secret")
+    section = find_failure(explore("missing_secret", "faulty", "--recovery=2", "--faults=kill")[1], "missing_secret")
     code, output = run(sys.executable, "-m", *shlex.split(section.partition("Repeat: ")[2].splitlines()[0]))
     assert (
         code == 1
