@@ -16,7 +16,7 @@ IS_SET = re.compile(r"[\w.]+ is (not )?None")
 BACKGROUND = "a task of a running component, which no command waits for"
 LOOPS_WITHOUT_LIMIT = {
     "app/commands/logs.py:logs": "--follow runs until it is interrupted",
-    "explore/runs/run.py:_run_programs": "the whole run has a limit, whose error names the stage",
+    "explore/runs/programs.py:start_operator": "the whole run has a limit, whose error names the stage",
     "cluster/api_balancer/relay.py:_connect": BACKGROUND,
     "cluster/etcd/process.py:_other_address": BACKGROUND,
     "cluster/etcd/trust.py:turn_to_restart": BACKGROUND,

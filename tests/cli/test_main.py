@@ -149,7 +149,9 @@ def _single_options(command: click.Command, *path: str) -> Iterator[tuple[str, .
     for option in command.params:
         if isinstance(option, click.Option) and not option.multiple and (option.secondary_opts or not option.is_flag):
             name = option.opts[-1]
-            yield (*path, *((name, *option.secondary_opts) if option.is_flag else (f"{name}=one", f"{name}=two")))
+            more = ["more"] * (option.nargs - 1)
+            twice = (f"{name}=one", *more, f"{name}=two", *more)
+            yield (*path, *((name, *option.secondary_opts) if option.is_flag else twice))
     for name, below in getattr(command, "commands", {}).items():
         yield from _single_options(below, *path, name)
 
