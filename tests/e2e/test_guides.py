@@ -48,7 +48,8 @@ def machine(tmp_path_factory):
 def type_commands(machine, home, script):
     for pattern, replacement in INSTEAD.items():
         script = re.sub(pattern, replacement, script)
-    variables = ("-u", "KUBECONFIG", "-u", "XDG_CACHE_HOME", f"HOME={home}", "BROWSER=true")
+    unset = (f"--unset={each}" for each in ("KUBECONFIG", "XDG_CACHE_HOME", "KAJITORI_CLUSTERS_DIR"))
+    variables = (*unset, f"HOME={home}", "BROWSER=true")
     return machine.run("env", "-C", str(home), *variables, "bash", "-ec", f"exec 2>&1\n{script}", check=False, stdin="")
 
 
