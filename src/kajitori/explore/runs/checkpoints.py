@@ -76,7 +76,7 @@ class Checkpoints:
 
     def _may_have_work(self, step: Step) -> bool:
         """False while the test only prepares the cluster. An operator may not even start before it has its CRDs."""
-        written = {each.write.resource.split("/")[0] for each in self._history.steps}
+        written = {each.write.plural for each in self._history.steps}
         return step.is_deletion or bool(self._injector.operator_log.writes or written & self._injector.read_resources)
 
     async def _visit_without_fault(self, cluster: Cluster, step: Step, *, is_settled: bool) -> None:

@@ -103,7 +103,7 @@ class Injector:
         cached child, and it holds only if that child is as old as the parent.
         """
         steps = self.test_log.writes[self._steps_before_stale :]
-        written = {step.resource.split("/")[0] for step in steps if step.verb in ("update", "patch")}
+        written = {step.plural for step in steps if step.verb in ("update", "patch")}
         cached = set(self._reads.backdated_lists)
         return set() if cached <= written else cached & written
 

@@ -104,7 +104,7 @@ class Run:
             possible=injector.operator_log.possible,
             contexts=injector.operator_log.contexts,
             written=injector.recorder.list_written(registry),
-            missable=[step for step in steps if step[0].resource.split("/")[0] in injector.read_resources],
+            missable=[step for step in steps if step[0].plural in injector.read_resources],
             reached=self._outcome.reached or injector.reached,
             steps_before_fault=len(last.steps) if self._deleted_child else injector.steps_before_fault,
             is_stopped=self._pacer.is_stopped,
@@ -208,7 +208,7 @@ class Run:
         options = self._options
         await self._pacer.finish_checkpoints()
         recovery_s = options.choose_recovery_s(may_retry=self._fault in RETRIED_FAULTS)
-        limit_s = options.timeout_s + START_S + RECOVERIES_MAX * (recovery_s + 3 * options.idle_s)
+        limit_s = options.timeout_s + START_S + RECOVERIES_MAX * (recovery_s + BASELINE_IDLE_FACTOR * options.idle_s)
         try:
             async with asyncio.timeout(limit_s):
                 if failure:

@@ -53,6 +53,11 @@ class Write:
     def __str__(self) -> str:
         return f"{self.verb} {self.resource} {self.name}".removesuffix(f" {ANY_NAME}")
 
+    @property
+    def plural(self) -> str:
+        """The resource without its subresource."""
+        return self.resource.partition("/")[0]
+
     def with_any_name(self) -> "Write":
         return replace(self, name=ANY_NAME)
 
