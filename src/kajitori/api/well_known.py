@@ -1,5 +1,9 @@
 """Well-known labels, annotations, taints and other names that more than one module uses."""
 
+NAME_ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
+"""The characters of generated names. As in upstream, there are no vowels and no 0, 1 or 3, so that a name can be
+neither rude nor misread."""
+
 # Labels of nodes
 LABEL_HOSTNAME = "kubernetes.io/hostname"
 LABEL_OS = "kubernetes.io/os"

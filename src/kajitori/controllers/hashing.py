@@ -3,9 +3,7 @@
 import orjson
 
 from kajitori.api.meta import Object
-
-# Upstream's safe alphabet has no vowels and no 0, 1 or 3, so that a generated name can be neither rude nor misread.
-_SAFE = "bcdfghjklmnpqrstvwxz2456789"
+from kajitori.api.well_known import NAME_ALPHABET
 
 
 def fnv1a_32(data: bytes, start: int = 0x811C9DC5) -> int:
@@ -16,7 +14,7 @@ def fnv1a_32(data: bytes, start: int = 0x811C9DC5) -> int:
 
 
 def safe_encode(text: str) -> str:
-    return "".join(_SAFE[ord(character) % len(_SAFE)] for character in text)
+    return "".join(NAME_ALPHABET[ord(character) % len(NAME_ALPHABET)] for character in text)
 
 
 def template_hash(template: Object, collisions: int | None = None) -> str:

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, annotations_of
-from kajitori.api.well_known import ANNOTATION_MOUNTABLE_SECRETS
+from kajitori.api.well_known import ANNOTATION_MOUNTABLE_SECRETS, NAME_ALPHABET
 from kajitori.apiserver.admission.mirror_pods import is_mirror, names_secrets
 from kajitori.apiserver.admission.plugin import PODS, Plugin, RestsOn, rejection, subject
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
@@ -25,7 +25,6 @@ _TRUE = {"1", "t", "T", "true", "True", "TRUE"}
 _ATTEMPTS, _INTERVAL_S = 10, 0.1
 _CONTAINERS = {"initContainers": "init container", "containers": "container"}
 _LATER = {"ephemeralContainers": "ephemeral container"}
-_ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
 
 
 class ServiceAccount(Plugin):
@@ -37,7 +36,7 @@ class ServiceAccount(Plugin):
         self._clock = clock
         # The name only has to be unique within a pod. It is the same for all pods, so that pods of one template have
         # equal specs, which the controllers' caches share.
-        self._volume_name = _PREFIX + "".join(rng.choice(_ALPHABET) for _ in range(5))
+        self._volume_name = _PREFIX + "".join(rng.choice(NAME_ALPHABET) for _ in range(5))
 
     async def mutate(self, request: AdmissionRequest) -> None:
         if request.operation is not Operation.CREATE or request.subresource:

@@ -13,8 +13,8 @@ from kajitori.api.metadata import (
 )
 from kajitori.api.resource import Resource
 from kajitori.api.validation.names import label_errors, name_errors
+from kajitori.api.well_known import NAME_ALPHABET
 
-_SUFFIX_LETTERS = "bcdfghjklmnpqrstvwxz2456789"
 _SUFFIX_LENGTH = 5
 _GENERATED_MAX = 63
 SYSTEM_FIELDS = ("uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "selfLink")
@@ -29,7 +29,7 @@ _SUBRESOURCE_BYTES_MAX = 256
 
 def generated_name(base: str, rng: random.Random) -> str:
     """The name for a `generateName`: the base, shortened if necessary, and five random characters."""
-    suffix = [_SUFFIX_LETTERS[byte % len(_SUFFIX_LETTERS)] for byte in rng.randbytes(_SUFFIX_LENGTH)]
+    suffix = [NAME_ALPHABET[byte % len(NAME_ALPHABET)] for byte in rng.randbytes(_SUFFIX_LENGTH)]
     return base[: _GENERATED_MAX - _SUFFIX_LENGTH] + "".join(suffix)
 
 

@@ -7,11 +7,12 @@ from pathlib import Path
 from statistics import fmean, median_high
 from typing import NamedTuple
 
+from kajitori.api.well_known import NAME_ALPHABET
 from kajitori.configuration.section import BadConfiguration, read_file
 from kajitori.kit.encodings import decoded, detected
 from kajitori.lab.services.service import Service
 
-_GENERATED = "[bcdfghjklmnpqrstvwxz2456789]"
+_GENERATED = f"[{NAME_ALPHABET}]"
 _POD_SUFFIX = re.compile(rf"((-{_GENERATED}{{6,10}})?-{_GENERATED}{{5}}|-\d+)$")
 """What a Deployment, a DaemonSet or a StatefulSet appends to its name."""
 _ROW = re.compile(r"(?:(?P<namespace>\S+)\s+)?(?P<pod>\S+)\s+(?P<milli>\d{1,9})m\s+\d+Mi", re.ASCII)

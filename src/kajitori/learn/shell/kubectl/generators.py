@@ -11,7 +11,7 @@ from kajitori.api.patch import json_patch
 from kajitori.api.schema.conform import fill
 from kajitori.api.values.go_text import quoted
 from kajitori.api.values.images import parse_image
-from kajitori.api.well_known import SECRET_DOCKER_CONFIG_JSON, SECRET_TLS
+from kajitori.api.well_known import NAME_ALPHABET, SECRET_DOCKER_CONFIG_JSON, SECRET_TLS
 from kajitori.learn.shell.kubectl import streams
 from kajitori.learn.shell.kubectl.apply import with_last_applied
 from kajitori.learn.shell.kubectl.command import MERGE, STRATEGIC, Kubectl, Target
@@ -124,7 +124,7 @@ async def deployment(k: Kubectl) -> None:
 
 def _container_name(image: str) -> str:
     name, count = re.subn("[_.]", "-", re.split("[:@]", image.rpartition("/")[2])[0])
-    return f"{name}-{''.join(random.choices('bcdfghjklmnpqrstvwxz2456789', k=5))}" if count else name
+    return f"{name}-{''.join(random.choices(NAME_ALPHABET, k=5))}" if count else name
 
 
 async def config_map(k: Kubectl) -> None:
