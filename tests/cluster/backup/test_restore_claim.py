@@ -142,6 +142,27 @@ def test_a_rejection_changes_nothing(site, tmp_path):
     assert state() == before
 
 
+@pytest.mark.parametrize(
+    ("source", "chosen", "reason"),
+    [
+        ("bare", "", "has no volumes: its machine had none"),
+        ("archive", "", "has no volumes of the claim"),
+        ("archive", "pvc-3", "with an enforced size"),
+        ("worker/volumes/pvc-3", "", "with an enforced size"),
+        ("worker/volumes", "", "not the directory of one volume"),
+    ],
+)
+def test_nobody_is_advised_to_stop_a_pod_for_a_source_that_is_then_rejected(site, tmp_path, source, chosen, reason):
+    back_up_worker(tmp_path, {"pvc-1": "default/other"})
+    bare = Layout(write_files(tmp_path / "unused", {"volumes/notes": ""}))
+    write_record(bare, ClusterRecord(joined_as="unused", control_plane=False))
+    back_up(bare.root, tmp_path / "bare", volumes=True)
+    pod = pod_object(volumes=[{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}])
+    site.ask(lambda client: client.create(POD, pod))
+    with pytest.raises(CommandError, match=reason):
+        restore_claim(site.layout.root, tmp_path / source, CLAIM, from_volume=chosen)
+
+
 def owned_by(resource, name):
     return [{"apiVersion": resource.api_version, "kind": resource.kind, "name": name, "uid": name, "controller": True}]
 

@@ -51,7 +51,7 @@ class Target:
 
 
 async def read_target(client: Client, key: ObjectKey) -> Target:
-    """Read a claim, and reject one that is in use, or that a local-path volume cannot serve."""
+    """Read a claim, and reject one that cannot be replaced, or that a local-path volume cannot serve."""
     try:
         claim = await client.get(PERSISTENT_VOLUME_CLAIM, key.name, key.namespace)
     except NotFound as error:
@@ -70,13 +70,16 @@ async def read_target(client: Client, key: ObjectKey) -> Target:
             f"the claim {key} cannot have a volume of {local_path.PROVISIONER}: name one with volumeMode Filesystem "
             f"and a class such as {local_path.CLASS}"
         )
-    # This comes last, so that nobody stops an application for a claim that is then rejected.
-    pods = (await client.list(POD, key.namespace)).items
-    if users := [pod for pod in pods if any(name == key.name for _, name in claims_of(pod))]:
-        raise CommandError(await describe_stop(client, key, users))
     nodes = {name_of(each): each for each in (await client.list(NODE)).items}
     volumes = {name_of(each): each for each in (await client.list(PERSISTENT_VOLUME)).items}
     return Target(claim, storage_class, nodes, volumes)
+
+
+async def reject_if_used(client: Client, key: ObjectKey) -> None:
+    """Reject a claim that pods use, with the commands that stop them."""
+    pods = (await client.list(POD, key.namespace)).items
+    if users := [pod for pod in pods if any(name == key.name for _, name in claims_of(pod))]:
+        raise CommandError(await describe_stop(client, key, users))
 
 
 async def rebind(client: Client, clock: Clock, claim: Object, volume: Object) -> None:

@@ -14,7 +14,7 @@ from kajitori.api.objects import local_path
 from kajitori.cluster.backup.archive import STANDARD_STREAM, VOLUMES_MEMBER
 from kajitori.cluster.backup.claim_choice import choose_copy
 from kajitori.cluster.backup.claim_drafts import copy_to_draft, make_draft
-from kajitori.cluster.backup.claim_rebinding import Target, read_target, rebind
+from kajitori.cluster.backup.claim_rebinding import Target, read_target, rebind, reject_if_used
 from kajitori.cluster.backup.claim_rollbacks import saved_history
 from kajitori.cluster.backup.restore import unpack_checked
 from kajitori.cluster.backup.restore_copies import saved_claims, saved_names
@@ -69,8 +69,9 @@ def restore_claim(root: Path, source: Path, claim: str, *, from_volume: str = ""
                 data = _take_directory(layout, source, target, yes=yes)
             else:
                 data = _extract(layout, record, source, target, from_volume, yes=yes)
-            target = ask(layout, lambda client: read_target(client, key))  # a pod may have started meanwhile
-            _check_layout(data, target)
+            # The claim may have changed meanwhile, or a pod may have started.
+            target = ask(layout, lambda client: read_target(client, key))
+            _check_target(layout, target, data.name, is_image=holds_image(data))
             name = _install(layout, data, claim)
         finally:
             remove_drafts(layout)
@@ -100,6 +101,7 @@ def _take_directory(layout: Layout, source: Path, target: Target, *, yes: bool) 
         raise CommandError(f"{source} is not the directory of one volume: name one that begins with {_PREFIX}")
     recorded_claim = read_claims(source.parent).get(source.name)
     use = describe_use(read_history(source.parent), recorded_claim or "", source.name)
+    _check_target(layout, target, source.name, is_image=holds_image(source))
     _confirm(layout, target, f"{source} ({use})", recorded_claim, yes=yes)
     if is_same_place(source.parent, layout.volumes) and source.name not in target.volumes:
         return layout.volumes / source.name
@@ -112,17 +114,30 @@ def _extract(layout: Layout, record: ClusterRecord, archive: Path, target: Targe
     saved = Layout(layout.restore_draft)
     claims = saved_claims(saved)
     name = _select_volume(archive, saved_names(saved), claims, saved_history(saved), target.claim, chosen)
+    packed = saved.root / VOLUMES_MEMBER
+    member, is_image = _find_member(packed, name)
+    _check_target(layout, target, name, is_image=is_image)
     made = format_time(saved.record.stat().st_mtime)
     _confirm(layout, target, f"{name} in the backup (made at {made})", claims.get(name), yes=yes)
     progress(f"unpacking {name}")
     draft = make_draft(layout)
-    with (saved.root / VOLUMES_MEMBER).open("rb", buffering=0) as file, durability.syncing_file_system(draft):
-        has_dot = any(path.startswith(b"./") for path in tar.paths_in(file.fileno()))  # as in earlier releases
-        file.seek(0)
-        asyncio.run(tar.unpack(file.fileno(), draft, [f"./{name}" if has_dot else name]))
+    with packed.open("rb", buffering=0) as file, durability.syncing_file_system(draft):
+        asyncio.run(tar.unpack(file.fileno(), draft, [member]))
     if (draft / name).is_symlink():
         raise CommandError(f"{archive} has only a link for volume {name}: name the link's target instead")
     return draft / name
+
+
+def _find_member(packed: Path, name: str) -> tuple[str, bool]:
+    """Return a volume's path in the packed volumes, and whether it holds a disk image."""
+    member = name
+    missing = {f"{name}/{file}".encode() for file in (local_path.IMAGE_FILE, local_path.SIZE_FILE)}
+    with packed.open("rb", buffering=0) as file:
+        for path in tar.paths_in(file.fileno()):
+            missing.discard(path.removeprefix(b"./"))
+            if path.startswith(b"./"):  # as in earlier releases
+                member = f"./{name}"
+    return member, not missing
 
 
 def _select_volume(
@@ -152,14 +167,16 @@ def _describe_saved(name: str, claim: str | None, history: History) -> str:
     return f"claim {claim}, {describe_use(history, claim, name)}{', bound at the time of the backup' * was_bound}"
 
 
-def _check_layout(data: Path, target: Target) -> None:
-    """Reject a disk image for a class of plain directories, and the reverse: the pod would not find its files."""
-    is_image = holds_image(data)
+def _check_target(layout: Layout, target: Target, volume: str, *, is_image: bool) -> None:
+    """Reject a claim that cannot take the chosen volume now."""
+    # With a disk image for a class of plain directories, or the reverse, the pod would not find its files.
     if is_image != local_path.enforces_size(target.storage_class):
         word = "with" if is_image else "without"
         raise CommandError(
-            f"{data.name} is a volume {word} an enforced size: name a claim of a class {word} {local_path.ENFORCE_SIZE}"
+            f"{volume} is a volume {word} an enforced size: name a claim of a class {word} {local_path.ENFORCE_SIZE}"
         )
+    # This comes last, so that nobody stops an application for a restore that is then rejected.
+    ask(layout, lambda client: reject_if_used(client, key_of(target.claim)))
 
 
 def _install(layout: Layout, data: Path, claim: str) -> str:
