@@ -19,7 +19,7 @@ USED = {"cpu": {"usageNanoCores": 1_500_000}, "memory": {"workingSetBytes": 512 
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 
 
-async def ask(plural, verb="list", query="", accept="", is_silent=False, **attributes):
+async def ask(plural, verb="list", query="", accept="", is_silent=False, used=USED, **attributes):
     """The node has the pods a/web and b/web, with two containers each."""
     objects, kubelets = FakeObjects(), AsyncMock()
     objects.put(core.NODE, {"metadata": {"name": "node"}})
@@ -27,8 +27,8 @@ async def ask(plural, verb="list", query="", accept="", is_silent=False, **attri
     for namespace in "ab":
         objects.put(core.POD, {"metadata": {"name": "web", "namespace": namespace}, "spec": {"nodeName": "node"}})
         uid = objects.cached(core.POD, "web", namespace)["metadata"]["uid"]
-        pods.append({"podRef": {"uid": uid}, "containers": [{"name": name, **USED} for name in "xy"]})
-    kubelets.summary_of.side_effect = [ServiceUnavailable("down") if is_silent else {"node": USED, "pods": pods}]
+        pods.append({"podRef": {"uid": uid}, "containers": [{"name": name, **used} for name in "xy"]})
+    kubelets.summary_of.side_effect = [ServiceUnavailable("down") if is_silent else {"node": used, "pods": pods}]
     request = Request("GET", "/", Query(query), {"accept": accept})
     context = RequestContext(request, ADMIN, Attributes(ADMIN, verb, GROUP, VERSION, plural, **attributes))
     handler = ResourceMetrics(objects, kubelets, VirtualClock()).handlers()[GROUP, plural, ""]
@@ -51,6 +51,13 @@ async def test_a_table_has_the_usage_of_a_node_and_the_sum_of_a_pod():
         ["node", "1500u", "512Ki", "10s"],
         ["web", "3m", "1Mi", "10s"],
     ]
+
+
+@pytest.mark.parametrize("plural", ["nodes", "pods"])
+@pytest.mark.parametrize(("window_s", "stated"), [(1.004, "1.004s"), (15.0, "15s"), (0.0, "0s")])
+async def test_the_window_is_the_one_that_the_kubelet_measured(plural, window_s, stated):
+    found = await ask(plural, used=USED | {"cpu": USED["cpu"] | {"windowSeconds": window_s}})
+    assert {each["window"] for each in found["items"]} == {stated}
 
 
 async def test_what_cannot_be_served_is_rejected():

@@ -21,6 +21,7 @@ from kajitori.controllers.autoscaling.replicas import (
     by_value,
     by_value_per_pod,
 )
+from kajitori.controllers.autoscaling.sources import MetricSources
 from kajitori.upstream.features import using
 from tests.support.controllers.autoscaled import (
     NOW_S,
@@ -154,6 +155,16 @@ def test_custom_scaling_policies() -> None:
     assert limit(make_autoscaler(behavior={"scaleDown": down}), 6, 1, ScalingHistory(), NOW_S).replicas == 5
     frozen = make_autoscaler(behavior={"scaleDown": {"stabilizationWindowSeconds": 0, "selectPolicy": "Disabled"}})
     assert limit(frozen, 6, 1, ScalingHistory(), NOW_S).replicas == 6
+
+
+@pytest.mark.parametrize(("stated", "window_s"), [("1.3s", 10), ("15.2s", 15.2)])
+async def test_a_short_window_does_not_let_a_pods_startup_count_as_load(
+    loops: Any, stated: str, window_s: float
+) -> None:
+    Adapters(loops).window = stated
+    start(loops, 1)
+    samples = await MetricSources(loops.api, loops.clock).of_pods("default", "app=web", "cpu", "")
+    assert [each.window_s for each in samples.values()] == [window_s]
 
 
 async def test_scales_up_under_load_and_down_after_stabilization(loops: Any) -> None:

@@ -86,7 +86,8 @@ async def test_the_nodes_summary(measured):
     assert (await measured.summary(only_cpu_and_memory=False))["node"] == {
         "nodeName": "node-a",
         "startTime": "1970-01-01T00:01:00Z",
-        "cpu": {"time": NOW, "usageNanoCores": 0, "usageCoreNanoSeconds": 27 * 10**9},  # without idle, iowait, guest
+        # without idle, iowait, guest
+        "cpu": {"time": NOW, "usageNanoCores": 0, "usageCoreNanoSeconds": 27 * 10**9, "windowSeconds": 10},
         "memory": {
             "time": NOW,
             "availableBytes": 4096,
@@ -121,12 +122,13 @@ async def test_the_first_summary_after_a_pause_has_the_present_cpu_usage(measure
     monkeypatch.setattr(asyncio, "to_thread", read_at_once)
     asked = [asyncio.create_task(measured.summary(only_cpu_and_memory=True)) for _ in range(2)]
     await node.advance(1.5)
-    assert [each.result()["pods"][0]["containers"][0]["cpu"]["usageNanoCores"] for each in asked] == [10**9] * 2
+    found = [each.result()["pods"][0]["containers"][0]["cpu"] for each in asked]
+    assert [(cpu["usageNanoCores"], cpu["windowSeconds"]) for cpu in found] == [(10**9, 1.0)] * 2
 
 
 async def test_a_pods_summary_adds_up_its_layer_logs_and_volumes(measured):
     (pod,) = (await measured.summary(only_cpu_and_memory=False))["pods"]
-    cpu = {"time": NOW, "usageNanoCores": 5 * 10**8, "usageCoreNanoSeconds": 5 * 10**9}
+    cpu = {"time": NOW, "usageNanoCores": 5 * 10**8, "usageCoreNanoSeconds": 5 * 10**9, "windowSeconds": 10}
     shared, directory = (
         {"startTime": "2027-01-15T08:00:02Z", "cpu": cpu, "memory": MEMORY},
         DISK | {"usedBytes": ANY, "inodesUsed": 1},

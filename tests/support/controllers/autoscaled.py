@@ -59,6 +59,7 @@ class Adapters:
 
     def __init__(self, loops: Any) -> None:
         self.api, self.clock, self.usage = loops.api, loops.clock, "100m"
+        self.window = "10s"
         self.load_m = 0
         """The load that all pods share, in thousandths of a core; without one, each pod uses `usage`."""
         self.responses: dict[str, Any] = {}
@@ -100,7 +101,7 @@ class Adapters:
         return {
             "metadata": {"name": pod["metadata"]["name"]},
             "timestamp": timestamp(self.clock.now()),
-            "window": "10s",
+            "window": self.window,
             "containers": [{"name": "c", "usage": {"cpu": usage}}],
         }
 

@@ -1,6 +1,6 @@
 """metrics.k8s.io: the current resource usage of nodes and pods, for `kubectl top` and autoscalers."""
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from functools import cache, partial, reduce
 
@@ -16,6 +16,7 @@ from kajitori.api.selectors import LabelSelector, parse_field_selector, parse_la
 from kajitori.api.selectors.indexes import LabelIndex
 from kajitori.api.times import timestamp
 from kajitori.api.values import quantity
+from kajitori.api.values.go_durations import go_duration
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.requests.negotiation import accepted
 from kajitori.apiserver.requests.rejections import method_not_allowed
@@ -29,8 +30,8 @@ from kajitori.kit.clock import Clock
 from kajitori.kit.once import once
 
 GROUP, VERSION = "metrics.k8s.io", "v1beta1"
-# The time over which a kubelet averages CPU usage.
-_WINDOW = "10s"
+_UNSTATED_WINDOW_S = 10.0
+"""That of simulated nodes. Kubelets of earlier releases do not state a window either."""
 
 
 def _usage_column(resource_name: str) -> Column:
@@ -84,7 +85,7 @@ class ResourceMetrics:
             chosen = _selected(self._objects.cached_list(core.NODE), labels, context)
         measured = await self._measurements.get(name_of(node) for node in chosen)
         items = [
-            self._metrics(node, found.at_s, {"usage": _usage(found.node)})
+            self._metrics(node, found.at_s, {"window": _window([found.node]), "usage": _usage(found.node)})
             for node in chosen
             if (found := measured.get(name_of(node)))
         ]
@@ -102,8 +103,9 @@ class ResourceMetrics:
         items = []
         for pod in chosen:
             found = measured.get(node_name(pod))
-            if found and (containers := list(_containers(found.pods.get(uid_of(pod), {})))):
-                items.append(self._metrics(pod, found.at_s, {"containers": containers}))
+            if found and (containers := _measured_containers(found.pods.get(uid_of(pod), {}))):
+                usage = [{"name": each["name"], "usage": _usage(each)} for each in containers]
+                items.append(self._metrics(pod, found.at_s, {"window": _window(containers), "containers": usage}))
         return self._respond(context, POD_METRICS, items)
 
     def _candidates(self, namespace: str, selector: LabelSelector) -> list[Object]:
@@ -136,7 +138,7 @@ class ResourceMetrics:
             meta["namespace"] = obj["metadata"]["namespace"]
         if labels_of(obj):
             meta["labels"] = dict(labels_of(obj))
-        return {"metadata": meta, "timestamp": timestamp(at_s), "window": _WINDOW, **content}
+        return {"metadata": meta, "timestamp": timestamp(at_s), **content}
 
     def _respond(self, context: RequestContext, resource: Resource, items: list[Object]) -> Response:
         """The object or the list, in the form that the client accepts, such as a table."""
@@ -171,10 +173,13 @@ def _selected(objects: Iterable[Object], labels: LabelSelector, context: Request
     ]
 
 
-def _containers(measured: Object) -> Iterator[Object]:
-    for container in measured.get("containers") or ():
-        if container.get("cpu") and container.get("memory"):
-            yield {"name": container["name"], "usage": _usage(container)}
+def _measured_containers(pod: Object) -> list[Object]:
+    return [each for each in pod.get("containers") or () if each.get("cpu") and each.get("memory")]
+
+
+def _window(measured: Iterable[Object]) -> str:
+    """The longest time over which the kubelet has averaged the CPU usage of a node, or of a pod's containers."""
+    return go_duration(max((each.get("cpu") or {}).get("windowSeconds", _UNSTATED_WINDOW_S) for each in measured))
 
 
 def _usage(measured: Object) -> Object:

@@ -28,6 +28,9 @@ _REASONS = {
 """Messages for responses that have none."""
 _WINDOW_S = 60
 """The window of a metric whose server does not report one."""
+_RESOURCE_WINDOW_MIN_S = 10.0
+"""metrics-server reports nothing about a younger container, but the built-in API does. Timestamps have whole seconds,
+so with a shorter window, a sample of a pod's startup could pass for one that was taken after it became ready."""
 
 
 class Sources(Protocol):
@@ -66,7 +69,8 @@ class MetricSources:
             found = [c["usage"].get(resource) for c in item.get("containers") or () if container in ("", c["name"])]
             # A sum without one of the containers would be too low.
             if found and None not in found:
-                at_s, window_s = parse_timestamp(item["timestamp"]), duration_ns(item.get("window") or "0s") / 1e9
+                at_s = parse_timestamp(item["timestamp"])
+                window_s = max(duration_ns(item.get("window") or "0s") / 1e9, _RESOURCE_WINDOW_MIN_S)
                 samples[item["metadata"]["name"]] = Sample(sum(map(quantity.milli, found)), at_s, window_s)
         return samples
 

@@ -5,6 +5,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
+from typing import NamedTuple
 
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.kit.exposition import Family, Labels, Sample, Timed
@@ -105,21 +106,28 @@ def node_swap() -> Swap:
     return Swap(total - memory_bytes(meminfo, "SwapFree"), total)
 
 
+class CpuRate(NamedTuple):
+    """The mean CPU usage over a window. A window of zero means that nothing has been measured yet."""
+
+    nanocores: int = 0
+    window_s: float = 0.0
+
+
 class CpuRates:
     """Nanocores between two readings of a growing counter, by the key of the counter."""
 
     def __init__(self) -> None:
-        self._last: dict[str, tuple[float, int, int]] = {}
+        self._last: dict[str, tuple[float, int, CpuRate]] = {}
 
-    def rate(self, key: str, timestamp_s: float, total_ns: int, since_s: float = 0.0) -> int:
+    def rate(self, key: str, timestamp_s: float, total_ns: int, since_s: float = 0.0) -> CpuRate:
         """The rate since the last reading (for the first one: since `since_s`). If that was less than a second ago, the
         last known rate."""
-        before_s, before_ns, rate = self._last.get(key, (since_s, 0, 0))
+        before_s, before_ns, rate = self._last.get(key, (since_s, 0, CpuRate()))
         elapsed_s = timestamp_s - before_s
         if before_s and elapsed_s < 1:
             return rate
         if before_s and total_ns >= before_ns:
-            rate = int((total_ns - before_ns) / elapsed_s)
+            rate = CpuRate(int((total_ns - before_ns) / elapsed_s), elapsed_s)
         self._last[key] = (timestamp_s, total_ns, rate)
         return rate
 

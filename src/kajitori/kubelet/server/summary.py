@@ -7,7 +7,7 @@ from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.api.times import timestamp
 from kajitori.kubelet.cgroups.usage import Metric, Stalls, Swap
 from kajitori.kubelet.runtime.interface import ContainerUsage
-from kajitori.kubelet.server.stats import CgroupUsage, CpuRates, NodeUsage, PodContainers
+from kajitori.kubelet.server.stats import CgroupUsage, CpuRate, CpuRates, NodeUsage, PodContainers
 
 _IN_MEMORY = "Memory"
 
@@ -44,11 +44,7 @@ def summary(
     shown: Object = {
         "nodeName": node_name,
         "startTime": timestamp(node.boot_s),
-        "cpu": {
-            "time": now,
-            "usageNanoCores": rates.rate("node", node.timestamp_s, node.cpu_total_ns),
-            "usageCoreNanoSeconds": node.cpu_total_ns,
-        },
+        "cpu": _cpu(now, rates.rate("node", node.timestamp_s, node.cpu_total_ns), node.cpu_total_ns),
         "memory": {
             "time": now,
             "availableBytes": node.memory_available_bytes,
@@ -130,11 +126,21 @@ def _pod(entry: PodContainers, usage: Mapping[str, ContainerUsage], rates: CpuRa
     return total
 
 
-def _cpu_and_memory(usage: CgroupUsage, nanocores: int) -> Object:
+def _cpu(now: str, rate: CpuRate, total_ns: int) -> Object:
+    """`windowSeconds` is not in upstream's summary. The resource metrics API reads it."""
+    return {
+        "time": now,
+        "usageNanoCores": rate.nanocores,
+        "usageCoreNanoSeconds": total_ns,
+        "windowSeconds": round(rate.window_s, 3),
+    }
+
+
+def _cpu_and_memory(usage: CgroupUsage, rate: CpuRate) -> Object:
     now, memory = timestamp(usage.timestamp_s), usage.memory
     available = {"availableBytes": max(memory.limit_bytes - memory.working_set_bytes, 0)} if memory.limit_bytes else {}
     return {
-        "cpu": {"time": now, "usageNanoCores": nanocores, "usageCoreNanoSeconds": usage.cpu_total_ns},
+        "cpu": _cpu(now, rate, usage.cpu_total_ns),
         "memory": {
             "time": now,
             **available,
@@ -169,14 +175,11 @@ def _container(
     around: OtherStats,
 ) -> Object:
     now, disk = timestamp(usage.timestamp_s), around.disk
+    rate = rates.rate(usage.container_id, usage.timestamp_s, usage.cpu_total_ns, started_s)
     shown: Object = {
         "name": name,
         "startTime": timestamp(started_s),
-        "cpu": {
-            "time": now,
-            "usageNanoCores": rates.rate(usage.container_id, usage.timestamp_s, usage.cpu_total_ns, started_s),
-            "usageCoreNanoSeconds": usage.cpu_total_ns,
-        },
+        "cpu": _cpu(now, rate, usage.cpu_total_ns),
         "memory": {
             "time": now,
             "usageBytes": usage.memory_usage_bytes,
