@@ -1,6 +1,6 @@
 """The cluster as calls and feeds see it: behind a kubeconfig (`remote`), or in this process, as in the playground."""
 
-from collections.abc import AsyncGenerator, AsyncIterator, Callable, Mapping
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import asynccontextmanager
 
 import orjson
@@ -32,7 +32,7 @@ class Cluster:
         self.clock = clock
         self.client = WireClient(self)
         self.shell_cache: Object = {}
-        self.describe_stop: Callable[[], str] = lambda: ""
+        self.describe_stop: Callable[[], Awaitable[str]] | None = None
         """Returns which stopped component keeps the API server from responding, if its machine is this one."""
         self.option = ""
         """What a `kajitori` command on this machine needs to select the cluster, with a leading space."""

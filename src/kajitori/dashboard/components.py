@@ -19,7 +19,7 @@ _NAMES = {"scheduler": "scheduler", "controllers": "controller-manager"}
 
 
 async def ping(cluster: Cluster, _: Params) -> Object:
-    if problem := cluster.describe_stop():
+    if cluster.describe_stop and (problem := await cluster.describe_stop()):
         raise Disconnected(problem)
     try:
         return {"version": (await within(cluster.clock, PING_S, cluster.json("/version"))).get("gitVersion", "")}

@@ -66,6 +66,14 @@ class EtcdCluster:
         response = await self._direct(home, "Maintenance/Status", pb.StatusRequest(), pb.StatusResponse, STATUS_LIMIT_S)
         return next((member for member in await self.members() if member.id == response.header.member_id), None)
 
+    async def serves_reads(self, address: str) -> bool:
+        """Whether the member at this address serves a linearizable read, which needs a quorum."""
+        try:
+            await self._direct(address, "KV/Range", pb.RangeRequest(key=b"health"), pb.RangeResponse, STATUS_LIMIT_S)
+        except grpc.aio.AioRpcError:
+            return False
+        return True
+
     async def add_learner(self, peer_url: str) -> Member:
         """Add a learner, which is a member that does not vote yet.
 

@@ -13,12 +13,12 @@ from kajitori.cluster.credentials.administrator import ask
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import require_running
 from kajitori.cluster.datadir.record import ClusterRecord, require_record
+from kajitori.cluster.etcd.stopped_api import stopped_api
 from kajitori.cluster.host.processes import READ_AGAIN, ComponentState, is_component, read_state
 from kajitori.cluster.host.stopped import (
     Stoppable,
     start_command,
     stoppable_components,
-    stopped_api,
     stopped_components,
 )
 from kajitori.kit.console import progress

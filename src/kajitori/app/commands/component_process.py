@@ -15,8 +15,9 @@ from kajitori.cluster.datadir.failure import about_file, one_line
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import supervisor_of
 from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.cluster.etcd.stopped_api import stopped_api
 from kajitori.cluster.host.processes import READ_AGAIN, STOP_LIMIT_S, is_component, read_state, stop_limit_s
-from kajitori.cluster.host.stopped import Stoppable, start_command, stopped_api, stopped_components
+from kajitori.cluster.host.stopped import Stoppable, start_command, stopped_components
 from kajitori.kit.console import warn
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file

@@ -29,9 +29,10 @@ from kajitori.cluster.datadir.record import ClusterRecord, require_record, requi
 from kajitori.cluster.datadir.sandbox import this_sandbox
 from kajitori.cluster.datadir.volume_mark import format_time
 from kajitori.cluster.etcd.member_removal import forget
+from kajitori.cluster.etcd.stopped_api import stopped_api
 from kajitori.cluster.host.doctor import reject_missing
 from kajitori.cluster.host.processes import READ_AGAIN, handles, read_state
-from kajitori.cluster.host.stopped import start_command, stopped_api
+from kajitori.cluster.host.stopped import start_command
 from kajitori.cluster.nodes.deregistration import forget_server, let_go
 from kajitori.cluster.nodes.removal_request import RESPONSE_LIMIT_S, request_removal
 from kajitori.cluster.nodes.teardown import remove_node_traces, stop_node

@@ -20,8 +20,9 @@ from kajitori.cluster.datadir.known_clusters import describe_next_step, existing
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running
 from kajitori.cluster.datadir.record import require_record
+from kajitori.cluster.etcd.stopped_api import find_stopped_api
 from kajitori.cluster.host.processes import read_stalls
-from kajitori.cluster.host.stopped import start_command, stopped_api
+from kajitori.cluster.host.stopped import start_command
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.console import warn
 from kajitori.kit.errors import CommandError
@@ -62,7 +63,7 @@ def _check_local_cluster(layout: Layout) -> None:
     with suppress(CommandError, OSError):
         for name, stall in read_stalls(layout, require_record(layout)).items():
             warn(f"{name} is stalled: {stall}; see `kajitori logs {name}`")
-    if problem := describe_stopped_api(layout):
+    if problem := asyncio.run(describe_stopped_api(layout)):
         raise ReadFailed(f"the state is unknown, because {problem}")
 
 
@@ -81,9 +82,9 @@ def find_local_cluster(options: WhyOptions) -> Layout | None:
     return None
 
 
-def describe_stopped_api(layout: Layout) -> str:
+async def describe_stopped_api(layout: Layout) -> str:
     """Return which stopped component keeps the API server from responding, with its fix; empty if none does."""
-    if not (stopped := stopped_api(layout)):
+    if not (stopped := await find_stopped_api(layout, SystemClock())):
         return ""
     state = "the API server is stopped" if stopped == "apiserver" else "etcd is stopped"
     return f"{state}: run `{start_command(layout, stopped)}`"

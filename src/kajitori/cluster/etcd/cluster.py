@@ -27,6 +27,10 @@ from kajitori.storage.etcd_channel import EtcdAddress
 from kajitori.storage.etcd_cluster import EtcdCluster, Member
 from kajitori.storage.interface import StorageError
 
+QUORUM_LIMIT_S = 3.0
+"""Long enough for the election that follows the loss of a leader."""
+QUORUM_POLL_S = 0.2
+
 
 @asynccontextmanager
 async def cluster_at(layout: Layout, clock: Clock, addresses: Sequence[str]) -> AsyncIterator[EtcdCluster]:
@@ -52,6 +56,18 @@ def other_members(layout: Layout) -> tuple[str, ...]:
     if not (layout.pki / "etcd" / "ca.crt").exists():
         return ()
     return tuple(with_port(host_and_port(server)[0], CLIENT_PORT) for server in read_servers(layout.servers))
+
+
+async def has_quorum(layout: Layout, clock: Clock, addresses: Sequence[str]) -> bool:
+    """Whether one of these members serves a linearizable read within `QUORUM_LIMIT_S`."""
+    deadline_s = clock.monotonic() + QUORUM_LIMIT_S
+    with suppress(CommandError):
+        async with cluster_at(layout, clock, addresses) as cluster:
+            while clock.monotonic() < deadline_s:
+                if any(await asyncio.gather(*map(cluster.serves_reads, addresses))):
+                    return True
+                await clock.sleep(QUORUM_POLL_S)
+    return False
 
 
 async def member_names(layout: Layout, clock: Clock) -> tuple[str, ...]:

@@ -6,14 +6,10 @@ its process with others reads the request itself. Both confirm it in the compone
 
 from typing import NamedTuple
 
-from kajitori.cluster.datadir.etcd_members import other_members
 from kajitori.cluster.datadir.known_clusters import option_unless_default
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.host.processes import Component
-
-_OF_THE_API = ("etcd", "apiserver")
-"""In the order of their start."""
 
 
 class Stoppable(NamedTuple):
@@ -27,7 +23,7 @@ class Stoppable(NamedTuple):
 
     @property
     def is_whole_process(self) -> bool:
-        return self.name in (*_OF_THE_API, "node")
+        return self.name in ("etcd", "apiserver", "node")
 
     @property
     def arguments(self) -> str:
@@ -50,14 +46,6 @@ def stoppable_components(record: ClusterRecord) -> list[Stoppable]:
 
 def stopped_components(layout: Layout, record: ClusterRecord) -> list[Stoppable]:
     return [each for each in stoppable_components(record) if each.is_stopped(layout)]
-
-
-def stopped_api(layout: Layout) -> str:
-    """Return the first stopped component without which this machine's API server cannot respond; empty if none is."""
-    stopped = [name for name in _OF_THE_API if Stoppable(name, name).is_stopped(layout)]
-    if "etcd" in stopped and other_members(layout):  # the API server continues with the other members
-        stopped.remove("etcd")
-    return stopped[0] if stopped else ""
 
 
 def is_held(layout: Layout, process: Component) -> bool:
