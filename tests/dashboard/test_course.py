@@ -115,7 +115,7 @@ def test_a_teachers_text_stays_text(page):
     expect(page.locator(".task .prose li li")).to_have_text(["bc", "c", "d"])
     expect(page.locator(".task .prose :is(th, td)")).to_have_text(["f", "g", "h | i", MARKUP])
     Panel(page).press("All lessons")
-    expect(page.locator(".lessons li")).to_have_count(29)
+    expect(page.locator(".lessons li")).to_have_count(30)  # with the teacher's two, and one form of `application`
     assert accessibility_faults(page) == []
 
 
