@@ -19,9 +19,19 @@ class Options:
 
 
 class Match:
+    """Offsets count UTF-16 code units, so they can be compared with each other, but are no indexes into the text."""
+
     def __init__(self, matcher: Any) -> None:
         groups = (matcher.group(number) for number in range(matcher.groupCount() + 1))
         self._groups = [each if isinstance(each, str) else None for each in groups]
+        self._start: int = matcher.start()
+        self._end: int = matcher.end()
+
+    def start(self) -> int:
+        return self._start
+
+    def end(self) -> int:
+        return self._end
 
     def group(self, number: int = 0) -> str | None:
         return self._groups[number]
