@@ -11,6 +11,7 @@ from kajitori.apiserver.requests.info import request_info
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Request
+from kajitori.app.test_cluster.operator import report_slow_start
 from kajitori.explore.runs import logs
 from kajitori.explore.runs.activity import SETTLE_S, Activity
 from kajitori.explore.runs.gate import Gate
@@ -107,6 +108,35 @@ async def test_only_a_stale_state_waits_for_the_controllers(fault, busy_s, delay
     assert served_s == [pytest.approx(delay_s, abs=0.11)]
 
 
+@pytest.mark.parametrize("gives_up", [False, True])
+async def test_delayed_write_is_served_at_once_and_the_operator_is_not_idle_before_the_response_is_due(gives_up):
+    async def application(request):
+        served.append(request.path)
+        return Response(200)
+
+    def send(name):
+        request = Request("DELETE", f"/api/v1/namespaces/default/secrets/{name}", certificate=b"operator")
+        return asyncio.create_task(injector.around(application)(request))
+
+    served = []
+    clock = VirtualClock()
+    activity = Activity(clock)
+    activity.is_starting = False
+    point = parse_point("delay:delete:secrets:db:1")
+    injector = Injector(Plan(point), Gate(b"operator"), clock, activity, 2.0, MemoryStorage(), StepHistory())
+    counting = asyncio.create_task(activity.count_time())
+    delayed, other = send("db"), send("other")
+    await clock.settle()
+    idle = asyncio.create_task(activity.wait_until_idle(0.5))
+    await clock.advance(1.8)
+    assert len(served) == 2 and other.done() and not delayed.done() and not idle.done()
+    if gives_up:
+        delayed.cancel()
+    await clock.advance(1.0)
+    counting.cancel()
+    assert idle.result() and (gives_up or delayed.result().status == 200)
+
+
 @pytest.mark.parametrize(
     ("history", "blamed"),
     [
@@ -133,6 +163,7 @@ async def test_garbage_collection_is_traced_to_a_recent_change_of_the_object_or_
     await clock.settle()
     following.cancel()
     collected, kept = recorder.list_lifetimes(Registry())
+    assert collected.is_from_operator
     assert (str(collected.write), collected.is_direct, kept.deleted) == (blamed, False, None)
 
 
@@ -152,7 +183,9 @@ async def test_lifetime_has_the_controller_of_the_creation():
     await put("adopted", "Pod")
     await clock.settle()
     following.cancel()
-    assert [each.controller_kind for each in recorder.list_lifetimes(Registry())] == ["Pod", None]
+    lifetimes = recorder.list_lifetimes(Registry())
+    assert [each.controller_kind for each in lifetimes] == ["Pod", None]
+    assert not any(each.is_from_operator for each in lifetimes)
 
 
 @pytest.mark.parametrize(
@@ -227,3 +260,16 @@ async def test_value_in_a_rejected_request_is_redacted():
     )
     await redactor.around(lambda _: asyncio.sleep(0, Response(500)))(request)
     assert redactor.redact({"operator": "cannot store swordfish"}, []) == {"operator": "cannot store <redacted>"}
+
+
+async def test_slow_start_of_a_plain_run_shows_progress_until_the_timeout(capsys):
+    clock = VirtualClock()
+    stages = iter(("the setup command did not end", "the operator did not connect to KUBECONFIG"))
+    reporting = asyncio.create_task(report_slow_start(clock, lambda: next(stages), 30))
+    await clock.advance(9)
+    assert capsys.readouterr().err == ""
+    await clock.advance(60)
+    assert reporting.done() and capsys.readouterr().err.splitlines() == [
+        "Still waiting: the setup command did not end within 10 s (the timeout is 30 s).",
+        "Still waiting: the operator did not connect to KUBECONFIG within 20 s (the timeout is 30 s).",
+    ]

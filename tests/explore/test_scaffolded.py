@@ -37,7 +37,7 @@ def test_correct_operator_passes_every_fault_and_its_permissions_are_listed():
         "\n\nDENIED list secrets in namespace default\nUNUSED Role manager in namespace default: pods: delete\n"
         in output
     )
-    assert output.endswith("Fault points: 12 passed, 0 failed, 0 not reached\n"), output
+    assert output.endswith("Fault points: 13 passed, 0 failed, 0 not reached\n"), output
 
 
 @pytest.mark.parametrize("expected_code", [0, 3])
@@ -92,6 +92,11 @@ def test_runs_get_copies_of_one_setup_and_leave_no_cluster_in_memory(tmp_path):
 def test_failed_shared_setup_ends_the_search_without_showing_secrets(options, expected):
     code, output = explore("correct", *options)
     assert code == 1 and expected in output and "swordfish" not in output, output
+
+
+def test_lag_finds_an_operator_that_creates_too_many_pods_and_deletes_them_again():
+    code, output = explore("deletes_surplus", "--faults=lag", "--idle=2")
+    assert code == 1 and "FAILED lag:update:databases:db:1" in output and "surplus: Pod default/*" in output, output
 
 
 @exhaustive

@@ -196,8 +196,8 @@ async def test_hot_loop_is_one_finding_and_one_point():
 async def test_each_fault_without_a_point_is_explained():
     report, _ = await search(lambda point, number: BOTH, faults=list(FaultType))
     notes = [line for line in format_report(report).splitlines() if line.startswith("NOTE There is no")]
-    assert [note.split("`")[1] for note in notes] == ["miss", "conflict", "lag", "stale", "drift", "outage"]
-    assert "KUBE_FEATURE_WatchListClient=false" in notes[3]
+    assert [note.split("`")[1] for note in notes] == ["miss", "conflict", "lag", "delay", "stale", "drift", "outage"]
+    assert "KUBE_FEATURE_WatchListClient=false" in notes[4]
 
 
 async def test_default_search_names_the_points_that_it_leaves_out():

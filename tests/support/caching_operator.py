@@ -52,8 +52,10 @@ def serve_webhooks():
 
 def reconcile(api, db, bug):
     if "status" in db:
+        for pod in api.get(PODS)["items"][1:] if bug == "deletes_surplus" else ():
+            api.send("DELETE", f"{PODS}/{pod['metadata']['name']}")
         return
-    if bug == "trusts_cache" or not api.get(PODS)["items"]:
+    if bug in ("trusts_cache", "deletes_surplus") or not api.get(PODS)["items"]:
         api.send("POST", PODS, {"metadata": {"generateName": "db-"}, "spec": POD})
     elif bug == "gives_up":
         return

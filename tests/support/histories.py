@@ -12,7 +12,7 @@ A history consists of these sentences, separated by semicolons:
     fault happens                                  the checkpoints before it are not recorded
     user deletes the parent                        as after OUTAGE
     test overtakes                                 a write that did not wait until the operator was idle
-    operator creates KIND NAME
+    operator|cluster creates KIND NAME
     operator creates KIND NAME for KIND            with a controller of the second kind
     operator sets KIND NAME FIELD=VALUE
     operator sets KIND NAME FIELD=VALUE every N s  for the last ten seconds of the run
@@ -92,10 +92,10 @@ class _Run:
 
     def _read_about_objects(self, words):
         match words:
-            case ["operator", "creates", kind, name]:
-                self._create(Key(kind, "default", name))
+            case [actor, "creates", kind, name]:
+                self._create(actor, Key(kind, "default", name))
             case ["operator", "creates", kind, name, "for", controller_kind]:
-                self._create(Key(kind, "default", name), controller_kind)
+                self._create("operator", Key(kind, "default", name), controller_kind)
             case [actor, "deletes", kind, name]:
                 self._delete(actor, Key(kind, "default", name))
             case ["operator", "sets", kind, name, assignment]:
@@ -108,11 +108,13 @@ class _Run:
             case _:
                 raise ValueError(f"not a sentence of a history: {words}")
 
-    def _create(self, key, controller_kind=None):
+    def _create(self, actor, key, controller_kind=None):
         metadata = {"name": key.name, "namespace": key.namespace, "uid": "none"}
         self.objects[key] = {"apiVersion": "v1", "kind": key.kind, "metadata": metadata, "spec": {}}
-        self.outcome.writes.append(_write("create", key))
-        self.outcome.lifetimes.append(Lifetime(key, Moment(self.step, self.revision), controller_kind=controller_kind))
+        if actor == "operator":
+            self.outcome.writes.append(_write("create", key))
+        lifetime = Lifetime(key, Moment(self.step, self.revision), controller_kind=controller_kind)
+        self.outcome.lifetimes.append(replace(lifetime, is_from_operator=actor == "operator"))
 
     def _set(self, key, assignment):
         field, value = assignment.split("=")

@@ -23,6 +23,7 @@ _FAULTS = {
     FaultType.MISS: "The operator missed the events of the test's `{}`, and had to list again.",
     FaultType.CONFLICT: "The operator's `{}` conflicted with a write of another client.",
     FaultType.LAG: "The operator's watch lagged behind its own `{}`.",
+    FaultType.DELAY: "The response to the operator's `{}` was delayed, so its watch saw the change first.",
     FaultType.STALE: "The operator restarted later, with some or all caches from before its `{}`.",
     FaultType.DRIFT: "Another client sent `{}`.",
     FaultType.OUTAGE: "The operator was killed after `{}`.",
@@ -33,12 +34,14 @@ _NOT_COMPARED = (
     "A point is not compared if no checkpoint after its fault could show an effect. Let the test make the same writes "
     "in each run and wait for the operator before it cleans up, and do not --ignore all of the operator's objects."
 )
+_NO_WATCH = "the operator watches nothing that it writes. If it watches its children, let the test create some"
 _NO_POINT = {
     FaultType.MISS: "the test writes nothing that the operator reads. Create and change your resource in the test, "
     "not in the setup",
     FaultType.CONFLICT: "no update or patch of the operator has a resourceVersion. If it updates objects, let the test "
     "change your resource",
-    FaultType.LAG: "the operator watches nothing that it writes. If it watches its children, let the test create some",
+    FaultType.LAG: _NO_WATCH,
+    FaultType.DELAY: _NO_WATCH,
     FaultType.STALE: "the operator never lists with resourceVersion=0. With client-go 0.35 or later, run it with "
     "KUBE_FEATURE_WatchListClient=false",
     FaultType.DRIFT: "no checkpoint has a child that could be deleted. Let the test wait for an object that the "

@@ -2,8 +2,9 @@
 
 import asyncio
 import gc
+import math
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import AsyncExitStack
 from pathlib import Path
 
@@ -17,10 +18,13 @@ from kajitori.explore.runs.process import port_variables
 from kajitori.explore.runs.programs import Programs
 from kajitori.explore.search import CannotExplore
 from kajitori.explore.verdict.output import format_logs
+from kajitori.kit.clock import Clock
 from kajitori.kit.errors import CannotRun, CommandError
 from kajitori.kit.system import event_loop, signals
 from kajitori.kit.system.foreground import PassOn, running, signal_relay, temporary_directory
 from kajitori.sim.groups import Nodes
+
+PROGRESS_S = 10
 
 
 def run_once(options: RunOptions, nodes: int | Path, apiserver: Sequence[str], output: SavedOutput) -> int:
@@ -34,6 +38,13 @@ def run_once(options: RunOptions, nodes: int | Path, apiserver: Sequence[str], o
             raise CommandError(str(error)) from None
         except asyncio.CancelledError:
             return 128 + run.early_signal
+
+
+async def report_slow_start(clock: Clock, describe_stage: Callable[[], str], timeout_s: float) -> None:
+    """Say at intervals what the test is still waiting for."""
+    for waited_s in range(PROGRESS_S, math.ceil(timeout_s), PROGRESS_S):
+        await clock.sleep(PROGRESS_S)
+        sys.stderr.write(f"Still waiting: {describe_stage()} within {waited_s} s (the timeout is {timeout_s:g} s).\n")
 
 
 class _PlainRun:
@@ -74,11 +85,14 @@ class _PlainRun:
     async def _start_operator(self, programs: Programs, cluster: Cluster) -> str:
         """Returns the reason of a failure."""
         timeout_s = self._options.timeout_s
+        reporting = asyncio.create_task(report_slow_start(programs.clock, lambda: programs.stage, timeout_s))
         try:
             async with asyncio.timeout(timeout_s):
                 return await programs.set_up(cluster) or await programs.start_operator(cluster)
         except TimeoutError:
             return f"{programs.stage} within the timeout of {timeout_s:g} s"
+        finally:
+            reporting.cancel()
 
     async def _run_test(self, programs: Programs) -> int:
         command = self._options.test

@@ -71,8 +71,8 @@ def exploration_options(command: F) -> F:
             "--faults",
             multiple=True,
             metavar="NAMES",
-            help="kill, reject, lose, miss, conflict, lag, stale, drift, outage, or all. This and the options below "
-            "need --explore. [default: the first four]",
+            help="kill, reject, lose, miss, conflict, lag, delay, stale, drift, outage, or all. This and the options "
+            "below need --explore. [default: the first four]",
         ),
         click.option("--ignore", multiple=True, metavar="KIND[/NAME][:FIELD]", help="Do not compare this. Repeatable."),
         click.option("--fault-point", metavar="POINT", help="Try only this fault point from a report."),

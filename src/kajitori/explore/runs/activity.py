@@ -45,7 +45,7 @@ class Activity:
         self.is_starting = True
         """Whether the operator has yet to read an object."""
         self.is_behind = False
-        """Whether a fault holds back events from the operator."""
+        """Whether a fault holds back events or a response from the operator."""
         self._clock = clock
         self.now_s = 0.0
         self._last_s = 0.0

@@ -216,11 +216,20 @@ class Injector:
         if fault is FaultType.STALE:
             self._stale_revision = revision_before
             self._steps_before_stale = len(self.test_log.writes)
+        if fault is FaultType.DELAY:
+            await self._hold_response()
         if fault is FaultType.OUTAGE:
             self.parent = self._choose_parent(info)
         if fault in _KILLING:
             self._kill()
             await self._clock.sleep(POLL_S)  # the process must end without seeing an error
+
+    async def _hold_response(self) -> None:
+        """The operator's watches go on, so its other controllers act on the write before the writer does."""
+        self._activity.is_behind = True
+        # The timer ends the fault even if the operator gives up on its request.
+        self._timer = asyncio.create_task(self._catch_up_after(self._idle_s))
+        await asyncio.wait((self._timer,))
 
     def _choose_parent(self, info: RequestInfo) -> Parent | None:
         if self._cluster is None:
@@ -259,9 +268,11 @@ class Injector:
         await self.recorder.record_attempt(Attempt(write, key, self._clock.monotonic(), has_effect), revision_before)
 
     def _list_possible_faults(self, request: Request, info: RequestInfo) -> list[FaultType]:
+        is_watched = bool(self._reads.watches_of(info))
         conditions = {
             FaultType.CONFLICT: info.verb in ("update", "patch") and has_resource_version(request),
-            FaultType.LAG: bool(self._reads.watches_of(info)),
+            FaultType.LAG: is_watched,
+            FaultType.DELAY: is_watched,
             FaultType.STALE: self._lists_any_state,
         }
         return [fault for fault, is_met in conditions.items() if is_met]

@@ -97,7 +97,12 @@ class Recorder:
         return [self._describe_span(span, _parse_key(span.stored_key, resources)) for span in self._spans]
 
     def _describe_span(self, span: _Span, key: Key) -> Lifetime:
-        lifetime = Lifetime(key, self._moment_of(span.created), controller_kind=span.controller_kind)
+        lifetime = Lifetime(
+            key,
+            self._moment_of(span.created),
+            controller_kind=span.controller_kind,
+            is_from_operator=self._is_from_operator(span, key),
+        )
         if span.deleted is None:
             return lifetime
         deleted = self._moment_of(span.deleted)
@@ -109,6 +114,9 @@ class Recorder:
         own = [change for change in earlier if change.key == key and change.revisions.start > span.created]
         suspects = [change for change in own if self._moment_of(change.revisions.start).step == deleted.step] or earlier
         return replace(lifetime, deleted=deleted, write=suspects[-1].write if suspects else None)
+
+    def _is_from_operator(self, span: _Span, key: Key) -> bool:
+        return any(change.includes(key, span.created) for change in self._changes)
 
     def _moment_of(self, revision: int) -> Moment:
         return Moment(bisect_left(self._step_revisions, revision), revision)
@@ -131,7 +139,7 @@ class Recorder:
         children = []
         for span in self._alive.values():
             key = _parse_key(span.stored_key, resources)
-            if key in candidates and any(change.includes(key, span.created) for change in self._changes):
+            if key in candidates and self._is_from_operator(span, key):
                 children.append(Child(resources[_prefix_in(span.stored_key)], candidates[key]))
         return children
 

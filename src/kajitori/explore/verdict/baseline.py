@@ -17,6 +17,7 @@ from kajitori.explore.verdict.losses import KeptObjects, Lifetime, cut_lifetimes
 from kajitori.explore.verdict.outcome import Outcome
 from kajitori.explore.verdict.points import FaultPoint, FaultType, Write
 from kajitori.explore.verdict.problems import Problem, Symptom
+from kajitori.explore.verdict.surplus import CreatedObjects
 
 _NORMAL_EXITS = "the operator keeps exiting with code 0"
 _OVERTAKEN = (
@@ -62,6 +63,7 @@ class Baseline:
         self.expectations = Expectations(usable, self.positions, ignore)
         self.secrets = [secret for run in runs for secret in run.secrets]
         self._kept = KeptObjects([run.lifetimes for run in self._passed], ignore)
+        self._created = CreatedObjects([run.lifetimes for run in self._passed], ignore)
         self._loops = [loop for run in usable for loop in run.loops]
 
     @cached_property
@@ -111,6 +113,8 @@ class Baseline:
         checkpoints = list(filter(self.can_compare, run.list_valid_checkpoints()))
         differing, differences = self._find_differences(checkpoints, [*self.secrets, *run.secrets])
         problems = self._list_problems_of_history(run) + differences
+        if fault is FaultType.LAG and not problems:
+            problems = self._created.list_surplus(run.lifetimes)
         present = {key_of(obj) for each in checkpoints for obj in self.positions.select_objects(each)}
         objects = sum(key in present for key in run.written if not self._is_ignored(key))
         can_show = objects > 0 or self._can_show_fault_without_objects(run, checkpoints, fault)

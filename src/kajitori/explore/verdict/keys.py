@@ -12,6 +12,8 @@ VERSION = "metadata.resourceVersion"
 """Ignoring this field accepts that the object is written continuously."""
 OWNERS = "metadata.ownerReferences"
 """Ignoring this field accepts that the object is not recreated after someone else deletes it."""
+GENERATED_NAME = "metadata.generateName"
+"""Ignoring this field accepts that the operator creates too many such objects, and then deletes the surplus."""
 LAST_PART = re.compile(r"(\.[\w-]+|\[[^\[]*\])$")
 """The last key or index in the path of a field."""
 

@@ -38,6 +38,8 @@ class Lifetime:
     """Whether `write` is the deletion itself."""
     controller_kind: str | None = None
     """That at its creation. A later one does not count: a StatefulSet hands a claim to its pod to have it deleted."""
+    is_from_operator: bool = False
+    """Whether the operator created the object."""
 
     @property
     def is_disposable(self) -> bool:

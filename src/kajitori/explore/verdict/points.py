@@ -25,6 +25,7 @@ class FaultType(StrEnum):
     MISS = "miss"
     CONFLICT = "conflict"
     LAG = "lag"
+    DELAY = "delay"
     STALE = "stale"
     DRIFT = "drift"
     OUTAGE = "outage"
@@ -181,7 +182,7 @@ class WriteLog:
     def __init__(self, point: FaultPoint | None, fingerprints: Fingerprints | None = None) -> None:
         self.writes: list[Write] = []
         self.possible: list[Collection[FaultType]] = []
-        """For each write, those of CONFLICT, LAG, STALE and OUTAGE that can affect it."""
+        """For each write, those of CONFLICT, LAG, DELAY, STALE and OUTAGE that can affect it."""
         self.contexts: list[WriteContext] = []
         self.reached: Write | None = None
         """The write at which the fault was injected."""

@@ -18,6 +18,8 @@ class Symptom(Enum):
     LOOP = auto()
     COUNT = auto()
     """An object is missing, leaked or duplicated."""
+    SURPLUS = auto()
+    """There were too many objects for a while."""
     MISMATCH = auto()
     CHANGE = auto()
     FAILURE = auto()
