@@ -79,6 +79,24 @@ async def test_failed_write_is_retried_after_a_pause_unless_the_object_is_gone(m
     assert found == stored if isinstance(error, NotFound) else {key: found[key] for key in expected} == expected
 
 
+async def test_status_for_the_old_limits_of_a_quota_does_not_replace_a_newer_one(monkeypatch):
+    objects, clock = FakeObjects(), VirtualClock()
+    objects.put(core.RESOURCE_QUOTA, QUOTA)
+    raised = {"spec": {"hard": {"pods": "2"}}, "status": {"hard": {"pods": "2"}}}
+
+    async def update_after_a_user(*arguments):
+        monkeypatch.undo()
+        await objects.update(core.RESOURCE_QUOTA, "a", "team", lambda found: found | raised)
+        return await objects.update(*arguments)
+
+    monkeypatch.setattr(objects, "update", update_after_a_user)
+    async with running(follow_quotas(objects, clock)):
+        await clock.advance(0.15)
+        assert objects.cached(core.RESOURCE_QUOTA, "a", "team")["status"] == raised["status"]
+        await clock.advance(1)
+    assert objects.cached(core.RESOURCE_QUOTA, "a", "team")["status"] == {"hard": {"pods": "2"}, "used": {"pods": "0"}}
+
+
 async def test_quota_counts_a_custom_kind_from_the_creation_of_its_crd_to_its_deletion():
     objects, clock, kinds = FakeObjects(), VirtualClock(), []
     objects.put(core.RESOURCE_QUOTA, QUOTA | {"spec": {"hard": {"count/widgets.a.test": "5"}}})

@@ -111,10 +111,12 @@ class QuotaStatus:
             timer.cancel()
 
     async def _write(self, quota: Object, status: Object) -> None:
+        def change(found: Object) -> Object:
+            # A status for an older spec would bring back the old limits. The new spec's event causes another count.
+            return {**found, "status": status} if found["spec"] == quota["spec"] else found
+
         try:
-            await self._objects.update(
-                core.RESOURCE_QUOTA, name_of(quota), namespace_of(quota), lambda found: {**found, "status": status}
-            )
+            await self._objects.update(core.RESOURCE_QUOTA, name_of(quota), namespace_of(quota), change)
         except NotFound:
             return
         except StatusError as error:
