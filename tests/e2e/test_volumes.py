@@ -101,7 +101,8 @@ def test_the_printed_commands_stop_a_stateful_set_and_delete_no_claim(
     space.sh(f"{name}-1", "echo only copy > /data/rows")
     as_owner = ("env", f"KUBECONFIG={notes.data_dir / 'kubeconfig'}")
     if adviser == "restore":
-        command = ("kajitori", "restore", str(notes.data_dir / "volumes"), "--claim", f"volumes/data-{name}-0")
+        source = notes.data_dir / "volumes" / space.get("pvc", f"data-{name}-1")["spec"]["volumeName"]
+        command = ("kajitori", "restore", str(source), "--claim", f"volumes/data-{name}-0")
     else:
         command = (str(ROOT / "examples" / adviser), "volumes", f"data-{name}-0", "node-1")
     said = notes.run(*as_owner, *command, check=False).stderr
