@@ -134,6 +134,7 @@ async def test_delayed_write_is_served_at_once_and_the_operator_is_not_idle_befo
         delayed.cancel()
     await clock.advance(1.0)
     counting.cancel()
+    assert injector.may_retry(), "its client may have timed out"
     assert idle.result() and (gives_up or delayed.result().status == 200)
 
 
@@ -262,14 +263,15 @@ async def test_value_in_a_rejected_request_is_redacted():
     assert redactor.redact({"operator": "cannot store swordfish"}, []) == {"operator": "cannot store <redacted>"}
 
 
-async def test_slow_start_of_a_plain_run_shows_progress_until_the_timeout(capsys):
+async def test_slow_start_of_a_plain_run_shows_progress(capsys):
     clock = VirtualClock()
     stages = iter(("the setup command did not end", "the operator did not connect to KUBECONFIG"))
-    reporting = asyncio.create_task(report_slow_start(clock, lambda: next(stages), 30))
+    reporting = asyncio.create_task(report_slow_start(clock, lambda: next(stages)))
     await clock.advance(9)
     assert capsys.readouterr().err == ""
-    await clock.advance(60)
-    assert reporting.done() and capsys.readouterr().err.splitlines() == [
-        "Still waiting: the setup command did not end within 10 s (the timeout is 30 s).",
-        "Still waiting: the operator did not connect to KUBECONFIG within 20 s (the timeout is 30 s).",
+    await clock.advance(16)
+    reporting.cancel()
+    assert capsys.readouterr().err.splitlines() == [
+        "Still waiting after 10 s: the setup command did not end.",
+        "Still waiting after 20 s: the operator did not connect to KUBECONFIG.",
     ]

@@ -19,7 +19,7 @@ from kajitori.explore.verdict.checkpoints import Checkpoint, Step
 from kajitori.explore.verdict.outcome import Outcome
 from kajitori.explore.verdict.points import FaultType, Write, WriteLog, list_points, parse_point
 from kajitori.explore.verdict.results import Verdict
-from tests.support.histories import record
+from tests.support.histories import LONG_S, record
 
 EMPTY = [Checkpoint(is_end=True)]
 
@@ -278,10 +278,10 @@ async def test_what_time_alone_changes_at_a_checkpoint_is_no_failure():
     def history_of(plan):
         if plan.point:
             return f"{BOTH}; fault happens; {LEAK}; test pauses long; {CLEAN_UP}; {REST}; cluster deletes Pod extra"
-        return f"{BOTH}; {LEAK}; test is stopped" if plan.lingers else CLEANING
+        return f"{BOTH}; {LEAK}; test is stopped" if plan.lingers_until_s else CLEANING
 
     report, plans = await search_plans(history_of)
-    assert report.has_passed and sum(plan.lingers for plan in plans) == 1
+    assert report.has_passed and sum(bool(plan.lingers_until_s) for plan in plans) == 1
 
 
 @pytest.mark.parametrize(("then", "verdict"), [(f"; {REST}", Verdict.PASSED), ("", Verdict.FAILED)])
@@ -299,8 +299,8 @@ async def test_late_operator_is_no_failure_and_the_remainder_of_the_test_is_stil
 
 async def test_what_the_wait_at_a_checkpoint_lets_happen_is_no_failure_at_the_end():
     def history_of(plan):
-        if plan.lingers:
-            assert plan.awaits_retry
+        if plan.lingers_until_s:
+            assert plan.lingers_until_s > LONG_S
             return f"{BOTH}; {LEAK}; test is stopped"
         if plan.point and len(plan.baseline.runs) == 2:
             return f"{BOTH}; fault happens; {LEAK}; test pauses in vain; {CLEAN_UP}; {REST}"

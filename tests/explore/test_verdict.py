@@ -6,7 +6,7 @@ from kajitori.explore.verdict.baseline import Baseline
 from kajitori.explore.verdict.findings import group_findings, suggest_rules
 from kajitori.explore.verdict.keys import IgnoreRule, Key
 from kajitori.explore.verdict.loops import Attempt, Loop, Pace, find_hot_loops, find_repeated_changes
-from kajitori.explore.verdict.points import FaultType, Write, parse_point
+from kajitori.explore.verdict.points import Write, parse_point
 from kajitori.explore.verdict.results import Verdict, judge_point
 from tests.support.histories import record
 
@@ -99,24 +99,37 @@ def test_object_with_a_random_name_is_lost_only_if_too_few_remain():
 
 
 ONE_POD = ("operator creates Pod a", "operator creates Pod b")
-SURPLUS = "operator creates Pod c; operator creates Pod d; operator deletes Pod d"
+TWO_PODS = "operator creates Pod c; operator creates Pod d"
+SURPLUS = f"watch lags; {TWO_PODS}; watch catches up; operator deletes Pod d"
 
 
-@pytest.mark.parametrize("fault", FaultType)
-def test_surplus_that_is_deleted_again_is_a_problem_only_after_lag(fault):
-    found = baseline_of(*ONE_POD).compare(record(SURPLUS), fault).problems
-    expected = ["surplus: Pod default/* (2 at once; the runs without faults had at most 1)"]
-    assert list(map(str, found)) == (expected if fault is FaultType.LAG else [])
+@pytest.mark.parametrize("scales_up", [False, True])
+def test_surplus_during_lag_is_a_problem_even_if_the_test_asks_for_as_many_later(scales_up):
+    def finish(history, name):
+        return record(f"{history}; test scales; operator creates Pod {name}" if scales_up else history)
+
+    baseline = Baseline([finish(ONE_POD[0], "x"), finish(ONE_POD[1], "y")])
+    found = baseline.compare(finish(SURPLUS, "z")).problems
+    assert list(map(str, found)) == ["surplus: Pod default/* (2 at once, instead of at most 1)"]
 
 
 @pytest.mark.parametrize(
     ("usual", "faulted"),
     [
-        pytest.param((*ONE_POD, SURPLUS), SURPLUS, id="also without a fault"),
-        pytest.param(ONE_POD, "operator creates Pod c; operator deletes Pod c; operator creates Pod d", id="replaced"),
+        pytest.param((*ONE_POD, f"{TWO_PODS}; operator deletes Pod d"), SURPLUS, id="also without a fault"),
+        pytest.param(ONE_POD, f"{TWO_PODS}; operator deletes Pod d", id="another fault"),
         pytest.param(
-            ONE_POD, "operator creates Pod c; cluster creates Pod d; operator deletes Pod d", id="not its own"
+            ONE_POD,
+            "watch lags; operator creates Pod c; watch catches up; operator creates Pod d; operator deletes Pod c",
+            id="by a timer, after the lag",
         ),
+        pytest.param(
+            ONE_POD,
+            "watch lags; operator creates Pod c; operator deletes Pod c; operator creates Pod d; watch catches up",
+            id="replaced",
+        ),
+        pytest.param(ONE_POD, SURPLUS.replace("operator creates Pod d", "cluster creates Pod d"), id="not its own"),
+        pytest.param(ONE_POD, SURPLUS.replace("operator deletes", "cluster deletes"), id="not deleted by it"),
         pytest.param(
             [f"operator creates Pod {old}; operator deletes Pod {old}; operator creates Pod {old}2" for old in "ab"],
             SURPLUS,
@@ -124,17 +137,17 @@ def test_surplus_that_is_deleted_again_is_a_problem_only_after_lag(fault):
         ),
     ],
 )
-def test_lag_without_a_surplus_of_its_own_passes(usual, faulted):
-    assert baseline_of(*usual).compare(record(faulted), FaultType.LAG).problems == []
+def test_other_creations_are_no_surplus(usual, faulted):
+    assert baseline_of(*usual).compare(record(faulted)).problems == []
 
 
 def test_rule_for_a_surplus_accepts_neither_a_lasting_duplicate_nor_a_loss():
-    rules = suggest_rules(baseline_of(*ONE_POD).compare(record(SURPLUS), FaultType.LAG).problems)
+    rules = suggest_rules(baseline_of(*ONE_POD).compare(record(SURPLUS)).problems)
     assert rules == ["Pod/*:metadata.generateName"]
     baseline = baseline_of(*(f"{each}; {CREATE}" for each in ONE_POD), ignore=["*:metadata.generateName", *rules])
 
     def list_symptoms(history):
-        return [str(each).split(":")[0] for each in baseline.compare(record(history), FaultType.LAG).problems]
+        return [str(each).split(":")[0] for each in baseline.compare(record(history)).problems]
 
     assert list_symptoms(f"{SURPLUS}; {CREATE}") == []
     assert list_symptoms(f"{SURPLUS}; operator creates Pod e; {CREATE}") == ["duplicate"]

@@ -10,6 +10,7 @@ A history consists of these sentences, separated by semicolons:
     test is stopped
     test fails
     fault happens                                  the checkpoints before it are not recorded
+    watch lags ... watch catches up                the two ends of LAG
     user deletes the parent                        as after OUTAGE
     test overtakes                                 a write that did not wait until the operator was idle
     operator|cluster creates KIND NAME
@@ -31,6 +32,7 @@ from kajitori.explore.verdict.outcome import Outcome
 from kajitori.explore.verdict.points import Write
 
 END_S = 10.0
+LONG_S = 60.0
 NEXT_WRITE = Write("delete", "parents", "db")
 
 
@@ -52,6 +54,7 @@ class _Run:
         self.attempts = []
         self.step = 0
         self.revision = 0
+        self.elapsed_s = 1.0
         self.steps = []
         self.details = {}
 
@@ -59,10 +62,12 @@ class _Run:
         objects = deepcopy(list(self.objects.values()))
         next_write = None if is_end or self.outcome.failure or "before_parent" in self.details else NEXT_WRITE
         place = Checkpoint(objects, tuple(self.steps), next_write, is_end=is_end, revision=self.revision)
-        self.outcome.checkpoints.append(replace(place, has_differed=has_differed, **self.details))
+        self.outcome.checkpoints.append(
+            replace(place, has_differed=has_differed, elapsed_s=self.elapsed_s, **self.details)
+        )
 
     def read(self, words):
-        if words[0] in ("test", "user") or words == ["fault", "happens"]:
+        if words[0] in ("test", "user", "watch") or words == ["fault", "happens"]:
             self._read_about_test(words)
         else:
             self._read_about_objects(words)
@@ -73,6 +78,7 @@ class _Run:
                 self.outcome.failure = "the test exited with code 1"
             case ["test", "pauses", *long]:
                 self.outcome.was_delayed |= bool(long)
+                self.elapsed_s += LONG_S * bool(long)
                 self.take_checkpoint(has_differed="vain" in long)
             case ["test", "is", "stopped"]:
                 self.outcome.is_stopped = True
@@ -83,6 +89,10 @@ class _Run:
             case ["fault", "happens"]:
                 self.outcome.checkpoints.clear()
                 self.outcome.steps_before_fault = len(self.steps)
+            case ["watch", "lags"]:
+                self.outcome.lag = range(self.revision, self.revision)
+            case ["watch", "catches", "up"]:
+                self.outcome.lag = range(self.outcome.lag.start, self.revision)
             case ["user", "deletes", "the", "parent"]:
                 self.read(["test", "deletes"])
                 self.outcome.is_stopped = True

@@ -23,7 +23,7 @@ _FAULTS = {
     FaultType.MISS: "The operator missed the events of the test's `{}`, and had to list again.",
     FaultType.CONFLICT: "The operator's `{}` conflicted with a write of another client.",
     FaultType.LAG: "The operator's watch lagged behind its own `{}`.",
-    FaultType.DELAY: "The response to the operator's `{}` was delayed, so its watch saw the change first.",
+    FaultType.DELAY: "The response to the operator's `{}` was delayed, while its watches went on.",
     FaultType.STALE: "The operator restarted later, with some or all caches from before its `{}`.",
     FaultType.DRIFT: "Another client sent `{}`.",
     FaultType.OUTAGE: "The operator was killed after `{}`.",

@@ -15,7 +15,7 @@ from kajitori.explore.verdict.keys import IgnoreRule
 from kajitori.explore.verdict.outcome import Outcome
 from kajitori.explore.verdict.output import format_logs
 from kajitori.explore.verdict.plans import Plan
-from kajitori.explore.verdict.points import DEFAULT_FAULTS, RETRIED_FAULTS, FaultPoint, FaultType
+from kajitori.explore.verdict.points import DEFAULT_FAULTS, FaultPoint, FaultType
 from kajitori.explore.verdict.problems import Problem
 from kajitori.explore.verdict.results import Result, combine_results, confirm_across_points, has_loss, judge_point
 from kajitori.explore.verdict.sample import sample_points
@@ -29,6 +29,8 @@ REPETITIONS_MAX = 2
 """A point is repeated a second time only if the first repetition does not reach it."""
 CONFIRMATIONS = 3
 """A problem that has persisted at this many points is believed at further ones."""
+LINGER_FACTOR = 1.2
+"""A run without faults lingers a little longer than needed, so that repetitions and similar points can share it."""
 _IMPATIENT_TEST = (
     "The test failed when its writes waited at checkpoints, and passed without those waits. So it has fewer "
     "checkpoints, and its clean-up may hide a bug. Give its client a timeout of at least 10 s."
@@ -161,7 +163,7 @@ class Search:
         assert point is not None
         runs = [await self._run_with_fault(plan)]
         result = judge_point(point, runs, self._baseline)
-        if result.problems and await self._linger_where_it_differs(runs[0], point):
+        if result.problems and await self._linger_where_it_differs(runs[0]):
             result = judge_point(point, runs, self._baseline)
         if self._needs_confirmation(result):
             await self._extend_baseline()
@@ -196,16 +198,18 @@ class Search:
             return await self._run_in_slot(replace(plan, baseline=self._baseline))
         return run
 
-    async def _linger_where_it_differs(self, run: Outcome, point: FaultPoint) -> bool:
+    async def _linger_where_it_differs(self, run: Outcome) -> bool:
         """A run that has waited at a checkpoint may be ahead of the runs without faults, which went on at once.
-        Returns whether one of those has now waited there too."""
+        Returns whether one of those has now stayed there until it had lasted as long."""
         differing = self._baseline.compare(run).differing
         if differing is None and run.is_stopped:
             differing = run.last
         if differing is None or differing.next_write is None:
             return False
         stop = self._baseline.positions.locate(differing)
-        await self._add_stopped_runs(Plan(stop=stop, lingers=True, awaits_retry=point.fault in RETRIED_FAULTS))
+        elapsed_s = differing.elapsed_s
+        shared = (plan for plan in self._stopped_baselines if plan.stop == stop and plan.lingers_until_s >= elapsed_s)
+        await self._add_stopped_runs(next(shared, Plan(stop=stop, lingers_until_s=LINGER_FACTOR * elapsed_s)))
         return True
 
     async def _add_stopped_runs(self, plan: Plan) -> None:
@@ -215,7 +219,7 @@ class Search:
             return
         self._stopped_baselines[plan] = asyncio.Event()
         async with asyncio.TaskGroup() as tasks:
-            for _ in range(1 if plan.lingers else EXAMPLES_MIN):
+            for _ in range(1 if plan.lingers_until_s else EXAMPLES_MIN):
                 tasks.create_task(self._add_baseline_run(plan))
         self._stopped_baselines[plan].set()
 

@@ -2,10 +2,10 @@
 
 import asyncio
 import gc
-import math
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import AsyncExitStack
+from itertools import count
 from pathlib import Path
 
 from kajitori.app.test_cluster.command import FORWARDED, read_cluster_options
@@ -18,7 +18,7 @@ from kajitori.explore.runs.process import port_variables
 from kajitori.explore.runs.programs import Programs
 from kajitori.explore.search import CannotExplore
 from kajitori.explore.verdict.output import format_logs
-from kajitori.kit.clock import Clock
+from kajitori.kit.clock import Clock, SystemClock
 from kajitori.kit.errors import CannotRun, CommandError
 from kajitori.kit.system import event_loop, signals
 from kajitori.kit.system.foreground import PassOn, running, signal_relay, temporary_directory
@@ -40,11 +40,11 @@ def run_once(options: RunOptions, nodes: int | Path, apiserver: Sequence[str], o
             return 128 + run.early_signal
 
 
-async def report_slow_start(clock: Clock, describe_stage: Callable[[], str], timeout_s: float) -> None:
-    """Say at intervals what the test is still waiting for."""
-    for waited_s in range(PROGRESS_S, math.ceil(timeout_s), PROGRESS_S):
+async def report_slow_start(clock: Clock, describe_stage: Callable[[], str]) -> None:
+    """Say at intervals what the test is still waiting for, until this is cancelled. Each stage has its own timeout."""
+    for waited_s in count(PROGRESS_S, PROGRESS_S):
         await clock.sleep(PROGRESS_S)
-        sys.stderr.write(f"Still waiting: {describe_stage()} within {waited_s} s (the timeout is {timeout_s:g} s).\n")
+        sys.stderr.write(f"Still waiting after {waited_s} s: {describe_stage()}.\n")
 
 
 class _PlainRun:
@@ -55,24 +55,33 @@ class _PlainRun:
         self._output = output
         self._pass_on = pass_on
         self._test: asyncio.subprocess.Process | None = None
+        self._programs: Programs | None = None
 
     async def play(self, nodes: Nodes, flags: Sequence[str], folder: Path, ports: dict[str, str]) -> int:
         task = asyncio.current_task()
         assert task is not None
         signals.on_signal(FORWARDED, lambda number: self._handle_signal(number, task))
+        reporting = asyncio.create_task(report_slow_start(SystemClock(), self._describe_stage))
         template = await make_template(self._options, nodes, flags, folder)
         gc.freeze()
         gc.enable()
         (folder / "cluster").mkdir()
-        programs = Programs(template, self._options, folder / "cluster", ports)
+        self._programs = programs = Programs(template, self._options, folder / "cluster", ports)
         async with programs.open_cluster() as cluster:
-            if failure := await self._start_operator(programs, cluster):
+            failure = await self._start_operator(programs, cluster)
+            reporting.cancel()
+            if failure:
                 details = self._describe_operator(programs, cluster, has_failed=True)
                 raise CommandError("\n".join((failure, *details)))
             code = await self._run_test(programs)
             for line in self._describe_operator(programs, cluster, has_failed=code != 0):
                 sys.stderr.write(f"{line}\n")
         return code if code >= 0 else 128 - code
+
+    def _describe_stage(self) -> str:
+        if self._programs is not None:
+            return self._programs.stage
+        return "the --setup-once command did not end" if self._options.setup_once else "the cluster did not start"
 
     def _handle_signal(self, number: int, task: asyncio.Task[object]) -> None:
         """Once the test runs, it decides what to do."""
@@ -85,14 +94,11 @@ class _PlainRun:
     async def _start_operator(self, programs: Programs, cluster: Cluster) -> str:
         """Returns the reason of a failure."""
         timeout_s = self._options.timeout_s
-        reporting = asyncio.create_task(report_slow_start(programs.clock, lambda: programs.stage, timeout_s))
         try:
             async with asyncio.timeout(timeout_s):
                 return await programs.set_up(cluster) or await programs.start_operator(cluster)
         except TimeoutError:
             return f"{programs.stage} within the timeout of {timeout_s:g} s"
-        finally:
-            reporting.cancel()
 
     async def _run_test(self, programs: Programs) -> int:
         command = self._options.test

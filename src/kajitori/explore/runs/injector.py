@@ -61,6 +61,8 @@ class Injector:
         self.test_log = WriteLog(point if self._fault is FaultType.MISS else None)
         self.recorder = Recorder(storage)
         self.steps_before_fault = 0
+        self.lag = range(0)
+        """See `Outcome`."""
         self.parent: Parent | None = None
         """The object that OUTAGE has to delete."""
         self.sighted = asyncio.Event()
@@ -288,8 +290,12 @@ class Injector:
         else:
             for watch in self._reads.watches_of(info):
                 self._reads.hold(watch)
-            self._timer = asyncio.create_task(self._catch_up_after(self._idle_s))
+            self._timer = asyncio.create_task(self._end_lag(await self._storage.revision()))
         return await application(request)
+
+    async def _end_lag(self, revision_before: int) -> None:
+        await self._catch_up_after(self._idle_s)
+        self.lag = range(revision_before + 1, await self._storage.revision() + 1)
 
     # The test's writes
 

@@ -31,6 +31,7 @@ RESTARTS = Backoff(initial_s=0.1, max_s=2.0)
 FAILED_STARTS_MAX = 3
 CERTIFICATES = Path("k8s-webhook-server", "serving-certs")
 """Where controller-runtime expects them, below the temporary directory."""
+_PASS_READY = "pass the --ready command"
 _PORT_CONFLICT = re.compile("address (already )?in use|EADDRINUSE|only one usage of each socket", re.IGNORECASE)
 
 
@@ -108,7 +109,7 @@ class Programs:
         """Waits until it is ready, and returns the reason of a failure. `after_kill` takes the time for which an
         operator that the gate has killed stays down."""
         self.run_in_background(self._supervise_operator(cluster, after_kill))
-        while missing := await self._probe_operator():
+        while missing := await self._probe_connections() or await self._probe_at_start():
             self.stage = f"the operator did not {missing}"
             if len(self.operator.exit_codes) >= FAILED_STARTS_MAX:
                 return f"the operator exited with code {self.operator.exit_codes[-1]}, and did not {missing}"
@@ -118,16 +119,25 @@ class Programs:
         self.stage = "the test did not end"
         return ""
 
+    async def _probe_at_start(self) -> str:
+        """The --ready command may block, so the stage names it before it runs."""
+        self.stage = f"the operator did not {_PASS_READY}"
+        return await self._run_ready_command()
+
     async def _probe_operator(self) -> str:
         """Returns what it has yet to do to be ready."""
+        return await self._probe_connections() or await self._run_ready_command()
+
+    async def _probe_connections(self) -> str:
         if self._webhooks and not await self._webhooks.is_listening():
             return f"listen on the webhook port {self._variables[WEBHOOK_PORT]}"
-        if not self.gate.has_connected:
-            return "connect to KUBECONFIG"
+        return "" if self.gate.has_connected else "connect to KUBECONFIG"
+
+    async def _run_ready_command(self) -> str:
         if self._options.ready:
             with self.start("readiness check", self._options.ready) as exited:
                 if await exited:
-                    return "pass the --ready command"
+                    return _PASS_READY
         return ""
 
     async def _follow_readiness(self) -> None:

@@ -107,6 +107,7 @@ class Run:
             missable=[step for step in steps if step[0].plural in injector.read_resources],
             reached=self._outcome.reached or injector.reached,
             steps_before_fault=len(last.steps) if self._deleted_child else injector.steps_before_fault,
+            lag=injector.lag,
             is_stopped=self._pacer.is_stopped,
             is_parallel=self._pacer.is_parallel,
             was_delayed=checkpoints.was_delayed,
@@ -209,6 +210,7 @@ class Run:
         await self._pacer.finish_checkpoints()
         recovery_s = options.choose_recovery_s(may_retry=self._fault in RETRIED_FAULTS)
         limit_s = options.timeout_s + START_S + RECOVERIES_MAX * (recovery_s + BASELINE_IDLE_FACTOR * options.idle_s)
+        limit_s += self._plan.lingers_until_s
         try:
             async with asyncio.timeout(limit_s):
                 if failure:
@@ -245,8 +247,8 @@ class Run:
 
         await self._injector.sighted.wait()
         await self._wait_for_recovery(cluster, is_done)
-        if self._plan.lingers:
-            await self._activity.sleep(self._options.choose_recovery_s(may_retry=self._plan.awaits_retry))
+        if self._plan.lingers_until_s:
+            await self._clock.sleep(max(0.0, self._plan.lingers_until_s - self._checkpoints.elapsed_s))
         if self._plan.deletion is not None and await self._delete_planned_parent(cluster):
             await self._wait_for_recovery(cluster, is_done)
         if self._fault is FaultType.STALE and self._injector.operator_log.reached:

@@ -113,8 +113,8 @@ class Baseline:
         checkpoints = list(filter(self.can_compare, run.list_valid_checkpoints()))
         differing, differences = self._find_differences(checkpoints, [*self.secrets, *run.secrets])
         problems = self._list_problems_of_history(run) + differences
-        if fault is FaultType.LAG and not problems:
-            problems = self._created.list_surplus(run.lifetimes)
+        if run.lag and not problems:
+            problems = self._created.list_surplus(run.lifetimes, run.lag)
         present = {key_of(obj) for each in checkpoints for obj in self.positions.select_objects(each)}
         objects = sum(key in present for key in run.written if not self._is_ignored(key))
         can_show = objects > 0 or self._can_show_fault_without_objects(run, checkpoints, fault)

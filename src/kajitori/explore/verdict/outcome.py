@@ -29,6 +29,8 @@ class Outcome:
     reached: Write | None = None
     """The write at which the fault was injected."""
     steps_before_fault: int = 0
+    lag: range = range(0)
+    """The revisions that were written while LAG held a watch."""
     is_stopped: bool = False
     """Whether the test was stopped on purpose, and so has neither passed nor failed."""
     is_parallel: bool = False

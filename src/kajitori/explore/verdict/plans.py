@@ -17,10 +17,8 @@ class Plan:
     """Where the test is stopped. What otherwise follows the end of the test then happens there."""
     deletion: Write | None = None
     """The parent that a run without faults deletes at `stop`, to show what should remain after OUTAGE."""
-    lingers: bool = False
-    """Whether a run without faults stays at `stop` for the time of a recovery, to show what time alone changes."""
-    awaits_retry: bool = False
-    """Whether that is the longer time after a failed write."""
+    lingers_until_s: float = 0.0
+    """A run without faults stays at `stop` until it has lasted this long, to show what time alone changes."""
     is_patient: bool = True
     """Whether a write of the test waits for its checkpoint. Without that, a checkpoint is taken only if the operator
     happens to be done."""

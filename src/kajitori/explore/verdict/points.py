@@ -32,8 +32,8 @@ class FaultType(StrEnum):
 
 
 DEFAULT_FAULTS = (FaultType.KILL, FaultType.REJECT, FaultType.LOSE, FaultType.MISS)
-RETRIED_FAULTS = (FaultType.REJECT, FaultType.LOSE, FaultType.CONFLICT)
-"""The operator sees an error, and may retry after a delay."""
+RETRIED_FAULTS = (FaultType.REJECT, FaultType.LOSE, FaultType.CONFLICT, FaultType.DELAY)
+"""The operator sees an error, and may retry later. After DELAY, that is the timeout of its own client."""
 
 
 def parse_faults(text: str) -> list[FaultType]:

@@ -1,8 +1,8 @@
-"""Finds objects that the operator created in excess because its cache lagged, and then deleted again.
+"""Finds objects that the operator created in excess while its cache lagged, and then deleted again.
 
 No checkpoint shows them. But an operator that counts its children in a cache creates more of them for as long as the
-cache lags, and they use up quota and nodes meanwhile. Predictable names prevent that, and so do the expectations of
-the ReplicaSet controller. Neither helps against a restart or a lost response, so only LAG is judged in this way.
+cache lags, and they use up quota and nodes meanwhile. Fixed names prevent that, and so do the expectations of the
+ReplicaSet controller. Neither helps against a restart or a lost response, so only LAG is judged in this way.
 """
 
 from collections import defaultdict
@@ -23,16 +23,27 @@ class CreatedObjects:
         self._ignore = ignore
         self._runs = [self._group(run) for run in runs]
 
-    def list_surplus(self, lifetimes: Sequence[Lifetime]) -> list[Problem]:
-        problems = []
-        for key, group in self._group(lifetimes).items():
-            usual = [run.get(key, []) for run in self._runs]
-            peak, usual_peak = _count_peak(group), max(map(_count_peak, usual))
-            # With the usual number of creations, the fault has only delayed a deletion.
-            if peak > usual_peak > 0 and len(group) > max(map(len, usual)):
-                text = f"surplus: {key} ({peak} at once; the runs without faults had at most {usual_peak})"
-                problems.append(Problem(Symptom.SURPLUS, text, key, GENERATED_NAME))
-        return problems
+    def list_surplus(self, lifetimes: Sequence[Lifetime], lag: range) -> list[Problem]:
+        """`lag` has the revisions that were written while a watch was held."""
+        problems = (self._find_surplus(key, group, lag) for key, group in self._group(lifetimes).items())
+        return list(filter(None, problems))
+
+    def _find_surplus(self, key: Key, group: Sequence[Lifetime], lag: range) -> Problem | None:
+        last = max((each.created for each in group if each.created.revision in lag), default=None)
+        if last is None or not any(each.is_direct for each in group):
+            return None
+        # Later objects may be the work of a timer, or of a step of the test that asks for more.
+        created = [each for each in group if each.created <= last]
+        usual = [[each for each in run.get(key, []) if each.created.step <= last.step] for run in self._runs]
+        if len(created) <= max(map(len, usual)):
+            # The fault has at most delayed a deletion.
+            return None
+        peak = _count_peak(created)
+        usual_peak = max(map(_count_peak, usual))
+        if not 0 < usual_peak < peak:
+            return None
+        text = f"surplus: {key} ({peak} at once, instead of at most {usual_peak})"
+        return Problem(Symptom.SURPLUS, text, key, GENERATED_NAME)
 
     def _group(self, lifetimes: Iterable[Lifetime]) -> dict[Key, list[Lifetime]]:
         groups = defaultdict(list)
