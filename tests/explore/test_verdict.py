@@ -211,6 +211,23 @@ def test_hot_loop_of_a_single_run_without_faults_is_only_noted():
     assert baseline.list_hot_loops() == [] and "hot loop" in next(baseline.list_notes())
 
 
+@pytest.mark.parametrize(
+    ("one", "other", "place"),
+    [
+        ("operator sets Claim data taint=yes", "test pauses", "Claim default/data (spec.taint)"),
+        ("test pauses", "operator sets Claim data taint=yes", "Claim default/data (spec.taint)"),
+        ("test pauses", "operator creates Pod extra", "Pod default/*"),
+        ("operator sets Claim data password=a", "operator sets Claim data password=b", None),
+        ("operator sets Claim data a=yes", "operator sets Claim data b=yes", None),
+        ("operator creates Pod a", "operator creates Pod b", None),
+    ],
+)
+def test_race_in_the_first_two_runs_is_noted_and_a_random_value_or_name_is_not(one, other, place):
+    notes = list(baseline_of(f"{CREATE}; {one}", f"{CREATE}; {other}").list_notes())
+    note = f"A difference in {place} comes and goes even without faults, so it fails no point."
+    assert notes == ([note] if place else [])
+
+
 LEAK = f"{CREATE}; operator creates Pod extra"
 
 

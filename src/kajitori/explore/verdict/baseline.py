@@ -214,19 +214,17 @@ class Baseline:
         if self.failed_runs:
             share = f"{len(self.failed_runs)} of {len(self.runs)}"
             yield f"In {share} runs without faults, {self.failed_runs[0].describe_failure()}."
-        for key, paths in self._list_late_variations().items():
+        for key, paths in self._list_races().items():
             fields = f" ({', '.join(paths[:3])}{', ...' if paths[3:] else ''})" if paths else ""
             yield f"A difference in {key}{fields} comes and goes even without faults, so it fails no point."
 
-    def _list_late_variations(self) -> dict[Key, list[str]]:
-        """The fields, by object, in which only the first two runs agree."""
+    def _list_races(self) -> dict[Key, list[str]]:
+        """The fields, by object, that only one of the first two runs has, or in which only those two agree."""
         later = self._passed[2:]
-        if not later:
-            return {}
-        initial = Baseline(self._passed[:2], self._ignore)
-        variations: dict[Key, list[str]] = {}
-        checkpoints = (checkpoint for run in later for checkpoint in run.checkpoints)
-        for problem in dict.fromkeys(problem for each in checkpoints for problem in initial.expectations.compare(each)):
-            if problem.key is not None:
-                variations.setdefault(problem.key, []).extend(filter(None, [problem.path]))
-        return variations
+        initial = Expectations(self._passed[:2], self.positions, self._ignore) if later else self.expectations
+        problems = (problem for run in later for each in run.checkpoints for problem in initial.compare(each))
+        places = [*initial.list_absences(), *((each.key, each.path) for each in problems if each.key is not None)]
+        races: dict[Key, list[str]] = {}
+        for key, path in dict.fromkeys(places):
+            races.setdefault(key, []).extend(filter(None, [path]))
+        return races

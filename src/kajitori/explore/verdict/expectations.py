@@ -36,10 +36,8 @@ class Expectations:
         position = self._positions.locate(checkpoint)
         if position is None or not self.knows(position):
             return []
-        if position not in self._states:
-            self._states[position] = self._build_states(position)
         objects = self._positions.select_objects(checkpoint)
-        compared = [(state, state.compare(objects, secrets)) for state in self._states[position]]
+        compared = [(state, state.compare(objects, secrets)) for state in self._list_states(position)]
         expected, problems = min(compared, key=lambda pair: len(pair[1]))
         if checkpoint.deleted_child is not None:
             return self._check_repair(expected, checkpoint.deleted_child, objects)
@@ -47,6 +45,16 @@ class Expectations:
             before = self._positions.select_objects(checkpoint, checkpoint.before_parent)
             return _select_leftovers(problems, expected.compare(before))
         return problems
+
+    def list_absences(self) -> list[tuple[Key, str]]:
+        """See `ExpectedState.list_absences`."""
+        states = (state for position in filter(self.knows, self._examples) for state in self._list_states(position))
+        return [absence for state in states for absence in state.list_absences()]
+
+    def _list_states(self, position: Position) -> list[ExpectedState]:
+        if position not in self._states:
+            self._states[position] = self._build_states(position)
+        return self._states[position]
 
     def _build_states(self, position: Position) -> list[ExpectedState]:
         """One for each checkpoint of the first run, together with the checkpoints of other runs that resemble it."""

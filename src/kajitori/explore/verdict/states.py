@@ -68,6 +68,18 @@ class ExpectedState:
         counts = [self._count_examples(key) for key in {key for groups in self._groups for key in groups}]
         return sum(map(len, self._varying.values())) + sum(max(each) - min(each) for each in counts)
 
+    def list_absences(self) -> list[tuple[Key, str]]:
+        """The fields, and with an empty path the objects, that only some of the examples have. Unlike a random value,
+        that is the sign of a race."""
+        keys = sorted({key for groups in self._groups for key in groups})
+        absences = [(key, "") for key in keys if len(set(self._count_examples(key))) > 1]
+        for key, changes in self._varying.items():
+            with_random_keys = {each["path"] for each in changes if "old" not in each and "new" not in each}
+            for path in (each["path"] for each in changes if ("old" in each) != ("new" in each)):
+                if LAST_PART.sub("", path) not in with_random_keys and not is_ignored(self._ignore, key, path):
+                    absences.append((key, path))
+        return absences
+
     def _count_examples(self, key: Key) -> list[int]:
         return [len(groups.get(key, [])) for groups in self._groups]
 
