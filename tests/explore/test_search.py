@@ -18,6 +18,7 @@ from kajitori.explore.search import (
 from kajitori.explore.verdict.checkpoints import Checkpoint, Step
 from kajitori.explore.verdict.outcome import Outcome
 from kajitori.explore.verdict.points import FaultType, Write, WriteLog, list_points, parse_point
+from kajitori.explore.verdict.races import RUNS_PER_ORDER
 from kajitori.explore.verdict.results import Verdict
 from tests.support.histories import LONG_S, record
 
@@ -154,7 +155,7 @@ async def test_later_run_without_faults_acquits_an_earlier_point():
     report, _ = await search(history_of)
     assert list_lines(report) == [
         "NOTE A difference in Secret default/tls (spec.color) comes and goes even without faults, "
-        "so it fails no point.",
+        "so those runs excuse it.",
         "Fault points: 3 passed, 0 failed, 0 not reached",
     ]
 
@@ -353,3 +354,41 @@ async def test_report_has_the_output_of_a_failed_test_but_not_that_of_the_operat
     text = format_report(report, locate_output=lambda result: f"/saved/{result.point}")
     assert "error: step 2 went wrong" in text and "cleaning up" in text and "reconciling" not in text
     assert f"  Output: /saved/{POINT}\n" in text
+
+
+async def search_race(is_tainted):
+    """Only the second run without faults is tainted. `is_tainted` takes the fault and the number of its run."""
+
+    async def run(plan):
+        fault = plan.point and plan.point.fault
+        runs[fault] += 1
+        has_taint = is_tainted(fault, runs[fault]) if fault else runs[fault] == 2
+        history = FIRST + "; operator sets Secret tls taint=yes" * has_taint
+        outcome = record(history, reached=plan.point and plan.point.write)
+        outcome.possible = [[FaultType.DELAY]]
+        return outcome
+
+    runs = Counter()
+    return await Search(run, SearchOptions(faults=[FaultType.DELAY])).explore(), runs
+
+
+async def test_race_of_the_runs_without_faults_fails_the_delay_that_decides_it():
+    report, runs = await search_race(lambda fault, _: fault is FaultType.DELAY)
+    lines = list_lines(report)
+    assert not report.has_passed and len(report.results) == 1 and runs[FaultType.LAG] == RUNS_PER_ORDER
+    assert lines[0] == "FAILED delay:create:secrets:tls:1"
+    assert lines[3] == '    changed: Secret default/tls: spec.taint is "yes", expected absent'
+
+
+@pytest.mark.parametrize(
+    ("is_tainted", "pairs"),
+    [
+        pytest.param(lambda *_: True, 1, id="always"),
+        pytest.param(lambda *_: False, 1, id="never"),
+        pytest.param(lambda fault, number: fault is FaultType.DELAY or number == 6, 6, id="once after lag too"),
+        pytest.param(lambda fault, number: fault is FaultType.DELAY and number != 7, 6, id="once not after delay"),
+    ],
+)
+async def test_race_that_does_not_depend_on_the_write_is_only_noted(is_tainted, pairs):
+    report, runs = await search_race(is_tainted)
+    assert report.has_passed and runs[FaultType.LAG] == pairs and "comes and goes" in format_report(report)

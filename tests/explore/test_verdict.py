@@ -224,7 +224,7 @@ def test_hot_loop_of_a_single_run_without_faults_is_only_noted():
 )
 def test_race_in_the_first_two_runs_is_noted_and_a_random_value_or_name_is_not(one, other, place):
     notes = list(baseline_of(f"{CREATE}; {one}", f"{CREATE}; {other}").list_notes())
-    note = f"A difference in {place} comes and goes even without faults, so it fails no point."
+    note = f"A difference in {place} comes and goes even without faults, so those runs excuse it."
     assert notes == ([note] if place else [])
 
 

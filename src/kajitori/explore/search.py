@@ -17,7 +17,15 @@ from kajitori.explore.verdict.output import format_logs
 from kajitori.explore.verdict.plans import Plan
 from kajitori.explore.verdict.points import DEFAULT_FAULTS, FaultPoint, FaultType
 from kajitori.explore.verdict.problems import Problem
-from kajitori.explore.verdict.results import Result, combine_results, confirm_across_points, has_loss, judge_point
+from kajitori.explore.verdict.races import RUNS_PER_ORDER, compare_orders, describe_race
+from kajitori.explore.verdict.results import (
+    Result,
+    Verdict,
+    combine_results,
+    confirm_across_points,
+    has_loss,
+    judge_point,
+)
 from kajitori.explore.verdict.sample import sample_points
 
 BASELINES_MAX = 12
@@ -98,6 +106,7 @@ class Search:
                 for _ in range(self._options.jobs):
                     tasks.create_task(self._try_points(remaining))
             await self._check_shared_problems()
+            await self._check_races()
         finally:
             self._conclude(planned)
         return self.report
@@ -254,6 +263,35 @@ class Search:
             async with asyncio.TaskGroup() as tasks:
                 for _ in range(self._options.jobs):
                     tasks.create_task(self._extend_baseline(RACE_BASELINES_MAX))
+
+    async def _check_races(self) -> None:
+        """A race of the runs without faults may be all that has let a DELAY point pass."""
+        if not self._baseline.list_final_races():
+            return
+        passed = (result for result in self._judge_again() if result.verdict is Verdict.PASSED)
+        remaining = (result for result in passed if result.point.fault is FaultType.DELAY)
+        async with asyncio.TaskGroup() as tasks:
+            for _ in range(self._options.jobs):
+                tasks.create_task(self._try_both_orders(remaining))
+
+    async def _try_both_orders(self, results: Iterator[Result]) -> None:
+        for passed in results:
+            result = await self._find_race(passed)
+            self._suspects.pop(result.point, None)
+            self.report.results = [*(each for each in self.report.results if each.point != result.point), result]
+            self._progress(self.report)
+
+    async def _find_race(self, passed: Result) -> Result:
+        delay = Plan(passed.point, is_patient=self._is_patient)
+        lag = replace(delay, point=replace(passed.point, fault=FaultType.LAG))
+        delayed: list[Outcome] = []
+        lagging: list[Outcome] = []
+        for _ in range(RUNS_PER_ORDER):
+            delayed.append(await self._run_with_fault(delay))
+            lagging.append(await self._run_with_fault(lag))
+            if not (problems := compare_orders(delayed, lagging, self._baseline)):
+                return passed
+        return describe_race(passed, delayed[0], problems)
 
     def _share_objects(self, run: Outcome) -> Outcome:
         """A run that is kept must not have its own copy of large CRDs."""

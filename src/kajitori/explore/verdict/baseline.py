@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from kajitori.api.meta import Object
 from kajitori.explore.verdict.catalog import Entry, build_catalog
-from kajitori.explore.verdict.checkpoints import Checkpoint, Position, Positions
+from kajitori.explore.verdict.checkpoints import END, Checkpoint, Position, Positions
 from kajitori.explore.verdict.contents import Fingerprints
 from kajitori.explore.verdict.expectations import Expectations
 from kajitori.explore.verdict.keys import VERSION, IgnoreRule, Key, is_ignored, key_of
@@ -55,7 +55,7 @@ class Baseline:
             usable = [run for run in usable if not run.has_overtaken]
         self._set_aside = [run for run in runs if all(run is not each for each in usable)]
         self._passed = [run for run in usable if not run.is_stopped]
-        self._ignore = ignore
+        self.ignore = ignore
         # Points and positions must keep their meaning during a search, so only the first two runs define them.
         first = runs[:2]
         self.positions = Positions([run.steps for run in first], is_parallel=any(run.is_parallel for run in first))
@@ -151,7 +151,7 @@ class Baseline:
             return []
         # What the test deletes later on does not excuse a deletion here.
         examples = self.expectations.list_examples(self.positions.locate(last))
-        kept = KeptObjects([self._list_lifetimes_at(*example) for example in examples], self._ignore)
+        kept = KeptObjects([self._list_lifetimes_at(*example) for example in examples], self.ignore)
         return kept.list_losses(self._list_lifetimes_at(run, last), last.deleted_child)
 
     def _list_lifetimes_at(self, run: Outcome, checkpoint: Checkpoint) -> list[Lifetime]:
@@ -159,7 +159,7 @@ class Baseline:
         return [each for each in lifetimes if self.positions.covers(checkpoint, each.key.namespace)]
 
     def _is_ignored(self, key: Key) -> bool:
-        return any(rule.is_for_objects and rule.matches(key) for rule in self._ignore)
+        return any(rule.is_for_objects and rule.matches(key) for rule in self.ignore)
 
     def _can_show_fault_without_objects(
         self, run: Outcome, checkpoints: Sequence[Checkpoint], fault: FaultType | None
@@ -177,7 +177,7 @@ class Baseline:
         return deleted <= finalized
 
     def _is_new(self, loop: Loop) -> bool:
-        if loop.pace is Pace.PERIODIC or is_ignored(self._ignore, loop.key, VERSION):
+        if loop.pace is Pace.PERIODIC or is_ignored(self.ignore, loop.key, VERSION):
             return False
         usual_paces = {each.pace for each in self._loops if each.action == loop.action}
         if loop.pace is Pace.HOT:
@@ -194,7 +194,7 @@ class Baseline:
         return list(dict.fromkeys(loop.as_problem() for loop in confirmed))
 
     def _list_unignored_loops(self, *paces: Pace) -> list[Loop]:
-        return [loop for loop in self._loops if loop.pace in paces and not is_ignored(self._ignore, loop.key, VERSION)]
+        return [loop for loop in self._loops if loop.pace in paces and not is_ignored(self.ignore, loop.key, VERSION)]
 
     def list_notes(self) -> Iterator[str]:
         """What limits the comparison."""
@@ -216,12 +216,16 @@ class Baseline:
             yield f"In {share} runs without faults, {self.failed_runs[0].describe_failure()}."
         for key, paths in self._list_races().items():
             fields = f" ({', '.join(paths[:3])}{', ...' if paths[3:] else ''})" if paths else ""
-            yield f"A difference in {key}{fields} comes and goes even without faults, so it fails no point."
+            yield f"A difference in {key}{fields} comes and goes even without faults, so those runs excuse it."
+
+    def list_final_races(self) -> list[tuple[Key, str]]:
+        """The fields and objects that only some runs end with."""
+        return self.expectations.list_absences(END)
 
     def _list_races(self) -> dict[Key, list[str]]:
         """The fields, by object, that only one of the first two runs has, or in which only those two agree."""
         later = self._passed[2:]
-        initial = Expectations(self._passed[:2], self.positions, self._ignore) if later else self.expectations
+        initial = Expectations(self._passed[:2], self.positions, self.ignore) if later else self.expectations
         problems = (problem for run in later for each in run.checkpoints for problem in initial.compare(each))
         places = [*initial.list_absences(), *((each.key, each.path) for each in problems if each.key is not None)]
         races: dict[Key, list[str]] = {}

@@ -46,9 +46,10 @@ class Expectations:
             return _select_leftovers(problems, expected.compare(before))
         return problems
 
-    def list_absences(self) -> list[tuple[Key, str]]:
-        """See `ExpectedState.list_absences`."""
-        states = (state for position in filter(self.knows, self._examples) for state in self._list_states(position))
+    def list_absences(self, only: Position | None = None) -> list[tuple[Key, str]]:
+        """See `ExpectedState.list_absences`. They are those of all positions, or of `only`."""
+        positions = filter(self.knows, self._examples if only is None else [only])
+        states = (state for position in positions for state in self._list_states(position))
         return [absence for state in states for absence in state.list_absences()]
 
     def _list_states(self, position: Position) -> list[ExpectedState]:
