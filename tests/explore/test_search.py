@@ -356,14 +356,15 @@ async def test_report_has_the_output_of_a_failed_test_but_not_that_of_the_operat
     assert f"  Output: /saved/{POINT}\n" in text
 
 
-async def search_race(is_tainted):
-    """Only the second run without faults is tainted. `is_tainted` takes the fault and the number of its run."""
+async def search_race(is_tainted, later=""):
+    """Only the second run without faults is tainted. `is_tainted` takes the fault and the number of its run.
+    `later` also happens when a fault is repeated."""
 
     async def run(plan):
         fault = plan.point and plan.point.fault
         runs[fault] += 1
         has_taint = is_tainted(fault, runs[fault]) if fault else runs[fault] == 2
-        history = FIRST + "; operator sets Secret tls taint=yes" * has_taint
+        history = FIRST + "; operator sets Secret tls taint=yes" * has_taint + later * (bool(fault) and runs[fault] > 1)
         outcome = record(history, reached=plan.point and plan.point.write)
         outcome.possible = [[FaultType.DELAY]]
         return outcome
@@ -392,3 +393,8 @@ async def test_race_of_the_runs_without_faults_fails_the_delay_that_decides_it()
 async def test_race_that_does_not_depend_on_the_write_is_only_noted(is_tainted, pairs):
     report, runs = await search_race(is_tainted)
     assert report.has_passed and runs[FaultType.LAG] == pairs and "comes and goes" in format_report(report)
+
+
+async def test_loss_in_a_run_that_only_checks_a_race_fails_the_point():
+    report, _ = await search_race(lambda *_: False, "; operator deletes Secret tls; operator creates Secret tls")
+    assert not report.has_passed and "    lost: Secret default/tls" in format_report(report)

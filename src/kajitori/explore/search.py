@@ -288,6 +288,9 @@ class Search:
         lagging: list[Outcome] = []
         for _ in range(RUNS_PER_ORDER):
             delayed.append(await self._run_with_fault(delay))
+            result = judge_point(passed.point, delayed[-1:], self._baseline)
+            if has_loss(result.problems):
+                return result
             lagging.append(await self._run_with_fault(lag))
             if not (problems := compare_orders(delayed, lagging, self._baseline)):
                 return passed

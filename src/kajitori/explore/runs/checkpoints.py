@@ -54,11 +54,6 @@ class Checkpoints:
         self._visits = 0
         self._has_differed = False
         self._was_idle_since_fault = False
-        self._began_s = programs.clock.monotonic()
-
-    @property
-    def elapsed_s(self) -> float:
-        return self._programs.clock.monotonic() - self._began_s
 
     async def wait_until_idle(self) -> bool:
         """Returns False if the operator is still busy when the test has to go on."""
@@ -220,4 +215,4 @@ class Checkpoints:
             found = self._injector.recorder.list_children(cluster.server.registry, objects)
             children = [Step(child.deletion, key_of(child.obj).namespace) for child in found]
         revision = await self._programs.storage.revision()
-        return replace(place, objects=objects, children=children, revision=revision, elapsed_s=self.elapsed_s)
+        return replace(place, objects=objects, children=children, revision=revision, elapsed_s=self._programs.elapsed_s)

@@ -61,6 +61,12 @@ class Programs:
             self._webhooks = Webhooks(port, template.ca.certificate, certificate, self.operator)
         self._redactor = Redactor(self.storage)
         self._tasks: list[asyncio.Task[None]] = []
+        self._ready_s = self.clock.monotonic()
+
+    @property
+    def elapsed_s(self) -> float:
+        """The time since the operator was first ready, and the test began."""
+        return self.clock.monotonic() - self._ready_s
 
     @asynccontextmanager
     async def open_cluster(
@@ -117,6 +123,7 @@ class Programs:
         if self._webhooks:
             self.run_in_background(self._follow_readiness())
         self.stage = "the test did not end"
+        self._ready_s = self.clock.monotonic()
         return ""
 
     async def _probe_at_start(self) -> str:

@@ -248,7 +248,9 @@ class Run:
         await self._injector.sighted.wait()
         await self._wait_for_recovery(cluster, is_done)
         if self._plan.lingers_until_s:
-            await self._clock.sleep(max(0.0, self._plan.lingers_until_s - self._checkpoints.elapsed_s))
+            # This run may have been slow itself, so it always stays for the time of a recovery.
+            await self._activity.sleep(self._options.choose_recovery_s())
+            await self._clock.sleep(max(0.0, self._plan.lingers_until_s - self._programs.elapsed_s))
         if self._plan.deletion is not None and await self._delete_planned_parent(cluster):
             await self._wait_for_recovery(cluster, is_done)
         if self._fault is FaultType.STALE and self._injector.operator_log.reached:

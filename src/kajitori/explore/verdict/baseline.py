@@ -17,6 +17,7 @@ from kajitori.explore.verdict.losses import KeptObjects, Lifetime, cut_lifetimes
 from kajitori.explore.verdict.outcome import Outcome
 from kajitori.explore.verdict.points import FaultPoint, FaultType, Write
 from kajitori.explore.verdict.problems import Problem, Symptom
+from kajitori.explore.verdict.secret_values import hide_secret_values
 from kajitori.explore.verdict.surplus import CreatedObjects
 
 _NORMAL_EXITS = "the operator keeps exiting with code 0"
@@ -216,6 +217,7 @@ class Baseline:
             yield f"In {share} runs without faults, {self.failed_runs[0].describe_failure()}."
         for key, paths in self._list_races().items():
             fields = f" ({', '.join(paths[:3])}{', ...' if paths[3:] else ''})" if paths else ""
+            fields = hide_secret_values(fields, self.secrets)
             yield f"A difference in {key}{fields} comes and goes even without faults, so those runs excuse it."
 
     def list_final_races(self) -> list[tuple[Key, str]]:

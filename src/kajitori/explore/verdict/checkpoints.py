@@ -39,7 +39,7 @@ class Checkpoint:
     """Whether the test had passed, and nothing had stopped it."""
     revision: int = 0
     elapsed_s: float = 0.0
-    """The time since the run began."""
+    """The time since the test began."""
     children: Sequence[Step] = ()
     """The deletions that DRIFT could make here."""
     deleted_child: Key | None = None

@@ -18,7 +18,7 @@ class Plan:
     deletion: Write | None = None
     """The parent that a run without faults deletes at `stop`, to show what should remain after OUTAGE."""
     lingers_until_s: float = 0.0
-    """A run without faults stays at `stop` until it has lasted this long, to show what time alone changes."""
+    """A run without faults stays at `stop` until this long after the test began, to show what time alone changes."""
     is_patient: bool = True
     """Whether a write of the test waits for its checkpoint. Without that, a checkpoint is taken only if the operator
     happens to be done."""

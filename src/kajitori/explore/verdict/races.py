@@ -17,7 +17,8 @@ RUNS_PER_ORDER = 6
 """A race that does not depend on the write then divides the runs by their order at one point in 2,000 at most."""
 _REMARK = (
     f"This comes and goes without faults, but {RUNS_PER_ORDER} runs in a row with this delay had it. "
-    f"It is compared with {RUNS_PER_ORDER} runs in which the watch lagged instead, so either side may be the wrong one."
+    f"It is compared with {RUNS_PER_ORDER} runs in which the watch lagged instead, so either side may be the wrong "
+    "one. One point alone may pass, so check a fix with the whole search."
 )
 
 
