@@ -230,7 +230,8 @@ def test_race_in_the_first_two_runs_is_noted_and_a_random_value_or_name_is_not(o
 
 def test_note_hides_the_value_of_a_secret_in_the_name_of_a_field():
     runs = [record(CREATE), record(f"{CREATE}; operator sets Claim data swordfish=yes")]
-    runs[0].secrets = [{"apiVersion": "v1", "kind": "Secret", "data": {"password": "c3dvcmRmaXNo"}}]
+    secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "login"}}
+    runs[0].secrets = [secret | {"data": {"password": "c3dvcmRmaXNo"}}]
     assert "(spec.<redacted>)" in next(Baseline(runs).list_notes())
 
 
