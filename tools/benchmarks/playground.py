@@ -56,7 +56,8 @@ def _ready_s(page: Page, site: Site) -> float:
 def _command_ms(page: Page, text: str) -> float:
     page.wait_for_timeout(200)
     time_ms, failure = page.evaluate(_RUN, text)
-    assert not failure, f"{text}: {failure}"
+    # A command that succeeds may still print a notice to stderr.
+    assert not failure or Terminal(page).run("echo $?") == "0\n", f"{text}: {failure}"
     return float(time_ms)
 
 
