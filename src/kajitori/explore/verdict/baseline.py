@@ -64,12 +64,16 @@ class Baseline:
         self.expectations = Expectations(usable, self.positions, ignore)
         self.secrets = [secret for run in runs for secret in run.secrets]
         self._kept = KeptObjects([run.lifetimes for run in self._passed], ignore)
-        self._created = CreatedObjects([run.lifetimes for run in self._passed], ignore)
         self._loops = [loop for run in usable for loop in run.loops]
 
     @cached_property
     def _catalog(self) -> dict[FaultPoint, Entry]:
         return build_catalog(self.runs[:2], self.positions, self.fingerprints)
+
+    @cached_property
+    def _created(self) -> CreatedObjects:
+        """Only runs with LAG need it."""
+        return CreatedObjects([run.lifetimes for run in self._passed], self.ignore)
 
     def list_points(self) -> dict[FaultPoint, int]:
         """Those of all kinds of fault, each with its phase of the test."""
