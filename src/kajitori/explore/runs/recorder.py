@@ -1,7 +1,7 @@
 """Records the history of one run: the lifetime of each object, and the operator's writes."""
 
 from bisect import bisect_left
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 
@@ -61,6 +61,8 @@ class Recorder:
         self.attempts: deque[Attempt] = deque(maxlen=ATTEMPTS_MAX)
         self._storage = storage
         self._changes: list[_Change] = []
+        self._changes_at = defaultdict[int, list[_Change]](list)
+        """For each revision, the changes that may have made it."""
         self._step_revisions: list[int] = []
         """The last revision before each write of the test."""
         self._spans: list[_Span] = []
@@ -90,7 +92,10 @@ class Recorder:
         self.attempts.append(attempt)
         if attempt.has_effect:
             revisions = range(revision_before + 1, await self._storage.revision() + 1)
-            self._changes.append(_Change(attempt.write, attempt.key, revisions))
+            change = _Change(attempt.write, attempt.key, revisions)
+            self._changes.append(change)
+            for revision in revisions:
+                self._changes_at[revision].append(change)
 
     def list_lifetimes(self, registry: Registry) -> list[Lifetime]:
         resources = _index_by_prefix(registry)
@@ -116,7 +121,7 @@ class Recorder:
         return replace(lifetime, deleted=deleted, write=suspects[-1].write if suspects else None)
 
     def _is_from_operator(self, span: _Span, key: Key) -> bool:
-        return any(change.includes(key, span.created) for change in self._changes)
+        return any(change.includes(key, span.created) for change in self._changes_at.get(span.created, ()))
 
     def _moment_of(self, revision: int) -> Moment:
         return Moment(bisect_left(self._step_revisions, revision), revision)
@@ -125,10 +130,10 @@ class Recorder:
         """The objects that the operator has created, changed or deleted."""
         resources = _index_by_prefix(registry)
         written = {change.key for change in self._changes if change.key.name != ANY_NAME}
-        unnamed = [change for change in self._changes if change.key.name == ANY_NAME]
-        for span in self._spans if unnamed else ():
+        # The request for an object with a generated name does not have that name.
+        for span in self._spans:
             key = _parse_key(span.stored_key, resources)
-            if any(change.includes(key, span.created) for change in unnamed):
+            if self._is_from_operator(span, key):
                 written.add(key)
         return written
 
