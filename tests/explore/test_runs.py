@@ -24,7 +24,7 @@ from kajitori.explore.runs.steps import StepHistory
 from kajitori.explore.verdict.keys import Key
 from kajitori.explore.verdict.loops import Attempt
 from kajitori.explore.verdict.plans import Plan
-from kajitori.explore.verdict.points import Write, parse_point
+from kajitori.explore.verdict.points import ANY_NAME, Write, parse_point
 from kajitori.kit.clock import SystemClock, VirtualClock
 from kajitori.storage.interface import Delete, Put
 from kajitori.storage.memory import MemoryStorage
@@ -166,6 +166,24 @@ async def test_garbage_collection_is_traced_to_a_recent_change_of_the_object_or_
     collected, kept = recorder.list_lifetimes(Registry())
     assert collected.is_from_operator
     assert (str(collected.write), collected.is_direct, kept.deleted) == (blamed, False, None)
+
+
+@pytest.mark.parametrize("name", ["db", ANY_NAME])
+async def test_an_object_that_the_test_creates_meanwhile_in_another_namespace_is_not_the_operators(name):
+    clock = VirtualClock()
+    storage = MemoryStorage()
+    recorder = Recorder(storage)
+    following = asyncio.create_task(recorder.follow())
+    await clock.settle()
+    before = await storage.revision()
+    for namespace in ("operator", "test"):
+        await storage.commit(Put(f"/registry/core/secrets/{namespace}/db", b"{}"))
+    attempt = Attempt(Write("create", "secrets", name), Key("Secret", "operator", name), 0.0, has_effect=True)
+    await recorder.record_attempt(attempt, before)
+    await clock.settle()
+    following.cancel()
+    assert [each.is_from_operator for each in recorder.list_lifetimes(Registry())] == [True, False]
+    assert recorder.list_written(Registry()) == {Key("Secret", "operator", "db")}
 
 
 async def test_lifetime_has_the_controller_of_the_creation():

@@ -41,7 +41,9 @@ class _Change:
     revisions: range
 
     def includes(self, key: Key, revision: int) -> bool:
-        return revision in self.revisions and self.key.kind == key.kind and self.key.name in (key.name, ANY_NAME)
+        # A request for a Namespace has that namespace, although the object has none.
+        is_in_place = self.key.kind == key.kind and key.namespace in (self.key.namespace, "")
+        return revision in self.revisions and is_in_place and self.key.name in (key.name, ANY_NAME)
 
 
 @dataclass(slots=True)
