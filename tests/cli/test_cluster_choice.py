@@ -4,6 +4,7 @@ import base64
 import json
 import shlex
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
@@ -169,3 +170,28 @@ def test_no_message_advises_up_without_the_clusters_that_exist(arrange):
         require_record(Layout(home / DEFAULT))
     with pytest.raises(CommandError, match="start it with `kajitori up --name dev`"):
         require_running(Layout(home / "default-clusters/dev"))
+    with pytest.raises(CommandError, match="create another with `kajitori up --name absent`"):
+        require_record(Layout(home / "default-clusters/absent"))
+
+
+@pytest.mark.parametrize(
+    ("options", "message", "addition"),
+    [
+        ("--name dev", "run `kajitori down --purge`", " (to act on this cluster, add `--name dev`)"),
+        ("--name dev", "run `kajitori down`:\nsecond line", "\n(to act on this cluster, add `--name dev`)"),
+        ("--name dev", "`kajitori down`, `kajitori up --name dev`", " (to act on this cluster, add `--name dev`)"),
+        ("--data-dir /srv/absent", "run `kajitori down`", " (to act on this cluster, add `--data-dir /srv/absent`)"),
+        ("--name dev", "run `kajitori down` (to act on this cluster, add `--name dev`)", ""),
+        ("--name dev", "run `kajitori up --name dev`", ""),
+        ("--name dev", "run `kubectl get nodes`", ""),
+        ("", "run `kajitori down --purge`", ""),
+    ],
+)
+def test_the_advice_of_an_error_does_not_lead_to_another_cluster(arrange, capsys, options, message, addition):
+    class Failing:
+        def __getattr__(self, _name):
+            return mock.Mock(side_effect=CommandError(message))
+
+    arrange("default dev", "")
+    assert kajitori("node", "list", *options.split(), fake=Failing()) == 1
+    assert capsys.readouterr().err == f"kajitori: {message}{addition}\n"

@@ -118,6 +118,15 @@ class _Root(Group):
             warn_of_repeated_options(self, args, ctx)
         return super().parse_args(ctx, args)
 
+    def invoke(self, ctx: click.Context) -> object:
+        try:
+            return super().invoke(ctx)
+        except CommandError as error:
+            from kajitori.cli.options.selection import add_cluster_to_advice  # slow to import
+
+            error.args = (add_cluster_to_advice(str(error)),)
+            raise
+
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         if cmd_name in _HINTS and not ctx.resilient_parsing:
             ctx.fail(f"No such command {cmd_name!r}. {_HINTS[cmd_name]}")

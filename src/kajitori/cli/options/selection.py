@@ -1,6 +1,7 @@
 """Selects the cluster on which a command acts, from --name, --data-dir, --kubeconfig and their variables."""
 
 import os
+import re
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -18,6 +19,7 @@ from kajitori.kit.console import warn
 _VARIABLE = "KAJITORI_NAME"
 _CREATING = ("up", "restore")
 """These commands give a name to a directory if they get both."""
+_COMMAND_WITHOUT_CLUSTER = re.compile(r"`kajitori (?![^`]*--(?:name|data-dir) )")
 
 
 @dataclass(slots=True)
@@ -28,6 +30,8 @@ class Selection:
     data_dir_option: Path | None = None
     name: str = ""
     """The name that applies, from the option or the variable."""
+    data_dir: Path | None = None
+    """The result, or None for a command that acts on no cluster."""
     is_only_cluster: bool = False
     """Whether the cluster was taken because the user has no other, and kubectl does not use it."""
 
@@ -81,7 +85,25 @@ def select_cluster(context: click.Context, parameter: click.Parameter, given: Pa
         found = choice.data_dir
         chosen.is_only_cluster = choice.reason is Reason.ONLY_CLUSTER
     data_dir: Path = parameter.type.convert(given or found, parameter, context)
+    chosen.data_dir = data_dir
     return data_dir
+
+
+def add_cluster_to_advice(message: str) -> str:
+    """Add the option of the selected cluster to a message that advises a command without it.
+
+    Typed as it stands, advice such as `kajitori down --purge` would act on the default cluster.
+    """
+    from kajitori.cluster.datadir.known_clusters import option_unless_default  # slow to import
+
+    data_dir = selection().data_dir
+    option = option_unless_default(data_dir).strip() if data_dir else ""
+    reminder = f"(to act on this cluster, add `{option}`)"
+    # A message can quote the error of a child process, which has the reminder already.
+    if not option or reminder in message or not _COMMAND_WITHOUT_CLUSTER.search(message):
+        return message
+    separator = "\n" if "\n" in message else " "
+    return f"{message}{separator}{reminder}"
 
 
 def select_access(

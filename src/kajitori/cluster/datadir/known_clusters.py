@@ -6,7 +6,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.locations import cluster_name, clusters_dir, usual_data_dir
+from kajitori.cluster.datadir.locations import cluster_name, clusters_dir, is_cluster_name, usual_data_dir
 from kajitori.kit.lists import list_first
 from kajitori.kit.system.console import quoted
 
@@ -44,6 +44,9 @@ def default_of_user() -> Path:
 def selecting_option(root: Path) -> str:
     """Return the option that selects a cluster, whichever is the default."""
     name = cluster_name(root)
+    with suppress(OSError, RuntimeError):
+        if is_cluster_name(root.name) and root.parent == clusters_dir():
+            name = root.name  # the cluster may not exist yet
     return f"--name {name}" if name else f"--data-dir {quoted(str(root))}"
 
 
