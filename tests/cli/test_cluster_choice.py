@@ -174,6 +174,16 @@ def test_no_message_advises_up_without_the_clusters_that_exist(arrange):
         require_record(Layout(home / "default-clusters/absent"))
 
 
+class Failing:
+    """Implements every command with an error."""
+
+    def __init__(self, message):
+        self._message = message
+
+    def __getattr__(self, _name):
+        return mock.Mock(side_effect=CommandError(self._message))
+
+
 @pytest.mark.parametrize(
     ("options", "message", "addition"),
     [
@@ -183,15 +193,30 @@ def test_no_message_advises_up_without_the_clusters_that_exist(arrange):
         ("--data-dir /srv/absent", "run `kajitori down`", " (to act on this cluster, add `--data-dir /srv/absent`)"),
         ("--name dev", "run `kajitori down` (to act on this cluster, add `--name dev`)", ""),
         ("--name dev", "run `kajitori up --name dev`", ""),
-        ("--name dev", "run `kubectl get nodes`", ""),
+        ("--name dev", "run `kajitori test`, `kajitori kubectl get nodes` or `kajitori token create`", ""),
         ("", "run `kajitori down --purge`", ""),
     ],
 )
 def test_the_advice_of_an_error_does_not_lead_to_another_cluster(arrange, capsys, options, message, addition):
-    class Failing:
-        def __getattr__(self, _name):
-            return mock.Mock(side_effect=CommandError(message))
-
     arrange("default dev", "")
-    assert kajitori("node", "list", *options.split(), fake=Failing()) == 1
+    assert kajitori("node", "list", *options.split(), fake=Failing(message)) == 1
     assert capsys.readouterr().err == f"kajitori: {message}{addition}\n"
+
+
+def test_advice_names_only_the_cluster_that_the_command_used(arrange, monkeypatch, capsys):
+    arrange("default book dev", "")
+    failing = Failing("run `kajitori restart`")
+    assert kajitori("kubeconfig", "--name", "dev", fake=failing) == 1
+    assert "add `--name dev`" in capsys.readouterr().err
+    monkeypatch.setenv("KAJITORI_NAME", "book")
+    assert kajitori("history", "--kubeconfig", "file", "pod/web", fake=failing) != 0
+    assert capsys.readouterr().err == "kajitori: run `kajitori restart`\n"
+
+
+@pytest.mark.parametrize("line", ["token list", "certificates rotate-ca", "node list"])
+def test_a_group_leaves_the_choice_to_its_subcommand(arrange, capsys, line):
+    arrange("default book dev", "book")
+    assert run(f"{line} --name dev") == "dev"
+    assert "using" not in capsys.readouterr().err
+    assert run(line) == DEFAULT
+    assert capsys.readouterr().err.count(DESPITE_BOOK) == 1

@@ -38,7 +38,7 @@ def kubeconfig(data_dir: Path, merge: bool, name: str | None, server: str) -> No
     """
     named = named_data_dir(name) if name and is_cluster_name(name) else None
     if named and named.is_dir() and selection().data_dir_option in (None, named):
-        data_dir = named
+        data_dir = selection().data_dir = named
     elif name is not None and not (merge and name.strip()):
         raise click.UsageError("--name needs --merge and must not be empty, unless it is a cluster in `kajitori list`")
     if not merge:

@@ -19,7 +19,10 @@ from kajitori.kit.console import warn
 _VARIABLE = "KAJITORI_NAME"
 _CREATING = ("up", "restore")
 """These commands give a name to a directory if they get both."""
-_COMMAND_WITHOUT_CLUSTER = re.compile(r"`kajitori (?![^`]*--(?:name|data-dir) )")
+_COMMAND_WITHOUT_CLUSTER = re.compile(
+    r"`kajitori (?:up|down|restart|restore|store|status|logs)\b(?![^`]*--(?:name|data-dir) )"
+)
+"""These commands act on a data directory of this machine, and take its option at their end."""
 
 
 @dataclass(slots=True)
@@ -31,7 +34,7 @@ class Selection:
     name: str = ""
     """The name that applies, from the option or the variable."""
     data_dir: Path | None = None
-    """The result, or None for a command that acts on no cluster."""
+    """The result, or None if the command acts on no data directory."""
     is_only_cluster: bool = False
     """Whether the cluster was taken because the user has no other, and kubectl does not use it."""
 
@@ -78,7 +81,8 @@ def select_cluster(context: click.Context, parameter: click.Parameter, given: Pa
     if os.environ.get(_VARIABLE, name) != name:
         del os.environ[_VARIABLE]  # the processes of this cluster must not inherit another one's name
     is_named = chosen.is_explicit or os.environ.get("KAJITORI_DATA_DIR")
-    if not is_named and not context.resilient_parsing:
+    # A subcommand makes its own choice, and may yet name a cluster.
+    if not is_named and not context.resilient_parsing and context.invoked_subcommand is None:
         from kajitori.cli.options.unnamed_cluster import choose_unnamed  # slow to import
 
         choice = choose_unnamed(context.command_path.partition(" ")[2], context.params, found.resolve())
@@ -115,6 +119,8 @@ def select_access(
         if chosen.name_option:
             raise click.UsageError("--name and --kubeconfig each select a cluster: omit one")
         warn("--data-dir is ignored, because --kubeconfig selects the cluster")
+    if kubeconfig and kubeconfig.resolve().parent != data_dir:
+        chosen.data_dir = None
     is_explicit = chosen.has_option if context_name else chosen.is_explicit
     is_explicit = is_explicit or chosen.is_only_cluster
     return WhyOptions(data_dir, is_explicit, kubeconfig, context_name, user, namespace)
