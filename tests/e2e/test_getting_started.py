@@ -14,6 +14,12 @@ BLOCK = re.compile(
     r"(?:^\[[^\]\n]+\]\(\.\./\.\./(examples/[^)]+)\)[^\n]*:\n\n)?^```(\w+)\n(.*?)^```", re.MULTILINE | re.DOTALL
 )
 """The link to a file, if there is one above the block; the block's language; and its text."""
+ROLLOUT = "kajitori kubectl rollout status deployment/hello\n"
+WAIT_FOR_OLD_PODS = (
+    "kajitori kubectl get pods -o jsonpath='{.items[?(@.metadata.deletionTimestamp)].metadata.name}'"
+    " | xargs -r kajitori kubectl wait --for=delete pod\n"
+)
+"""The Ingress and kubectl learn independently that the last old pod is terminating, and either can be first."""
 
 
 def test_first_application_rolls_out_and_back(new_cluster: Cluster, tmp_path: Path) -> None:
@@ -25,7 +31,8 @@ def test_first_application_rolls_out_and_back(new_cluster: Cluster, tmp_path: Pa
             script.append(f"cat > {Path(file).name} <<'END'\n{text}END")
         elif language == "sh":
             with_port = text.replace("//hello.localhost/", f"//hello.localhost:{cluster.http_port}/")
-            script.append(with_port.replace("kajitori up --detach --wait\n", ""))
+            with_wait = with_port.replace(f"{ROLLOUT}curl", f"{ROLLOUT}{WAIT_FOR_OLD_PODS}curl")
+            script.append(with_wait.replace("kajitori up --detach --wait\n", ""))
     printed = cluster.run("sh", "-c", "\n".join(script)).stdout
     assert re.findall(r"^(\w+) from hello-", printed, re.MULTILINE) == ["Hello", "Ahoy", *["Hello"] * 4]
     assert "\nkubectl has failed\nHello from" in printed and "\nthe application is down\n" in printed
