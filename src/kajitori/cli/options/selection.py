@@ -115,11 +115,11 @@ def select_access(
 ) -> WhyOptions:
     """For commands that work with any cluster. A cluster that the user named comes before $KUBECONFIG."""
     chosen = selection()
-    if kubeconfig and chosen.has_option and kubeconfig.resolve().parent != data_dir:
+    if kubeconfig and kubeconfig.resolve().parent != data_dir:
         if chosen.name_option:
             raise click.UsageError("--name and --kubeconfig each select a cluster: omit one")
-        warn("--data-dir is ignored, because --kubeconfig selects the cluster")
-    if kubeconfig and kubeconfig.resolve().parent != data_dir:
+        if chosen.data_dir_option:
+            warn("--data-dir is ignored, because --kubeconfig selects the cluster")
         chosen.data_dir = None
     is_explicit = chosen.has_option if context_name else chosen.is_explicit
     is_explicit = is_explicit or chosen.is_only_cluster

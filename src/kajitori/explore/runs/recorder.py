@@ -40,10 +40,10 @@ class _Change:
     key: Key
     revisions: range
 
-    def includes(self, key: Key, revision: int) -> bool:
+    def includes(self, key: Key) -> bool:
         # A request for a Namespace has that namespace, although the object has none.
         is_in_place = self.key.kind == key.kind and key.namespace in (self.key.namespace, "")
-        return revision in self.revisions and is_in_place and self.key.name in (key.name, ANY_NAME)
+        return is_in_place and self.key.name in (key.name, ANY_NAME)
 
 
 @dataclass(slots=True)
@@ -113,17 +113,21 @@ class Recorder:
         if span.deleted is None:
             return lifetime
         deleted = self._moment_of(span.deleted)
-        earlier = [change for change in self._changes if change.revisions.start <= span.deleted]
-        for change in earlier:
-            if change.write.verb.startswith("delete") and change.includes(key, span.deleted):
+        for change in self._find_changes(key, span.deleted):
+            if change.write.verb.startswith("delete"):
                 return replace(lifetime, deleted=deleted, write=change.write, is_direct=True)
+        earlier = [change for change in self._changes if change.revisions.start <= span.deleted]
         # A changed owner reference makes the garbage collector delete an object, several writes later.
         own = [change for change in earlier if change.key == key and change.revisions.start > span.created]
         suspects = [change for change in own if self._moment_of(change.revisions.start).step == deleted.step] or earlier
         return replace(lifetime, deleted=deleted, write=suspects[-1].write if suspects else None)
 
     def _is_from_operator(self, span: _Span, key: Key) -> bool:
-        return any(change.includes(key, span.created) for change in self._changes_at.get(span.created, ()))
+        return bool(self._find_changes(key, span.created))
+
+    def _find_changes(self, key: Key, revision: int) -> list[_Change]:
+        """The changes that may have written the object at this revision."""
+        return [change for change in self._changes_at.get(revision, ()) if change.includes(key)]
 
     def _moment_of(self, revision: int) -> Moment:
         return Moment(bisect_left(self._step_revisions, revision), revision)
