@@ -4,7 +4,6 @@ import base64
 import json
 import shlex
 from pathlib import Path
-from unittest import mock
 
 import pytest
 
@@ -14,6 +13,7 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import require_running
 from kajitori.cluster.datadir.record import ClusterRecord, require_record, write_record
 from kajitori.kit.errors import CommandError
+from tests.cli.test_main import Recorded
 from tests.cli.test_selection import COMMANDS, Target
 from tests.support.command_line import kajitori
 from tests.support.doubles import write_files
@@ -174,16 +174,6 @@ def test_no_message_advises_up_without_the_clusters_that_exist(arrange):
         require_record(Layout(home / "default-clusters/absent"))
 
 
-class Failing:
-    """Implements every command with an error."""
-
-    def __init__(self, message):
-        self._message = message
-
-    def __getattr__(self, _name):
-        return mock.Mock(side_effect=CommandError(self._message))
-
-
 @pytest.mark.parametrize(
     ("options", "message", "addition"),
     [
@@ -199,13 +189,13 @@ class Failing:
 )
 def test_the_advice_of_an_error_does_not_lead_to_another_cluster(arrange, capsys, options, message, addition):
     arrange("default dev", "")
-    assert kajitori("node", "list", *options.split(), fake=Failing(message)) == 1
+    assert kajitori("node", "list", *options.split(), fake=Recorded(message)) == 1
     assert capsys.readouterr().err == f"kajitori: {message}{addition}\n"
 
 
 def test_advice_names_only_the_cluster_that_the_command_used(arrange, monkeypatch, capsys):
     arrange("default book dev", "")
-    failing = Failing("run `kajitori restart`")
+    failing = Recorded("run `kajitori restart`")
     assert kajitori("kubeconfig", "--name", "dev", fake=failing) == 1
     assert "add `--name dev`" in capsys.readouterr().err
     monkeypatch.setenv("KAJITORI_NAME", "book")
