@@ -68,6 +68,12 @@ def test_state_is_in_memory_except_for_the_data_directory_and_pod_logs(isolated,
     }
 
 
+def test_the_data_directory_is_the_hosts_even_if_its_parent_does_not_list_it(isolated, monkeypatch):
+    listed = Path.iterdir
+    monkeypatch.setattr(Path, "iterdir", lambda path: (each for each in listed(path) if each.name != "kajitori"))
+    assert isolated()["var/lib/kajitori"] == ("/var/lib/kajitori", MS_BIND | MS_REC)
+
+
 @pytest.mark.parametrize("hierarchy", ["sys/fs/cgroup", "sys/fs/cgroup/cpu,cpuacct"])
 def test_the_sandboxs_cgroup_is_the_root_of_its_hierarchy(isolated, tmp_path, hierarchy):
     assert isolated(hierarchy)[hierarchy][0] == f"/{hierarchy}/own"

@@ -74,11 +74,13 @@ def _keep_originals() -> None:
 def _replace(directory: Path, is_shown: Callable[[str], bool], data_dir: Path) -> None:
     if directory != HOST.parent:
         mount("tmpfs", directory, "tmpfs", "mode=755")
+    # The entry that contains the data directory is mounted, because that path must be the same after links are
+    # resolved. The listing may lack it: an overlay omits a mount point that was removed from its lower layer.
+    ancestor = next((each for each in (data_dir, *data_dir.parents) if each.parent == directory), None)
+    if ancestor:
+        _bind(_original(ancestor), ancestor)
     for entry in _original(directory).iterdir():
-        own = directory / entry.name
-        if data_dir.is_relative_to(own):  # its path must be the same after links are resolved
-            _bind(entry, own)
-        elif is_shown(entry.name):
+        if (own := directory / entry.name) != ancestor and is_shown(entry.name):
             _link(own, directory / entry.readlink() if entry.is_symlink() else entry)
 
 
