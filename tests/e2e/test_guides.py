@@ -31,7 +31,7 @@ def follow_getting_started(machine):
     build = (sys.executable, "-m", "kajitori", "image", "build", ROOT / "examples/hello/image.toml")
     archive = subprocess.check_output(build, text=True).strip()
     (clusters := machine.disk / "clusters").mkdir()
-    machine.run("mount", "--bind", "-o", "X-mount.mkdir", str(clusters), "/var/lib/kajitori-clusters")
+    machine.cover("/var/lib/kajitori-clusters", clusters)
     machine.kajitori("up", "--detach", "--wait")
     machine.kajitori("image", "load", archive)
     machine.kubectl("apply", "-f", str(ROOT / "examples/hello/app.yaml"))

@@ -52,7 +52,8 @@ for folder in {shared}; do
     mkdir -p {disk}/layer$folder {disk}/work$folder
     mount -t overlay overlay -o lowerdir=$folder,upperdir={disk}/layer$folder,workdir={disk}/work$folder $folder
 done
-for folder in {own}; do mkdir -p $folder {disk}$folder; mount --bind {disk}$folder $folder; done
+# `touch` copies a folder that the host has into the machine's layer, where the host cannot remove it.
+for folder in {own}; do mkdir -p $folder {disk}$folder; touch $folder; mount --bind {disk}$folder $folder; done
 for file in machine-id hosts resolv.conf hostname; do mount --bind {disk}/$file $(readlink -f /etc/$file); done
 mount -t tmpfs tmpfs /run; mkdir -p /run/lock /run/netns
 {cgroups}
@@ -205,6 +206,10 @@ class Machine:
                 f"{self.name}: {' '.join(command)} ended with {done.returncode}:\n{done.stdout}{done.stderr}"
             )
         return done
+
+    def cover(self, folder: str, source: Path) -> None:
+        """Mount `source` on a folder that the host may have too, in the same way as those of `OWN`."""
+        self.run("sh", "-ec", 'mkdir -p "$0"; touch "$0"; mount --bind "$1" "$0"', folder, str(source))
 
     def kajitori(self, *arguments: str, check: bool = True) -> str:
         done = self.run("kajitori", *arguments, check=check)
