@@ -4,6 +4,7 @@ import asyncio
 import json
 import signal
 import sys
+from contextlib import contextmanager
 from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import ANY, AsyncMock, Mock, call
@@ -29,6 +30,14 @@ def system(tmp_path, monkeypatch):
     )
     for name in (*names.split(), "Server", "reset_umask", "open_as_many_files_as_allowed"):
         monkeypatch.setattr(__main__, name, getattr(system, name))
+
+    @contextmanager
+    def limiting_start():
+        system.limit.begin()
+        yield
+        system.limit.end()
+
+    monkeypatch.setattr(__main__, "limiting_start", limiting_start)
     monkeypatch.setattr(__main__, "signal", SimpleNamespace(**vars(signal) | {"signal": system.handle}))
     monkeypatch.setattr(__main__, "FACTS", tmp_path / "facts")
     system._libc.unshare.return_value, system.os.fork.return_value, system.pidfd_open.side_effect = 0, 7, str
@@ -74,9 +83,11 @@ def test_the_first_process_isolates_itself_before_it_mounts_and_serves(system, t
     with pytest.raises(SystemExit, match="0"):
         system.run()
     assert capsys.readouterr().err == "" and serve.called
-    assert [each for each in system.mock_calls if each[0].startswith(("_libc", "mount", "os.write", "os.open"))] == [
+    steps = ("_libc", "limit", "mount", "os.write", "os.open")
+    assert [each for each in system.mock_calls if each[0].startswith(steps)] == [
         call._libc.unshare(NEWPID),
         call._libc.prctl(1, signal.SIGKILL),
+        call.limit.begin(),
         call._libc.unshare(NEWNS | NEWCGROUP | NEWUTS | NEWIPC),
         call.mount("none", Path("/"), flags=1 << 19 | MS_REC),  # or later mounts would reach the host
         call.mount("proc", Path("/proc"), "proc"),
@@ -84,6 +95,7 @@ def test_the_first_process_isolates_itself_before_it_mounts_and_serves(system, t
         call.os.open("/proc/thread-self/ns/net", ANY),
         call.mounts.isolate(system.layout, own.own, is_root=not in_user_namespace()),
         call._libc.unshare(NEWNET),
+        call.limit.end(),
         call.os.write(1, b"ready\n"),
     ]
     system.Server.assert_called_once_with(

@@ -190,14 +190,20 @@ def test_a_sandbox_that_holds_its_lock_is_not_started_twice(layout, tmp_path, mo
         assert wait_for_end(own.fileno())
 
 
-def test_a_sandbox_that_hangs_while_it_starts_ends_the_wait(layout, tmp_path, monkeypatch):
+@pytest.mark.parametrize("cluster_exists", [False, True])
+def test_a_sandbox_that_hangs_while_it_starts_ends_the_wait(layout, tmp_path, monkeypatch, cluster_exists):
     kept = []
+    if cluster_exists:
+        write_record(layout, ClusterRecord())
     monkeypatch.setattr(launch, "LIMIT_S", 0.05)
     monkeypatch.setattr(launch, "BOOTED", tmp_path / "absent")
     stub(monkeypatch, launch, "reject_missing")
     monkeypatch.setattr("subprocess.run", lambda *_, stdout, **__: kept.append(os.dup(stdout)))
-    with pytest.raises(CommandError, match=r"waiting for the sandbox of .*: see .*sandbox.log"):
+    with pytest.raises(
+        CommandError, match=r"waiting for the sandbox of .*: end the processes .* this directory"
+    ) as error:
         connect_or_start(layout, tmp_path)
+    assert ("sandbox.log" in str(error.value)) == cluster_exists, "only an existing cluster keeps its log"
     for descriptor in kept:
         os.close(descriptor)
 

@@ -27,6 +27,7 @@ from kajitori.cluster.sandbox import cgroups, mounts, network, outside, peers, r
 from kajitori.cluster.sandbox.registry import unregister
 from kajitori.cluster.sandbox.relay import Tasks
 from kajitori.cluster.sandbox.server import Server
+from kajitori.cluster.sandbox.start_limit import limiting_start
 from kajitori.cluster.stalls.own_loop import logging_own_stalls
 from kajitori.kit.files import reset_umask
 from kajitori.kit.linux import pidfd_open
@@ -48,29 +49,30 @@ def _unshare(flags: int) -> None:
 
 def _be_first_process(layout: Layout, clusters: Path, own: cgroups.Cgroups) -> None:
     _libc.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
-    own.join()
-    _unshare(_MOUNT | _CGROUP | _UTS | _IPC)
-    mount("none", Path("/"), flags=MS_SLAVE | MS_REC)
-    mount("proc", Path("/proc"), "proc")
-    # Threads have namespaces of their own. This one keeps the host's network and files.
-    host = ThreadPoolExecutor(1, "host")
-    host.submit(int).result()  # starts the thread
-    _unshare(_MOUNT | _NET)
-    netns = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
-    slirp = host.submit(network.start_slirp, netns)
-    mounts.isolate(layout, own.own, is_root=not in_user_namespace())
-    dns = resolvers.Resolvers(host)
-    dns.update()
-    FACTS.write_text(json.dumps(asdict(Facts(str(layout.root), own.missing))))
-    clients = ThreadPoolExecutor(1, "outside")
-    clients.submit(_unshare, _NET).result()
-    outside.connect(clients)
-    server = Server(layout.sandbox, clusters, host, clients, netns, slirp.result())
-    from_pods, queries = peers.listen(), resolvers.listen()
-    listener = socket.socket(socket.AF_UNIX)
-    with short_path(layout.sandbox.socket) as path:
-        listener.bind(path)
-    listener.listen()
+    with limiting_start():
+        own.join()
+        _unshare(_MOUNT | _CGROUP | _UTS | _IPC)
+        mount("none", Path("/"), flags=MS_SLAVE | MS_REC)
+        mount("proc", Path("/proc"), "proc")
+        # Threads have namespaces of their own. This one keeps the host's network and files.
+        host = ThreadPoolExecutor(1, "host")
+        host.submit(int).result()  # starts the thread
+        _unshare(_MOUNT | _NET)
+        netns = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
+        slirp = host.submit(network.start_slirp, netns)
+        mounts.isolate(layout, own.own, is_root=not in_user_namespace())
+        dns = resolvers.Resolvers(host)
+        dns.update()
+        FACTS.write_text(json.dumps(asdict(Facts(str(layout.root), own.missing))))
+        clients = ThreadPoolExecutor(1, "outside")
+        clients.submit(_unshare, _NET).result()
+        outside.connect(clients)
+        server = Server(layout.sandbox, clusters, host, clients, netns, slirp.result())
+        from_pods, queries = peers.listen(), resolvers.listen()
+        listener = socket.socket(socket.AF_UNIX)
+        with short_path(layout.sandbox.socket) as path:
+            listener.bind(path)
+        listener.listen()
     os.write(1, b"ready\n")
     os.dup2(2, 1)
 

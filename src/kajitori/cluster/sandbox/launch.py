@@ -28,7 +28,10 @@ _SCOPE = ("--scope", "--quiet", "--collect", "--property=Delegate=yes", "--prope
 def connect_or_start(layout: Layout, clusters: Path, *, owner: int = 0) -> socket.socket:
     """With `owner`, the sandbox ends with that process, and deletes the data directory. Raises CommandError."""
     files, deadline_s = layout.sandbox, time.monotonic() + LIMIT_S
-    with waiting_for(f"the sandbox of {layout.root}", f"see {files.log}"):
+    remedy = "end the processes that `pgrep -af kajitori.cluster.sandbox` shows with this directory, and retry"
+    if os.access(layout.record, os.F_OK):  # otherwise, the log is deleted with the directory
+        remedy += f"; its log is {files.log}"
+    with waiting_for(f"the sandbox of {layout.root}", remedy):
         while (connection := connect(files)) is None:
             if time.monotonic() > deadline_s:
                 raise TimeoutError
