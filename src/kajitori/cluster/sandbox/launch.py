@@ -9,6 +9,7 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
+from kajitori.cluster.datadir.data_dir import is_ours
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.host.service_unit import BOOTED
 from kajitori.cluster.sandbox.control import connect
@@ -29,7 +30,7 @@ def connect_or_start(layout: Layout, clusters: Path, *, owner: int = 0) -> socke
     """With `owner`, the sandbox ends with that process, and deletes the data directory. Raises CommandError."""
     files, deadline_s = layout.sandbox, time.monotonic() + LIMIT_S
     remedy = "end the processes that `pgrep -af kajitori.cluster.sandbox` shows with this directory, and retry"
-    if os.access(layout.record, os.F_OK):  # otherwise, the log is deleted with the directory
+    if is_ours(layout):  # otherwise, the log is deleted with the directory
         remedy += f"; its log is {files.log}"
     with waiting_for(f"the sandbox of {layout.root}", remedy):
         while (connection := connect(files)) is None:
