@@ -27,6 +27,7 @@ from tools.harness.machines import laboratory
 with laboratory(Path(sys.argv[1]), a=1) as machines:
     machines["a1"].cover(str(folder), machines["a1"].disk)
     folder.rmdir()
+    Path("/var/lib/etcd").rmdir()
     print(machines["a1"].run("ls", "/var/lib").stdout)
 """
 
@@ -44,4 +45,5 @@ def test_a_machine_has_no_mount_of_its_hosts_cluster_and_the_host_keeps_them(tmp
 def test_a_machine_keeps_a_folder_of_its_own_that_the_host_removes(tmp_path):
     with laboratory(tmp_path / f"outer-{os.getpid()}", a=1) as machines:
         script = ("python", "-c", REMOVE_A_COVERED_FOLDER, f"{tmp_path}/inner")
-        assert "of-host" in machines["a1"].run("env", f"PYTHONPATH={ROOT}", *script).stdout.split()
+        machines["a1"].run("umount", "/var/lib/etcd")  # every machine covers this one when it boots
+        assert {"of-host", "etcd"} <= set(machines["a1"].run("env", f"PYTHONPATH={ROOT}", *script).stdout.split())
