@@ -177,11 +177,11 @@ def test_no_message_advises_up_without_the_clusters_that_exist(arrange):
 @pytest.mark.parametrize(
     ("options", "message", "addition"),
     [
-        ("--name dev", "run `kajitori down --purge`", " (to act on this cluster, add `--name dev`)"),
-        ("--name dev", "run `kajitori down`:\nsecond line", "\n(to act on this cluster, add `--name dev`)"),
-        ("--name dev", "`kajitori down`, `kajitori up --name dev`", " (to act on this cluster, add `--name dev`)"),
-        ("--data-dir /srv/absent", "run `kajitori down`", " (to act on this cluster, add `--data-dir /srv/absent`)"),
-        ("--name dev", "run `kajitori down` (to act on this cluster, add `--name dev`)", ""),
+        ("--name dev", "run `kajitori down --purge`", " (commands on this machine need `--name dev`)"),
+        ("--name dev", "run `kajitori down`:\nsecond line", "\n(commands on this machine need `--name dev`)"),
+        ("--name dev", "`kajitori down`, `kajitori up --name dev`", " (commands on this machine need `--name dev`)"),
+        ("--data-dir /srv/absent", "run `kajitori down`", " (commands on this machine need `--data-dir /srv/absent`)"),
+        ("--name dev", "run `kajitori down` (commands on this machine need `--name dev`)", ""),
         ("--name dev", "run `kajitori up --name dev`", ""),
         ("--name dev", "run `kajitori test`, `kajitori kubectl get nodes` or `kajitori token create`", ""),
         ("", "run `kajitori down --purge`", ""),
@@ -197,7 +197,7 @@ def test_advice_names_only_the_cluster_that_the_command_used(arrange, monkeypatc
     arrange("default book dev", "")
     failing = Recorded("run `kajitori restart`")
     assert kajitori("kubeconfig", "--name", "dev", fake=failing) == 1
-    assert "add `--name dev`" in capsys.readouterr().err
+    assert "need `--name dev`" in capsys.readouterr().err
     monkeypatch.setenv("KAJITORI_NAME", "book")
     assert kajitori("history", "--kubeconfig", "file", "pod/web", fake=failing) != 0
     assert capsys.readouterr().err == "kajitori: run `kajitori restart`\n"

@@ -102,7 +102,8 @@ def add_cluster_to_advice(message: str) -> str:
 
     data_dir = selection().data_dir
     option = option_unless_default(data_dir).strip() if data_dir else ""
-    reminder = f"(to act on this cluster, add `{option}`)"
+    # Some advice is for another machine, where the cluster can have another data directory.
+    reminder = f"(commands on this machine need `{option}`)"
     # A message can quote the error of a child process, which has the reminder already.
     if not option or reminder in message or not _COMMAND_WITHOUT_CLUSTER.search(message):
         return message

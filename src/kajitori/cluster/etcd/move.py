@@ -103,7 +103,7 @@ async def _empty(layout: Layout, before: ClusterRecord, draft: Path) -> int:
         if len(await EtcdCluster(source.calls).members()) > 1:
             raise CommandError(
                 "SQLite supports only one server, and this cluster has several: remove the others first with "
-                "`kajitori down --purge --keep-volumes` on each"
+                "`kajitori down --purge --keep-volumes` on each of their machines"
             )
         await check_revision(layout, before, source)
         return await copy_to_sqlite(source, draft)
