@@ -102,8 +102,9 @@ async def _empty(layout: Layout, before: ClusterRecord, draft: Path) -> int:
     async with brief_member(layout, before, SystemClock()) as source:
         if len(await EtcdCluster(source.calls).members()) > 1:
             raise CommandError(
-                "SQLite supports only one server, and this cluster has several: remove the others first with "
-                "`kajitori down --purge --keep-volumes` on each of their machines"
+                "SQLite supports only one server, and this cluster has several: start this server with `kajitori up`, "
+                "remove the others with `kajitori down --purge --keep-volumes` on each of their machines, "
+                "then run `kajitori down` here and retry"
             )
         await check_revision(layout, before, source)
         return await copy_to_sqlite(source, draft)
