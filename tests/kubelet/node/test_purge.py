@@ -43,8 +43,8 @@ def test_shims_of_a_containerd_end_with_it(config: ContainerdConfig, shim: subpr
 STARTING = """
 import signal, subprocess, sys
 child = subprocess.Popen([sys.executable, "-c", "import signal; signal.pause()"])
-print(child.pid, flush=True)
 signal.signal(signal.SIGTERM, lambda *_: (child.kill(), sys.exit()))
+print(child.pid, flush=True)
 signal.pause()
 """
 
