@@ -12,7 +12,8 @@ READY_LIMIT_S=600
 KERNEL_LIMITS='fs/inotify/max_user_instances=1024 kernel/keys/maxkeys=1024 kernel/keys/maxbytes=102400'
 # At a shutdown, Lima cuts the power after 30 s and WSL after 10 s. Ordinary pods get most of that, and critical
 # pods the rest. A lower value would shorten every application's stop, and a power cut loses no acknowledged write.
-GRACE_S=20
+# On any other machine, each pod has its own grace period.
+LIMA_GRACE_S=20
 WSL_GRACE_S=5
 
 say() { printf '== %s\n' "$*" >&2; }
@@ -61,6 +62,7 @@ read_options() {
 
 has_systemd() { [ -d /run/systemd/system ]; }
 is_wsl() { grep -qi microsoft /proc/sys/kernel/osrelease; }
+is_lima() { [ -d /mnt/lima-cidata ]; }
 
 check_machine() {
     command -v apt-get >/dev/null || die "this system is not Debian: see docs/tutorials/laptop.md"
@@ -150,7 +152,9 @@ limit_commands() {
 # manager kills the scope, so that everything shuts down cleanly. Unlike a user's unit, it can also prepare the kernel.
 # The data directory is the user's default one, so that no command needs --name.
 install_service() {
-    if is_wsl; then grace_s=$WSL_GRACE_S; else grace_s=$GRACE_S; fi
+    stop=down
+    if is_wsl; then stop="down --grace-period $WSL_GRACE_S"; fi
+    if is_lima; then stop="down --grace-period $LIMA_GRACE_S"; fi
     cat > $UNIT_FILE <<TEXT
 [Unit]
 Description=Kajitori, the Kubernetes cluster of $user
@@ -169,9 +173,10 @@ $(limit_commands)
 # This also fails if the cluster already runs, or is still starting on a slow machine. ExecStop must run then too.
 ExecStart=-$KAJITORI up --name kajitori --data-dir .local/state/kajitori --detach --wait
 ExecStart=$KAJITORI kubeconfig --merge
-ExecStop=-$KAJITORI down --grace-period $grace_s
+ExecStop=-$KAJITORI $stop
 SyslogIdentifier=kajitori
-TimeoutSec=15min
+TimeoutStartSec=15min
+TimeoutStopSec=30min
 LimitNOFILE=1048576
 
 [Install]
@@ -185,7 +190,7 @@ TEXT
 stop_cluster() {
     has_systemd && [ -e $UNIT_FILE ] || return 0
     say "stopping the cluster"
-    # The user may have started it without the service, whose own stop also leaves the pods less time.
+    # The user may have started it without the service, whose own stop may also leave the pods less time.
     kajitori down || true
     systemctl stop $UNIT
 }

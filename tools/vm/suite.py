@@ -8,7 +8,7 @@ import shlex
 import time
 from collections.abc import Callable, Mapping
 
-from kajitori.cluster.host.processes import GRACE_S
+from kajitori.kubelet.pods.termination import GRACE_DEFAULT_S
 from tools.vm.disks import VmError
 from tools.vm.guest import Guest
 from tools.vm.images import IMAGE, REGISTRY_IMAGE
@@ -224,7 +224,7 @@ class Suite:
         began_s = time.monotonic()
         self._guest.power_off()
         took_s = time.monotonic() - began_s
-        if took_s >= 90 + GRACE_S or "Waiting for process" in self._guest.console.read_text(errors="replace"):
+        if took_s >= 90 + GRACE_DEFAULT_S or "Waiting for process" in self._guest.console.read_text(errors="replace"):
             raise VmError(f"systemd had to wait for processes ({took_s:.0f} s); see {self._guest.console}")
 
     def _reboot(self) -> None:

@@ -6,22 +6,25 @@ import os
 import subprocess
 import sys
 import time
+from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from kajitori.app.commands import down as down_command
 from kajitori.app.commands.down import down
 from kajitori.cluster.credentials.prepare import prepare
 from kajitori.cluster.datadir import data_dir
 from kajitori.cluster.datadir.data_dir import is_ours, reject_foreign, reject_unmountable
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.locks import is_running
+from kajitori.cluster.datadir.locks import hold_pod_stop, is_running, lock_data_dir
 from kajitori.cluster.datadir.record import ClusterRecord, write_record
 from kajitori.cluster.host.processes import ComponentState, is_component, started_now, write_state
 from kajitori.kit.errors import CommandError
 from tests.support.cluster.admin_key import shared_admin_key
 from tests.support.command_line import kajitori
+from tests.support.doubles import stub
 
 ALONE = ClusterRecord(nodes=0)
 
@@ -40,6 +43,15 @@ def test_down_is_idempotent(layout: Layout) -> None:
     down(layout.root, purge=False)
     down(layout.root, purge=False)
     assert layout.kubeconfig.exists()
+
+
+@pytest.mark.parametrize(("is_second", "limit_s"), [(False, 30), (True, 1830)])
+def test_a_second_down_waits_for_the_pods_that_the_first_is_stopping(layout, monkeypatch, is_second, limit_s) -> None:
+    monkeypatch.setattr(Layout, "pod_stop_lock", layout.root.parent / "pod-stop.lock")
+    end = stub(monkeypatch, down_command, "end_process", True)
+    with os.fdopen(lock_data_dir(layout)), hold_pod_stop(layout) if is_second else nullcontext():
+        down_command.stop_supervisor(layout, ALONE)
+    end.assert_called_once_with(os.getpid(), limit_s, kill=False)
 
 
 def test_purge_removes_the_folder(layout: Layout) -> None:

@@ -1,6 +1,5 @@
 """The systemd unit of a cluster, and what is asked of systemd."""
 
-import re
 import subprocess
 from pathlib import Path
 
@@ -8,11 +7,9 @@ import pytest
 
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.host import service_unit
-from kajitori.cluster.host.processes import POD_STOP_LIMIT_S, STOP_LIMIT_S
 from kajitori.cluster.host.service_unit import Service, environment_text, unit_text
 from kajitori.cluster.supervisor.progress import Event, ServiceReporter
 from kajitori.kit.errors import CommandError
-from kajitori.kubelet.node.container_shutdown import RESPONSE_S
 from tests.support.programs import fake_programs
 
 
@@ -133,7 +130,5 @@ def test_a_file_that_cannot_be_written_is_named_before_systemd_is_called(tmp_pat
     assert asked == []
 
 
-def test_systemd_waits_for_the_components_and_for_both_turns_of_the_pods():
-    (limit_min,) = re.findall(r"(?m)^TimeoutStopSec=(\d+)min$", service_unit._TEXT)
-    components_s = 2 * STOP_LIMIT_S  # the controllers before the pods, and the API server after them
-    assert int(limit_min) * 60 > components_s + POD_STOP_LIMIT_S + 2 * RESPONSE_S
+def test_systemd_waits_for_the_pods_as_long_as_it_lets_a_shutdown_take(tmp_path):
+    assert "\nTimeoutStopSec=1800\n" in service_unit.unit_text(Layout(tmp_path))

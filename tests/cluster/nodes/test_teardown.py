@@ -1,5 +1,6 @@
 """Which nodes are stopped, and that only a purge deletes data. The steps that change the host are replaced."""
 
+import math
 import os
 from pathlib import Path
 from types import SimpleNamespace
@@ -22,7 +23,7 @@ from kajitori.cluster.nodes.teardown import remove_node_traces, stop_node, stop_
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.errors import CommandError
 from kajitori.kubelet.node import container_shutdown
-from kajitori.network.layout import POD_BRIDGE
+from kajitori.network.layout import POD_BRIDGE, netns_of
 from tests.support.doubles import running, stub, write_files
 
 RECORD = ClusterRecord(nodes=2)
@@ -144,13 +145,13 @@ def shut_down(host, monkeypatch):
 @pytest.mark.parametrize(
     ("stop", "limit_s"),
     [
-        (stop_containers, 30),
-        (lambda layout: clear_leftovers(layout, RECORD, []), 30),
-        (lambda layout: down(layout.root, purge=False), 30),
+        (stop_containers, math.inf),
+        (lambda layout: clear_leftovers(layout, RECORD, []), math.inf),
+        (lambda layout: down(layout.root, purge=False), math.inf),
         (lambda layout: down(layout.root, purge=False, grace_s=7), 7),
         (lambda layout: down(layout.root, purge=False, grace_s=0), None),
         (lambda layout: down(layout.root, purge=True), None),
-        (lambda layout: down(layout.root, purge=True, keep_volumes=True), 30),
+        (lambda layout: down(layout.root, purge=True, keep_volumes=True), math.inf),
     ],
 )
 def test_every_stop_that_keeps_volumes_is_graceful(host, layout, shut_down, monkeypatch, stop, limit_s):
@@ -168,25 +169,40 @@ def test_an_interrupt_or_a_closed_terminal_does_not_leave_a_node_running(host, l
     assert stopped(host) == ["own/node-1", "own/node-2"]
 
 
-async def test_a_slow_stop_names_its_pods_and_those_that_were_killed(layout, shut_down, capsys):
+@pytest.mark.parametrize(("limit_s", "limit"), [(300, ", for up to 300 s"), (math.inf, "")])
+async def test_a_slow_stop_names_its_pods_and_those_that_were_killed(layout, shut_down, capsys, limit_s, limit):
     async def slowly(_nodes, clock, _limit_s, state):
-        state.stopping |= set("abcde")
+        state.stopping |= dict.fromkeys("abcd", clock.monotonic() + 30) | {"e": clock.monotonic() + 120}
         await clock.sleep(2)
-        state.stopping -= set("abcd")
+        state.stopping = {"e": state.stopping["e"]}
         await clock.sleep(5)
         state.killed["e"] = 7
+        state.failed_hooks.append("no\nspace")
         state.on_critical()
 
     shut_down.side_effect, clock = slowly, VirtualClock()
-    async with running(pod_shutdown._shut_down([kubelet_config(layout, RECORD, "node-1")], 30, clock)):
+    async with running(pod_shutdown._shut_down([HostNode(layout.root, "node-1")], limit_s, clock)):
         await clock.advance(60)
     assert capsys.readouterr().err.splitlines() == [
-        "stopping pods, for up to 30 s",
-        "waiting for a, b, c and 2 more to stop; Ctrl-C skips this",
-        "waiting for e to stop; Ctrl-C skips this",
-        "stopping critical pods, for up to 30 s",
+        f"stopping pods{limit}",
+        "waiting for e (119 s left), a (29 s left), b (29 s left) and 2 more to stop; Ctrl-C skips this",
+        "waiting for e (114 s left) to stop; Ctrl-C skips this",
+        f"stopping critical pods{limit}",
+        "preStop failed: no space",
         "killed after the grace period: e (7 s)",
     ]
+
+
+@pytest.mark.parametrize("is_broken", [False, True])
+def test_hooks_are_called_from_the_network_of_their_node(host, layout, shut_down, is_broken):
+    record = ClusterRecord(nodes=2, node_network="10.77.0.0/24")
+    write_record(layout, record)
+    if is_broken:
+        layout.record.write_text("{")
+    pod_shutdown.shut_down_pods([HostNode(layout.root, name) for name in record.node_names])
+    nodes = shut_down.call_args.args[0]
+    assert [node.dial.args for node in nodes] == [("",), (netns_of(2),)]
+    assert (nodes[1].config.node_ips == ("10.77.0.2",)) is not is_broken
 
 
 async def test_a_purge_stops_pods_through_a_running_containerd_and_closes_the_connection(host, layout, monkeypatch):

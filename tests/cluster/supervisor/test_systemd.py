@@ -29,12 +29,13 @@ def test_the_scope_is_delegated_unlimited_and_stopped_before_the_network(tmp_pat
         enter_own_scope(Path("/data"))
     (line,) = calls()
     assert line.startswith("busctl call org.freedesktop.systemd1 ") and not caplog.text
-    assert f" StartTransientUnit ssa(sv)a(sa(sv)) {UNIT} fail 7 PIDs au 1 {os.getpid()} Description s " in line
+    assert f" StartTransientUnit ssa(sv)a(sa(sv)) {UNIT} fail 8 PIDs au 1 {os.getpid()} Description s " in line
     assert (
         " Delegate b true TasksMax t 18446744073709551615 After as 3 basic.target remote-fs.target network.target "
         in line
     )
-    assert line.endswith(f" KillSignal i {signal.SIGWINCH:d} CollectMode s inactive-or-failed 0")
+    assert f" KillSignal i {signal.SIGWINCH:d} TimeoutStopUSec t 1800000000 " in line
+    assert line.endswith(" CollectMode s inactive-or-failed 0")
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,7 @@ from kajitori.controllers.job.controller import JobController
 from kajitori.controllers.replicaset import ReplicaSetController
 from kajitori.controllers.run import ControllerManager
 from kajitori.controllers.statefulset.controller import StatefulSetController
-from kajitori.kubelet.node.container_shutdown import ShutdownProgress, shut_down_containers
+from kajitori.kubelet.node.container_shutdown import ShutdownProgress, StoppingNode, shut_down_containers
 from kajitori.kubelet.pods.stop_notes import note_power_off
 from kajitori.kubelet.runtime.containerd_config import tasks_directory
 from kajitori.testing.node import pod_object
@@ -39,7 +39,7 @@ async def down(node, code):
     """Also Ctrl-C, and a shutdown by systemd. containerd has not yet deleted the tasks of finished containers."""
     write_files(tasks_directory(node.config.containerd), dict.fromkeys([*node.runtime.found, *node.runtime.boxes], ""))
     exit_on_sigterm(node, code)
-    await shut_down_containers([(node.config, node.runtime)], node.clock, 30, ShutdownProgress())
+    await shut_down_containers([StoppingNode(node.config, node.runtime)], node.clock, 30, ShutdownProgress())
     lose_sandboxes(node)
 
 

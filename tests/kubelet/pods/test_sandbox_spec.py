@@ -67,3 +67,9 @@ async def test_the_note_for_orphans_has_what_a_graceful_end_needs_and_no_variabl
         "metadata": {"name": "web", "namespace": "default", "uid": "1"},
         "spec": spec | {"containers": [container()]},
     }
+
+
+async def test_the_note_has_the_ports_that_a_hook_can_name_and_claims_no_host_port(node):
+    ports = [{"name": "admin", "containerPort": 9000, "hostPort": 9000}, {"containerPort": 80}]
+    note = sandbox(node, containers=[container(ports=ports)]).annotations[labels.POD_MANIFEST]
+    assert json.loads(note)["spec"]["containers"][0]["ports"] == [{"name": "admin", "containerPort": 9000}]

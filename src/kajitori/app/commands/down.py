@@ -19,6 +19,7 @@ from kajitori.cluster.datadir.locks import (
     hold_pod_stop,
     host_holder,
     is_running,
+    is_stopping_pods,
     last_on_host,
     lock_data_dir,
     remove_host_lock,
@@ -28,7 +29,7 @@ from kajitori.cluster.datadir.record import BrokenRecord, ClusterRecord, read_re
 from kajitori.cluster.datadir.volume_disk import purge_disk
 from kajitori.cluster.datadir.volume_use import end_use
 from kajitori.cluster.host.processes import (
-    GRACE_S,
+    OWN_GRACE_S,
     POD_STOP_LIMIT_S,
     STOP_LIMIT_S,
     end_orphans,
@@ -57,11 +58,11 @@ def down(  # noqa: C901
     keep_volumes: bool = False,
     grace_s: float | None = None,
 ) -> Stopped:
-    """`grace_s` limits the grace periods of pods. By default, they get none if their volumes are deleted."""
+    """`grace_s` limits the grace periods of pods. By default, each has its own, or none if its volumes are deleted."""
     layout = Layout(root)
     began = time.monotonic()
     if grace_s is None:
-        grace_s = 0 if purge and not keep_volumes else GRACE_S
+        grace_s = 0 if purge and not keep_volumes else OWN_GRACE_S
     if not data_dir.entries(layout) or not data_dir.is_ours(layout) or _was_deleted_while_running(layout):
         _stop_deleted(layout, grace_s)
         return Stopped(time.monotonic() - began, None, [])
@@ -216,7 +217,8 @@ def stop_supervisor(layout: Layout, record: ClusterRecord) -> None:
             f"{layout.lock} is held by a process that has not written its pid yet: try again in a second"
         )
     _take_containers(layout)
-    _end_supervisor(pid, stop_limit_s(record) + STOP_LIMIT_S)
+    pods_s = POD_STOP_LIMIT_S if is_stopping_pods(layout) else 0  # the supervisor waits for another `down`
+    _end_supervisor(pid, pods_s + stop_limit_s(record) + STOP_LIMIT_S)
 
 
 def _end_supervisor(pid: int, limit_s: float) -> None:

@@ -99,7 +99,7 @@ for _table in _STORED:
     "--grace-period",
     type=click.IntRange(0, 86400),
     metavar="SECONDS",
-    help="Limit the pods' grace periods; 0 kills them at once. [default: 30; 0 if volumes are deleted]",
+    help="Limit the pods' grace periods; 0 kills them at once. [default: each pod's own; 0 if volumes are deleted]",
 )
 @yes_option
 def down(data_dir: Path, purge: bool, force: bool, keep_volumes: bool, grace_period: int | None, yes: bool) -> None:

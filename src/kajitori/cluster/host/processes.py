@@ -3,6 +3,7 @@
 import asyncio
 import json
 import logging
+import math
 import os
 import time
 from collections.abc import Callable, Iterable
@@ -29,10 +30,11 @@ END_KUBELET = signals.SIGUSR2
 """Makes a node agent end its kubelet, but keep DNS and the network. It ends an agent that does not handle it."""
 STOP_LIMIT_S = 15.0
 """The limit for a stop, in addition to the time that the API server was configured to continue serving."""
-GRACE_S = 30.0
-"""The longest grace period of a pod when its node stops: the default `terminationGracePeriodSeconds`."""
-POD_STOP_LIMIT_S = 2 * GRACE_S
-"""The longest stop of a machine's pods: critical pods get their grace period after the others."""
+OWN_GRACE_S = math.inf
+"""The limit for grace periods that leaves each pod its own `terminationGracePeriodSeconds`."""
+POD_STOP_LIMIT_S = 1800
+"""How long systemd or a command waits for another process that stops pods, whose grace periods it does not know. After
+this time, systemd forces a shutdown anyway (`JobTimeoutSec` of poweroff.target)."""
 SAVE_AGAIN_S = 5.0
 
 logger = logging.getLogger("kajitori.supervisor")

@@ -13,6 +13,7 @@ from pathlib import Path
 
 from kajitori.cluster.datadir.failure import about_file, last_words
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.host.processes import POD_STOP_LIMIT_S
 from kajitori.kit import shortcuts
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
@@ -27,7 +28,7 @@ WITHIN_SERVICE = "KAJITORI_SERVICE"
 """The unit sets this variable for its own command, which therefore starts the cluster itself."""
 USUAL = Path("/var/lib/kajitori")
 _JOB_S = 600.0
-"""A restart may take the unit's TimeoutStopSec, and as long again to start."""
+"""The limit for a stop and a start of the components. The service stops pods only when the machine shuts down."""
 _PROXIES = ("http_proxy", "https_proxy", "no_proxy")
 _INHERITED = (
     "PATH",
@@ -58,7 +59,7 @@ Delegate=yes
 Restart=on-failure
 RestartSec=5
 TimeoutStartSec=infinity
-TimeoutStopSec=5min
+TimeoutStopSec={stop_limit_s}
 LimitNOFILE=1048576
 TasksMax=infinity
 
@@ -146,6 +147,7 @@ def unit_text(layout: Layout) -> str:
         environment=environment,
         mount=_quoted(str(layout.root)),
         variable=WITHIN_SERVICE,
+        stop_limit_s=POD_STOP_LIMIT_S,
         command=_line(command),
     )
 

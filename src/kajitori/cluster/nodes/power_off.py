@@ -13,7 +13,7 @@ from kajitori.cluster.datadir.failure import one_line
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import require_record
 from kajitori.cluster.datadir.volume_use import end_use
-from kajitori.cluster.host.processes import GRACE_S
+from kajitori.cluster.host.processes import OWN_GRACE_S
 from kajitori.cluster.nodes.host_nodes import HostNode
 from kajitori.cluster.nodes.pod_shutdown import shut_down_nodes, shut_down_pods
 from kajitori.kit.errors import CommandError
@@ -26,7 +26,7 @@ def stop_containers(layout: Layout, only: str | None = None) -> None:
     if only == "pods":
         shut_down_pods([HostNode(layout.root, name) for name in record.node_names])
         return
-    shut_down_nodes(layout, record, record.node_names, limit_s=0 if only == "nodes" else GRACE_S)
+    shut_down_nodes(layout, record, record.node_names, limit_s=0 if only == "nodes" else OWN_GRACE_S)
     end_use(layout)
 
 

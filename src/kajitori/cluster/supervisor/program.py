@@ -86,7 +86,7 @@ async def _supervise(
 
 
 async def _wait_for_down(layout: Layout) -> None:
-    """Wait until `kajitori down` has stopped the pods, or has ended. Its `--grace-period` is the limit."""
+    """Wait until `kajitori down` has stopped the pods, or has ended. Their grace periods are the limit."""
     while is_stopping_pods(layout):  # noqa: ASYNC110
         await asyncio.sleep(LOOKING_S)
 

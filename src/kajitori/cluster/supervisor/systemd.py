@@ -6,6 +6,7 @@ import subprocess
 import time
 from pathlib import Path
 
+from kajitori.cluster.host.processes import POD_STOP_LIMIT_S
 from kajitori.cluster.host.service_unit import BOOTED
 from kajitori.kit.system.signals import SIGWINCH
 from kajitori.kit.system.users import is_root
@@ -37,6 +38,8 @@ def enter_own_scope(data_dir: Path) -> None:
         # A shutdown stops units in reverse order, so containers are stopped while disks and the network still work.
         ("After", "as", "3", "basic.target", "remote-fs.target", "network.target"),
         ("KillSignal", "i", str(int(STOP_SCOPE))),
+        # The default of 90 s would cut the grace periods of pods short.
+        ("TimeoutStopUSec", "t", str(POD_STOP_LIMIT_S * 1_000_000)),
         ("CollectMode", "s", "inactive-or-failed"),
     )
     words = (str(len(properties)), *(word for each in properties for word in each), "0")

@@ -33,13 +33,23 @@ def _manifest(pod: Object) -> str:
     It has what the node agent needs to stop the pod gracefully if the API object no longer exists.
     """
     spec = pod["spec"]
-    kept = ("name", "image", "lifecycle", "restartPolicy", "terminationMessagePath", "terminationMessagePolicy")
     reduced_spec = _only_fields(spec, ("terminationGracePeriodSeconds", "restartPolicy", "hostNetwork", "priority"))
     for field in ("containers", "initContainers"):
         if spec.get(field):
-            reduced_spec[field] = [_only_fields(container, kept) for container in spec[field]]
+            reduced_spec[field] = [_reduce_container(container) for container in spec[field]]
     metadata = {"name": name_of(pod), "namespace": namespace_of(pod), "uid": uid_of(pod)}
     return json.dumps({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": reduced_spec})
+
+
+def _reduce_container(container: Object) -> Object:
+    kept = ("name", "image", "lifecycle", "restartPolicy", "terminationMessagePath", "terminationMessagePolicy")
+    reduced = _only_fields(container, kept)
+    # A preStop hook may give its port by name.
+    if named := [
+        _only_fields(port, ("name", "containerPort")) for port in container.get("ports") or () if port.get("name")
+    ]:
+        reduced["ports"] = named
+    return reduced
 
 
 def _only_fields(obj: Object, fields: tuple[str, ...]) -> Object:

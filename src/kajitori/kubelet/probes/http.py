@@ -5,6 +5,7 @@ redirects.
 """
 
 import asyncio
+import socket
 import ssl
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, replace
@@ -35,8 +36,15 @@ Dial = Callable[[str, int, bool], Awaitable[tuple[asyncio.StreamReader, Sender]]
 """Opens a connection to a host and port, with or without TLS."""
 
 
-async def open_socket(host: str, port: int, is_tls: bool) -> tuple[asyncio.StreamReader, Sender]:
-    return await asyncio.open_connection(host, port, ssl=_insecure() if is_tls else None, limit=HEADER_BYTES_MAX)
+async def open_socket(
+    host: str, port: int, is_tls: bool, connected: socket.socket | None = None
+) -> tuple[asyncio.StreamReader, Sender]:
+    """Open the streams of a new connection, or of a socket that is already `connected` to the host and port."""
+    tls = _insecure() if is_tls else None
+    if connected is None:
+        return await asyncio.open_connection(host, port, ssl=tls, limit=HEADER_BYTES_MAX)
+    name = host if is_tls else None
+    return await asyncio.open_connection(sock=connected, ssl=tls, server_hostname=name, limit=HEADER_BYTES_MAX)
 
 
 @dataclass(frozen=True, slots=True)
