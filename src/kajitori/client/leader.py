@@ -3,7 +3,7 @@
 The protocol and the timing match client-go. A process is in one of three states:
 
 - candidate: tries to acquire the lease every `retry_s`, with jitter. It may if the lease is missing, has no other
-  holder, or has not changed for its duration.
+  holder, has not changed for its duration, or has a holder that is known to have ended.
 - leader: runs its work and renews the lease every `retry_s`. When the work ends, it releases the lease.
 - lost: no renewal succeeded for `renew_s`, or another process holds the lease. The work is cancelled.
 
@@ -67,7 +67,8 @@ RETRY_JITTER = 1.2
 
 class LeaderElection:
     """Elects one of several processes through a Lease. `identity` must be unique per process, such as the hostname with
-    a random suffix."""
+    a random suffix. If `has_ended` is true for the identity of a holder, its lease is taken without waiting for the
+    expiry, so it must be true only for a process that certainly no longer acts."""
 
     def __init__(
         self,
@@ -79,6 +80,7 @@ class LeaderElection:
         namespace: str = "kube-system",
         timing: LeaseTiming | None = None,
         rng: random.Random | None = None,
+        has_ended: Callable[[str], bool] = lambda _: False,
     ) -> None:
         self._client = client
         self._clock = clock
@@ -87,19 +89,24 @@ class LeaderElection:
         self._namespace = namespace
         self._timing = timing or LeaseTiming()
         self._rng = rng or random.Random()
+        self._has_ended = has_ended
         self._observed: Object | None = None
         """The lease as last read or written."""
         self._observed_at_s = 0.0
         """When its spec was first seen, on the monotonic clock."""
+        self._last_error = ""
         self.leading = False
 
-    async def run(self, lead: Callable[[], Awaitable[None]], *, waits: bool = True) -> None:
+    async def run(
+        self, lead: Callable[[], Awaitable[None]], *, waits: bool = True, on_standby: Callable[[], None] = lambda: None
+    ) -> None:
         """Wait for the lease, then run `lead` while it is held. The lease is released when `lead` ends.
 
         Raises LeadershipLost, after `lead` was cancelled, when the lease could not be renewed. With `waits=False`, it
-        only waits for a dead holder's lease to expire, and raises LeaseHeld as soon as it sees a renewal.
+        only waits for a dead holder's lease to expire, and raises LeaseHeld as soon as it sees a renewal. Otherwise it
+        calls `on_standby` at each renewal that it sees.
         """
-        await self._acquire(waits=waits)
+        await self._acquire(on_standby, waits=waits)
         logger.info("%s leads %s/%s", self._identity, self._namespace, self._name)
         work = asyncio.ensure_future(lead())
         renewal = asyncio.ensure_future(self._renew_until_lost())
@@ -124,18 +131,20 @@ class LeaderElection:
         # Raises the error of `lead`, if it ended with one.
         work.result()
 
-    async def _acquire(self, *, waits: bool) -> None:
+    async def _acquire(self, on_standby: Callable[[], None], *, waits: bool) -> None:
         """Retry until this process holds the lease.
 
-        If `waits` is false, raise LeaseHeld as soon as another holder is seen to renew the lease.
+        When another holder is seen to renew the lease, call `on_standby`, or raise LeaseHeld if `waits` is false.
         """
         previous_spec: Object | None = None
         while not await self._try_acquire_or_renew():
-            if not waits and self._observed is not None and self._held_by_another():
+            if self._observed is not None and self._held_by_another():
                 spec = self._observed["spec"]
                 # A spec that has changed between two attempts shows that the holder is alive.
                 if previous_spec is not None and spec != previous_spec:
-                    raise LeaseHeld(spec["holderIdentity"])
+                    if not waits:
+                        raise LeaseHeld(spec["holderIdentity"])
+                    on_standby()
                 previous_spec = spec
             await self._clock.sleep(self._timing.retry_s * (1 + RETRY_JITTER * self._rng.random()))
         self.leading = True
@@ -169,7 +178,10 @@ class LeaderElection:
             self._observe(await self._client.update(LEASE, self._with_our_claim(lease)))
             return True
         except (StatusError, Disconnected) as error:
-            logger.debug("lease %s/%s: %s; retrying", self._namespace, self._name, error)
+            # A process that cannot lead does nothing else, so its log must say why, but not at every attempt.
+            level = logging.DEBUG if str(error) == self._last_error else logging.INFO
+            self._last_error = str(error)
+            logger.log(level, "lease %s/%s: %s; retrying", self._namespace, self._name, error)
             return False
 
     async def _read(self) -> Object | None:
@@ -189,7 +201,7 @@ class LeaderElection:
         if self._observed is None:
             return False
         spec = self._observed["spec"]
-        if spec.get("holderIdentity") in (None, "", self._identity):
+        if spec.get("holderIdentity") in (None, "", self._identity) or self._has_ended(spec["holderIdentity"]):
             return False
         # The duration counts from our observation and not from `renewTime`, because the holder's clock may differ.
         valid_s = spec.get("leaseDurationSeconds") or 0

@@ -1,18 +1,24 @@
 """The processes that elect a leader, and the behaviour of those that do not lead."""
 
 import asyncio
+import shutil
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from kajitori.api.kinds.coordination import LEASE
+from kajitori.app.components.stop_requests import StopRequests
+from kajitori.app.wiring import candidacy
 from kajitori.app.wiring.leader_election import has_equals, keep_leading, lead, scheduler_lease
 from kajitori.cluster.component_options import ComponentOptions
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord, write_record
+from kajitori.cluster.host.stopped import Stoppable
 from kajitori.kit.errors import CommandError
 from kajitori.kit.exposition import Metrics
 from kajitori.testing.cluster import ControlPlane
+from tests.support.doubles import running, stub, write_files
 
 LEASE_OF_SCHEDULER = scheduler_lease("default-scheduler")
 
@@ -108,6 +114,90 @@ async def test_component_in_a_shared_process_stands_by_after_losing_its_lease(tm
         assert acting == ["began", "ended", "began"]
         leading.cancel()
         await asyncio.gather(leading, return_exceptions=True)
+
+
+class Process:
+    """Notes what `lead` reports."""
+
+    def __init__(self, plane, options):
+        self.is_acting = self.is_active = False
+        self.run = lead(options, plane.client, plane.clock, LEASE_OF_SCHEDULER, self._act, Metrics(), self._note)
+
+    def _note(self):
+        self.is_active = True
+
+    async def _act(self):
+        self.is_acting = True
+        await asyncio.Event().wait()
+
+
+@pytest.fixture
+def server(tmp_path):
+    (tmp_path / "data").mkdir()
+    write_record(Layout(tmp_path / "data"), ClusterRecord(store="etcd", first_server_ip="192.0.2.1"))
+    return ComponentOptions(data_dir=tmp_path / "data")
+
+
+async def leave_lease_behind(plane, options):
+    """Lead, and end without a release."""
+    async with running(Process(plane, options).run):
+        await plane.virtual.settle()
+        held = await plane.client.get(LEASE, "kube-scheduler", "kube-system")
+    released = await plane.client.get(LEASE, "kube-scheduler", "kube-system")
+    await plane.client.update(LEASE, {**released, "spec": held["spec"]})
+    return held["spec"]["holderIdentity"]
+
+
+async def test_a_successor_takes_the_lease_of_its_dead_predecessor_at_once(server):
+    async with ControlPlane() as plane:
+        predecessor = await leave_lease_behind(plane, server)
+        async with running((successor := Process(plane, server)).run):
+            await plane.virtual.settle()
+            lease = await plane.client.get(LEASE, "kube-scheduler", "kube-system")
+            assert successor.is_acting and successor.is_active and lease["spec"]["holderIdentity"] != predecessor
+
+
+@pytest.mark.parametrize("difference", ["directory", "address", "machine", "kubeconfig"])
+async def test_any_other_process_waits_for_the_expiry_and_is_not_ready_before(server, monkeypatch, difference):
+    layout = Layout(server.data_dir)
+    async with ControlPlane() as plane:
+        await leave_lease_behind(plane, server)
+        match difference:
+            case "directory":
+                server = replace(server, data_dir=shutil.copytree(layout.root, layout.root.with_name("copy")))
+            case "address":
+                write_record(layout, ClusterRecord(store="etcd", first_server_ip="192.0.2.2"))
+            case "machine":
+                stub(monkeypatch, candidacy, "machine_id", "another")
+            case "kubeconfig":
+                server = replace(server, kubeconfig=Path("config"))
+        async with running((other := Process(plane, server)).run):
+            await plane.virtual.advance(14)
+            assert not other.is_acting and not other.is_active
+            await plane.virtual.advance(6)
+            assert other.is_acting and other.is_active
+
+
+@pytest.mark.parametrize("is_lock_deleted", [False, True])
+async def test_a_live_leader_of_the_same_directory_keeps_its_lease_and_the_standby_is_ready(server, is_lock_deleted):
+    async with ControlPlane() as plane, running(Process(plane, server).run):
+        await plane.virtual.settle()
+        if is_lock_deleted:
+            shutil.rmtree(server.data_dir / "parts")
+        async with running((standby := Process(plane, server)).run):
+            await plane.virtual.advance(5)
+            assert standby.is_active
+            await plane.virtual.advance(60)
+            assert not standby.is_acting
+
+
+async def test_a_stopped_component_does_not_delay_the_readiness(tmp_path):
+    layout, stopped = Layout(tmp_path), []
+    write_files(tmp_path, {str(layout.stop_request(Stoppable("scheduler").key).relative_to(tmp_path)): ""})
+    stops = StopRequests(layout)
+    for name in ("scheduler", "controller-manager"):
+        stops.call_when_stopped(name, lambda name=name: stopped.append(name))
+    assert stopped == ["scheduler"]
 
 
 async def test_single_instance_writes_no_lease(tmp_path: Path) -> None:

@@ -1,14 +1,16 @@
 """Runs the controllers and the scheduler as one process with shared caches, or the scheduler alone.
 
-The caches are filled, and the process reports that it is ready, before it becomes leader: a new leader starts warm.
+The caches are filled before the process becomes leader, so a new leader starts warm. It reports that it is ready when
+each of its components acts, here or in another process, or is stopped on request.
 """
 
 import asyncio
-from collections.abc import Awaitable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from kajitori.api.objects import components
 from kajitori.api.objects.components import CONTROLLER_MANAGER
 from kajitori.api.objects.machines import is_of_first_machine
 from kajitori.app.components.controllers_configz import GROUP, in_force
@@ -93,8 +95,10 @@ def _trim(options: ComponentOptions) -> Trim:
     return Compactor(keeps_managers=bool(options.scheduler_config))
 
 
-async def _notify_when(synced: Awaitable[None]) -> None:
+async def _notify_when(synced: Awaitable[None], settled: Iterable[asyncio.Event] = ()) -> None:
     await synced
+    for event in settled:
+        await event.wait()
     notify_ready()
     await asyncio.Event().wait()
 
@@ -117,15 +121,24 @@ async def run_controllers(options: ComponentOptions, stopping: asyncio.Event) ->
     client = client_of(options, CONTROL_PLANE, clock, acts=_acts(options))
     stops = StopRequests(Layout(options.data_dir) if is_supervised() else None)
     services: list[Coroutine[Any, Any, None]] = []
+    settled: list[asyncio.Event] = []
+
+    def awaited(name: str) -> Callable[[], None]:
+        """Make the readiness wait for a component. Returns the function that reports that it acts."""
+        settled.append(event := asyncio.Event())
+        stops.call_when_stopped(name, event.set)
+        return event.set
+
     if "controllers" in options.disable:
         manager = ControllerManager(client, clock, (), trim=_trim(options))
     else:
         settings, given = _settings(options)
         status = Status(client, "kube-controller-manager", given)
         status.health.ready["started"] = partial(stops.problem, CONTROLLER_MANAGER)
+        on_active = awaited(CONTROLLER_MANAGER)
 
         async def elected(act: Act) -> None:
-            leading = partial(keep_leading, options, client, clock, settings.lease, act, status.metrics)
+            leading = partial(keep_leading, options, client, clock, settings.lease, act, status.metrics, on_active)
             await stops.run(CONTROLLER_MANAGER, leading)
 
         loops = chosen(settings.choice)
@@ -135,14 +148,15 @@ async def run_controllers(options: ComponentOptions, stopping: asyncio.Event) ->
         workers = {loop.name: settings.loops.workers.get(loop.name, loop.workers) for loop in manager.controllers}
         status.pages["/configz"] = configuration_page(GROUP, in_force(settings, workers))
         services.append(status.serve(options, CONTROL_PLANE, settings.port, clock))
-    services += [manager.run(), _notify_when(manager.synced())]
+    services.append(manager.run())
     if not options.elsewhere:
         services.append(_forget_departed(client, options, clock))
         if (record := require_record(Layout(options.data_dir))).has_switch:
             services.append(_label_own_node(client, record, clock))
     if "scheduler" not in options.disable:
-        services += Scheduling(manager.cache, clock, _with_shared_address(options)).services(keep_leading, stops)
-    await run_until(stopping, *services)
+        leading = partial(keep_leading, on_active=awaited(components.SCHEDULER))
+        services += Scheduling(manager.cache, clock, _with_shared_address(options)).services(leading, stops)
+    await run_until(stopping, *services, _notify_when(manager.synced(), settled))
 
 
 async def run_scheduler(options: ComponentOptions, stopping: asyncio.Event) -> None:

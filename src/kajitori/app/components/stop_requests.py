@@ -34,6 +34,16 @@ class StopRequests:
         """A health check."""
         return "" if self._wanted[name].is_set() else STOPPED_MESSAGE
 
+    def call_when_stopped(self, name: str, callback: Callable[[], None]) -> None:
+        """Call the function now if the component is stopped, and at each later stop."""
+
+        def check() -> None:
+            if not self._wanted[name].is_set():
+                callback()
+
+        self._wanted[name].listeners.append(check)
+        check()
+
     async def run(self, name: str, component: Callable[[], Awaitable[None]]) -> None:
         """`component` includes its leader election, so that another server takes over while it is stopped."""
         if (layout := self._layout) is None:

@@ -5,11 +5,10 @@ other processes may do the same work.
 """
 
 import logging
-import socket
-import uuid
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 
+from kajitori.app.wiring.candidacy import stand_for_election
 from kajitori.client.interface import Client
 from kajitori.client.leader import LeaderElection, LeadershipLost, LeaseTiming
 from kajitori.cluster.component_options import ComponentOptions
@@ -54,10 +53,17 @@ def has_equals(options: ComponentOptions) -> bool:
 
 
 async def lead(
-    options: ComponentOptions, client: Client, clock: Clock, lease: LeaseSettings, act: Act, metrics: Metrics
+    options: ComponentOptions,
+    client: Client,
+    clock: Clock,
+    lease: LeaseSettings,
+    act: Act,
+    metrics: Metrics,
+    on_active: Callable[[], None] = lambda: None,
 ) -> None:
     """Run `act`; if other processes may do the same, only while holding the lease. `metrics` show whether it runs.
 
+    `on_active` is called whenever the work is seen to be done: by this process, or by another that renews the lease.
     Raises LeaseLost.
     """
     leading = False
@@ -66,6 +72,7 @@ async def lead(
     async def run() -> None:
         nonlocal leading
         leading = True
+        on_active()
         try:
             await act()
         finally:
@@ -74,24 +81,37 @@ async def lead(
     if not has_equals(options):
         await run()
         return
-    identity = f"{socket.gethostname()}_{uuid.uuid4()}"
+    layout = None if options.elsewhere else Layout(options.data_dir)
     try:
-        election = LeaderElection(
-            client, clock, name=lease.name, namespace=lease.namespace, identity=identity, timing=lease.timing
-        )
-        await election.run(run)
+        with stand_for_election(layout, f"{lease.namespace}/{lease.name}") as candidacy:
+            election = LeaderElection(
+                client,
+                clock,
+                name=lease.name,
+                namespace=lease.namespace,
+                identity=candidacy.identity,
+                timing=lease.timing,
+                has_ended=candidacy.succeeds,
+            )
+            await election.run(run, on_standby=on_active)
     except LeadershipLost as error:
         raise LeaseLost(f"{error}; restart this process") from error
 
 
 async def keep_leading(
-    options: ComponentOptions, client: Client, clock: Clock, lease: LeaseSettings, act: Act, metrics: Metrics
+    options: ComponentOptions,
+    client: Client,
+    clock: Clock,
+    lease: LeaseSettings,
+    act: Act,
+    metrics: Metrics,
+    on_active: Callable[[], None] = lambda: None,
 ) -> None:
     """The same for one of several components of a process. When it loses its lease it does not end the process: it
     waits, and calls `act` again when it leads again.
     """
     while True:
         try:
-            return await lead(options, client, clock, lease, act, metrics)
+            return await lead(options, client, clock, lease, act, metrics, on_active)
         except LeaseLost as error:
             log.warning("%s; standing by", error.__cause__)

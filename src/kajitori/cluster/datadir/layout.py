@@ -316,6 +316,10 @@ class Layout:
         """It exists from `component stop` until `component start`, or the next start of the supervisor."""
         return self.root / "parts" / f"{component}.stopped"
 
+    def lease_lock(self, key: str) -> Path:
+        """An empty file, locked by the process that takes part in a leader election for this data directory."""
+        return self.root / "parts" / f"lease-{key}.lock"
+
     def log(self, component: str) -> Path:
         return self.logs / f"{component}.log"
 
