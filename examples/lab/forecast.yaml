@@ -1,5 +1,6 @@
 name: A forecast against the HPA
 duration: 1d
+engine: formulas
 nodes:
 - {name: worker, count: 4, cpu: 16}
 workload:

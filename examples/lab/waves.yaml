@@ -2,6 +2,7 @@
 name: Pods and nodes follow a wave
 description: A load that rises and falls every hour, against two HPA targets, on nodes that are added and removed.
 duration: 2h
+engine: formulas
 
 nodes:
 - {name: worker, count: 2, cpu: 4, price: 0.2, watts: {idle: 60, busy: 180}}

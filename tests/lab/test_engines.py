@@ -1,5 +1,7 @@
 """The choice of the engine, and what both engines must get right."""
 
+from functools import partial
+
 import pytest
 
 from kajitori import lab
@@ -19,27 +21,43 @@ class Deciding(lab.Autoscaler):
         return self.decision
 
 
+by_default = partial(with_service, engine="auto")
+
+
+@pytest.mark.parametrize("seeds", ["1", "1-23", "1-300"])
+@pytest.mark.parametrize("service", [{"requests": 5}, {"requests": 150}, {"requests": 150, "timeout": "100ms"}])
+def test_the_default_is_single_requests_whatever_the_number_of_seeds(service, seeds):
+    assert lab.load(by_default(**service), seeds=seeds).engine == "requests"
+
+
+def test_a_large_experiment_stops_until_the_user_chooses_an_engine():
+    large = by_default(requests=500, duration="30d")
+    with pytest.raises(
+        lab.BadConfiguration, match=r"million single requests: set `engine: requests`.*`engine: formulas`"
+    ):
+        lab.load(large)
+    assert [lab.load(large, engine=each).engine for each in ("requests", "formulas")] == ["requests", "formulas"]
+
+
 @pytest.mark.parametrize(
-    ("service", "engine"),
-    [
-        ({"requests": 500}, "formulas"),
-        ({"requests": 5}, "requests"),
-        ({"requests": 500, "timeout": "100ms"}, "requests"),
-        ({"requests": 500, "cpuLimit": "none"}, "requests"),
-        ({"requests": 500, "cpuPerRequest": "1ms"}, "requests"),
-        ({"requests": 500, "cpuPerRequest": {"choice": ["5ms", "50ms"]}}, "requests"),
-        ({"requests": 5, "duration": "30d"}, "formulas"),
-        ({"requests": 5, "duration": "30d", "queueLimit": 1}, "requests"),
-    ],
+    ("service", "engine"), [({"requests": 500, "queueLimit": 1}, "requests"), ({"cpuUsage": "100m"}, "formulas")]
 )
-def test_the_engine_follows_the_features_and_the_number_of_requests(service, engine):
-    assert lab.load(with_service(**service)).engine == engine
+def test_a_large_experiment_with_nothing_to_choose_runs(service, engine):
+    assert lab.load(by_default(duration="30d", **service), seeds="1-100").engine == engine
 
 
-@pytest.mark.parametrize(("rates", "engine"), [([500, 5], "requests"), ([5, 50_000], "formulas")])
-def test_all_points_of_a_sweep_have_one_engine(rates, engine):
-    points = lab.load(with_service(requests="$rate"), sweep={"rate": rates}).points
-    assert [point.engine for point in points] == [engine, engine]
+@pytest.mark.parametrize(("service", "has_option"), [({}, True), ({"queueLimit": 1}, False)])
+def test_too_high_a_rate_is_rejected_and_the_formulas_are_named_if_they_can_help(service, has_option):
+    with pytest.raises(lab.BadConfiguration, match="the bound for single requests") as raised:
+        lab.load(by_default(requests=300_000, duration="10s", **service))
+    assert ("`engine: formulas`" in str(raised.value)) is has_option
+
+
+def test_all_points_of_a_sweep_have_one_engine_and_count_together():
+    points = lab.load(by_default(requests="$rate"), sweep={"rate": [0, 100_000]}).points
+    assert [point.engine for point in points] == ["requests", "requests"]
+    with pytest.raises(lab.BadConfiguration, match="all runs together"):
+        lab.load(by_default(requests="$rate"), sweep={"rate": [90_000, 100_000]})
 
 
 def test_the_formulas_warn_outside_their_range_and_reject_what_they_lack():
@@ -108,7 +126,7 @@ def test_a_class_starts_a_service_from_zero(engine):
 
 def test_pods_without_limits_share_the_idle_cores_of_their_node():
     """Together they are one M/M/1 queue."""
-    experiment = with_service(duration="2m", requests=100, cpu="100m", cpuLimit="none", replicas=8)
+    experiment = with_service(duration="2m", requests=100, cpu="100m", cpuLimit="none", replicas=8, engine="requests")
     assert simulated(experiment, nodes=[{"cpu": 1}]).metrics["latency_mean_ms"] == pytest.approx(10, rel=0.07)
 
 

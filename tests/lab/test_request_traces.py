@@ -16,7 +16,9 @@ SERIALS = "t,n\n35976,60\n35976.00069444,120\n35976.00208333,1200\n"
 
 def loaded(tmp_path, content, field="requests", **options):
     (tmp_path / "trace").write_bytes(content if isinstance(content, bytes) else content.encode())
-    return lab.load(with_service(duration="5m", **{field: {"trace": str(tmp_path / "trace"), **options}}))
+    return lab.load(
+        with_service(duration="5m", engine="auto", **{field: {"trace": str(tmp_path / "trace"), **options}})
+    )
 
 
 def rates(experiment, seed=1):

@@ -104,7 +104,7 @@ def test_single_requests_follow_the_quota_of_the_kernel(cost_ms, tmp_path):
     np.savetxt(tmp_path / "log", arrivals_s, "%.6f")
     log = {"trace": str(tmp_path / "log"), "columns": {"time": 1}}
     found = simulated(
-        with_service(None, f"{30 * cost_ms}s", requests=log, cpu=0.25, cpuPerRequest=f"{cost_ms}ms")
+        with_service(None, f"{30 * cost_ms}s", requests=log, cpu=0.25, cpuPerRequest=f"{cost_ms}ms", engine="requests")
     ).metrics
     # The periods of a pod begin at a random offset.
     by_offset = (1000 * throttled_response_times_s(arrivals_s + ms / 1000, costs_s, 0.25) for ms in range(0, 100, 4))

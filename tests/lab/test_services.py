@@ -58,7 +58,9 @@ SAME_IN_BOTH_MODES = {
     "behavior": with_service(hpa(70, behavior=QUICK, minReplicas=2), "6m", requests=WAVE, readyAfter="30s"),
     "pods": with_service(hpa(metrics=per_pod("Pods"), behavior=QUICK), "4m", requests=WAVE, readyAfter="20s"),
     "object": with_service(hpa(metrics=per_pod("Object", **SERVICE_OBJECT)), "2m", requests=WAVE),
-    "memory": with_service(hpa(metrics=[MEMORY]), "1m", memory="1Gi", memoryUsage="150Mi", requests=50),
+    "memory": with_service(
+        hpa(metrics=[MEMORY]), "1m", memory="1Gi", memoryUsage="150Mi", requests=50, engine="requests"
+    ),
     "published": with_service([hpa(metrics=per_pod("External", "forecast")), Publishing], "2m", requests=WAVE),
     "class": with_service({"use": Following, "every": "20s"}, "6m", requests=WAVE, readyAfter="5s", start="7s"),
     "resize": with_service(Resizing, "4m", requests=WAVE),
@@ -288,7 +290,8 @@ def test_the_line_of_the_latency_has_a_gap_while_no_request_is_served(tmp_path):
 
 def with_manifests(tmp_path, *objects):
     (tmp_path / "app.json").write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))
-    return with_service() | {"workload": [{"manifests": str(tmp_path / "app.json")}], "mode": "full", "duration": "2m"}
+    common = {name: with_service()[name] for name in ("nodes", "policies")}
+    return common | {"workload": [{"manifests": str(tmp_path / "app.json")}], "mode": "full", "duration": "2m"}
 
 
 def test_an_hpa_in_manifests_follows_the_load_on_its_service(tmp_path):

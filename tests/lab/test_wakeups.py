@@ -59,7 +59,9 @@ def test_wakeups_use_up_the_quota():
 
 @pytest.mark.parametrize(("wakeup", "pods"), [("0s", 1), ("15ms", 2)])
 def test_the_hpa_sees_wakeups(wakeup, pods):
-    run = simulated(with_service(hpa(50), "1m", requests=25, cpuPerRequest="2ms", cpuPerWakeup=wakeup))
+    run = simulated(
+        with_service(hpa(50), "1m", requests=25, cpuPerRequest="2ms", cpuPerWakeup=wakeup, engine="requests")
+    )
     assert run.requests["pods"][-1] == pods
 
 

@@ -26,11 +26,12 @@ def hpa(target=50, metrics=None, **spec):
     }
 
 
-def with_service(autoscaler=None, duration="10m", **service):
+def with_service(autoscaler=None, duration="10m", engine="formulas", **service):
     """An experiment with the service `web`. By default, a pod serves 100 requests per second."""
     return {
         "nodes": [{"name": "w", "count": 2, "cpu": 16}],
         "duration": duration,
+        "engine": engine,
         "workload": [{"service": "web", "cpu": "500m", **service}],
         "policies": [{"name": "fixed", "autoscaler": autoscaler}],
     }

@@ -1,4 +1,7 @@
-"""Chooses between the engine of single requests and the formulas, once for a whole experiment or sweep."""
+"""Chooses between the engine of single requests and the formulas, once for a whole experiment or sweep.
+
+The formulas are an approximation, so only the user chooses them. The size of an experiment never changes its model.
+"""
 
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
@@ -13,8 +16,9 @@ from kajitori.sim.demand.requests.engine import STEP_S
 
 AUTO, REQUESTS, FORMULAS = ENGINES = ("auto", "requests", "formulas")
 TITLES = {REQUESTS: "single requests", FORMULAS: "formulas"}
-AUTO_EFFORT_MAX = 2_000_000
-"""Single requests are chosen for their accuracy only if all runs together cost no more than this many requests."""
+AUTO_EFFORT_MAX = 100_000_000
+"""Above this many requests in all runs, about ten minutes of CPU time, the user must choose between speed and
+accuracy."""
 RATE_MAX = 200_000
 """The most single requests and calls per second."""
 _STEP_EFFORT = 20
@@ -29,7 +33,6 @@ class Needs(NamedTuple):
     asked: str
     features: list[str]
     """The places of the fields that the formulas lack."""
-    is_outside_range: bool
     effort: float
     """The cost of all its runs, in single requests."""
     peak_rate: float
@@ -47,7 +50,6 @@ def needs_of(
     return Needs(
         asked=document.text("engine", AUTO, one_of=ENGINES),
         features=features,
-        is_outside_range=bool(range_warnings(services)),
         effort=seeds * len(policies) * duration_s * sum(map(_effort_per_second, services)) if services else 0.0,
         peak_rate=max(sum(reached(policy.traffic(services), peaks).values()) for policy in policies),
     )
@@ -68,14 +70,20 @@ def choose_engine(document: Section, points: Sequence[Needs]) -> str:
     if engine == FORMULAS and features:
         raise document.error("engine", f"the formulas cannot model {features[0]}: remove it, or set `engine: requests`")
     peak_rate = max(point.peak_rate for point in points)
-    if engine == AUTO:
-        is_cheap = sum(point.effort for point in points) <= AUTO_EFFORT_MAX and peak_rate <= RATE_MAX
-        is_outside_range = any(point.is_outside_range for point in points)
-        engine = REQUESTS if features or (is_cheap and is_outside_range) else FORMULAS
-    if engine == REQUESTS and peak_rate > RATE_MAX:
+    if engine == FORMULAS or (engine == AUTO and not features and not peak_rate):
+        return FORMULAS  # without requests, they approximate nothing
+    if peak_rate > RATE_MAX:
         why = f"the load can reach {peak_rate:,.0f} requests and calls per second: lower it to at most {RATE_MAX:,}"
-        raise document.error("workload", f"{why}, the bound for single requests")
-    return engine
+        other = "" if features else ", or set `engine: formulas` for an approximation"
+        raise document.error("workload", f"{why}, the bound for single requests{other}")
+    effort = sum(point.effort for point in points)
+    if engine == AUTO and not features and effort > AUTO_EFFORT_MAX:
+        raise document.error(
+            "engine",
+            f"all runs together cost about {effort / 1e6:,.0f} million single requests: set `engine: requests` to "
+            "simulate them all, or `engine: formulas` for a fast approximation (or pass --engine)",
+        )
+    return REQUESTS
 
 
 def range_warnings(services: Sequence[ServiceSource]) -> list[str]:
