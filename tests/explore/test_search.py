@@ -6,7 +6,7 @@ from itertools import takewhile
 
 import pytest
 
-from kajitori.explore.report import format_report
+from kajitori.explore.report import format_progress, format_report
 from kajitori.explore.search import (
     BASELINES_MAX,
     CONFIRMATIONS,
@@ -58,11 +58,11 @@ async def test_search_is_bounded_and_accounts_for_every_point():
 
     report = await Search(run, SearchOptions(jobs=2, max_runs=3)).explore()
     assert max(most) == 2
-    assert format_report(report, "again {}".format).splitlines() == [
+    assert format_report(report, "again {} {} times".format).splitlines() == [
         "FAILED kill:create:roles:a:1",
         "  The operator was killed after `create roles a`, and restarted.",
         "    it failed",
-        "  Repeat: again kill:create:roles:a:1",
+        "  Repeat: again kill:create:roles:a:1 2 times",
         "  At kill:create:roles:a:1, it failed.",
         "",
         "NOT REACHED lose:create:roles:b:1",
@@ -241,6 +241,57 @@ async def test_unrelated_races_do_not_confirm_each_other(symptom):
         lambda point, number: f"{BOTH}; {symptom.format(point)}" if point and number == 1 else BOTH
     )
     assert report.has_passed and len(report.results_with(Verdict.INTERMITTENT)) == 2
+
+
+def racing(*numbers, symptom=LEAK):
+    return lambda point, number: f"{BOTH}; {symptom}" if point and number in numbers else BOTH
+
+
+async def test_repeat_of_a_race_has_as_many_tries_as_the_search_had_runs_with_faults():
+    report, runs = await search(racing(1))
+    assert runs.total() - runs[None] == 4
+    assert f"  Repeat: {POINT} 4" in list_lines(report, "{} {}".format)
+
+
+@pytest.mark.parametrize("jobs", [1, 3])
+@pytest.mark.parametrize("symptom", [LEAK, "test fails"])
+@pytest.mark.parametrize("number", [1, 4, 7])
+async def test_repeat_fails_if_the_problem_shows_once(number, symptom, jobs):
+    report, _ = await search(racing(number, symptom=symptom), only=parse_point(POINT), tries=7, jobs=jobs)
+    lines = list_lines(report, "{} {}".format)
+    assert not report.has_passed and lines[0] == f"FAILED {POINT}" and f"  Repeat: {POINT} 7" in lines
+    assert lines[-1] == "Fault points: 0 passed, 1 failed, 0 not reached"
+
+
+@pytest.mark.parametrize("jobs", [1, 3])
+async def test_repeat_passes_only_after_all_tries(jobs):
+    report, runs = await search(racing(), only=parse_point(POINT), tries=7, jobs=jobs)
+    assert report.has_passed and runs == {None: 2, POINT: 7} and format_progress(report) == f"[7/7] {POINT} passed"
+
+
+async def test_an_interrupted_repeat_says_how_many_tries_are_missing():
+    async def run(plan):
+        if exploration.report.finished_tries == 2:
+            task.cancel()
+            await asyncio.Event().wait()
+        return record(BOTH, reached=plan.point and plan.point.write)
+
+    exploration = Search(run, SearchOptions(only=parse_point(POINT), tries=7))
+    await asyncio.wait([task := asyncio.create_task(exploration.explore())])
+    assert exploration.report.untried == 5 and list_lines(exploration.report)[-1].endswith("5 not tried (interrupted)")
+
+
+async def test_repeat_ends_at_a_problem_that_persists():
+    report, runs = await search(racing(*range(99)), only=parse_point(POINT), tries=50)
+    assert not report.has_passed and runs[POINT] == 2
+
+
+async def test_repeat_does_not_fail_for_a_race_that_needs_no_fault():
+    def history_of(point, number):
+        return f"{BOTH}; {LEAK}" if number == (2 if point else 20) else BOTH
+
+    report, _ = await search(history_of, only=parse_point(POINT), tries=5)
+    assert report.has_passed
 
 
 async def search_plans(history_of, point=POINT):

@@ -66,9 +66,27 @@ class Report:
     """The numbers of the points that a search with the default faults leaves out."""
     notes: set[str] = field(default_factory=set)
     usage: Usage = field(default_factory=Usage)
+    tries: int = 1
+    """How often each point is to be tried."""
+    finished_tries: int = 0
+    fault_runs: int = 0
+    """The runs with a fault, at all points."""
+
+    def count_tries_to_repeat(self, result: Result) -> int:
+        """The chances that the search gave a problem. For one that may come and go, each run with a fault was one."""
+        if self.tries > 1:
+            return self.tries
+        return result.persisted_in if result.persisted_in > 1 else max(self.fault_runs, 1)
 
     def results_with(self, verdict: Verdict) -> list[Result]:
         return [result for result in self.results if result.verdict is verdict]
+
+    @property
+    def untried(self) -> int:
+        """The tries that an interrupt has prevented. A named point that has failed needs no further ones."""
+        if self.tries > 1 and any(result.fails_search for result in self.results):
+            return 0
+        return self.planned * self.tries - self.finished_tries
 
     @property
     def has_passed(self) -> bool:
@@ -80,7 +98,7 @@ class Report:
 
 def format_progress(report: Report) -> str:
     result = report.results[-1]
-    return f"[{len(report.results)}/{report.planned}] {result.point} {result.verdict}"
+    return f"[{report.finished_tries}/{report.planned * report.tries}] {result.point} {result.verdict}"
 
 
 def format_summary(report: Report) -> str:
@@ -88,7 +106,7 @@ def format_summary(report: Report) -> str:
     shown = [Verdict.PASSED, Verdict.FAILED, Verdict.NOT_REACHED]
     shown += [verdict for verdict in _RARE_VERDICTS if counts[verdict]]
     summary = "Fault points: " + ", ".join(f"{counts[verdict]} {verdict.lower()}" for verdict in shown)
-    if interrupted := report.planned - len(report.results):
+    if interrupted := report.untried:
         summary += f", {interrupted} not tried (interrupted)"
     if skipped := report.points.total() - report.planned:
         summary += f", {skipped} not tried (raise the limit of {report.planned} runs with --max-runs)"
@@ -101,16 +119,17 @@ def format_summary(report: Report) -> str:
 
 def format_report(
     report: Report,
-    command_for: Callable[[FaultPoint], str] | None = None,
+    command_for: Callable[[FaultPoint, int], str] | None = None,
     locate_output: Callable[[Result], str] | None = None,
 ) -> str:
-    """`command_for` returns the command that repeats one run, and `locate_output` says where a run's output is."""
+    """`command_for` returns the command that tries one point a number of times, and `locate_output` says where a
+    run's output is."""
     lines: list[str] = []
     if report.hot_loops:
         lines += ["FAILED without faults", *_list_problems(report.hot_loops)]
         if command_for is not None and report.results:
             # Every search begins with the runs without faults, and one point is the shortest.
-            lines.append(f"  Repeat: {command_for(report.results[0].point)}")
+            lines.append(f"  Repeat: {command_for(report.results[0].point, 1)}")
         lines += [*_suggest_ignore(report.hot_loops), ""]
     for finding in group_findings(report.results):
         example = finding.results[0]
@@ -118,7 +137,7 @@ def format_report(
         if locate_output is not None:
             lines.append(f"  Output: {locate_output(example)}")
         if command_for is not None:
-            lines.append(f"  Repeat: {command_for(example.point)}")
+            lines.append(f"  Repeat: {command_for(example.point, report.count_tries_to_repeat(example))}")
         lines += _suggest_ignore([*example.problems, *finding.further_problems])
         lines += _show_output(finding, is_only_point=report.points.total() == 1)
         lines.append("")

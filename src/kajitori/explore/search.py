@@ -23,6 +23,7 @@ from kajitori.explore.verdict.results import (
     Verdict,
     combine_results,
     confirm_across_points,
+    confirm_named_point,
     has_loss,
     judge_point,
 )
@@ -63,6 +64,8 @@ class SearchOptions:
     """None for the default."""
     ignore: Sequence[IgnoreRule] = ()
     only: FaultPoint | None = None
+    tries: int = 1
+    """How often the `only` point is tried."""
     jobs: int = 1
     max_runs: int = 500
 
@@ -93,14 +96,15 @@ class Search:
         """The plans of the runs without faults that stop the test, and whether they are over."""
         self._suspects: dict[FaultPoint, list[list[Outcome]]] = {}
         """The runs of the points with problems, by stop. A later run without faults may yet explain them."""
-        self.report = Report()
+        self._confirm = confirm_across_points if options.only is None else confirm_named_point
+        self.report = Report(tries=options.tries)
         """The results so far."""
 
     async def explore(self) -> Report:
         """Raises CannotExplore. After a cancellation, `report` has the results so far."""
         await self._record_baseline()
         planned = self._plan_points()
-        remaining = iter(planned)
+        remaining = iter(planned * self._options.tries)
         try:
             async with asyncio.TaskGroup() as tasks:
                 for _ in range(self._options.jobs):
@@ -150,8 +154,15 @@ class Search:
 
     async def _try_points(self, points: Iterator[FaultPoint]) -> None:
         for point in points:
-            self.report.results.append(await self._try_point(point))
+            result = await self._try_point(point)
+            results = self.report.results
+            if self._options.only is not None and results:
+                result = combine_results([results.pop(), result])
+            results.append(result)
+            self.report.finished_tries += 1
             self._progress(self.report)
+            if self._options.only is not None and any(each.fails_search for each in self._judge_again()):
+                return
 
     async def _try_point(self, point: FaultPoint) -> Result:
         runs_by_stop = []
@@ -164,7 +175,7 @@ class Search:
                 break
         result = combine_results(results)
         if result.problems:
-            self._suspects[point] = [list(map(self._share_objects, runs)) for runs in runs_by_stop]
+            self._suspects.setdefault(point, []).extend(list(map(self._share_objects, runs)) for runs in runs_by_stop)
         return result
 
     async def _try_plan(self, plan: Plan, *, is_first: bool = True) -> tuple[list[Outcome], Result]:
@@ -194,6 +205,7 @@ class Search:
     async def _run_with_fault(self, plan: Plan) -> Outcome:
         """After OUTAGE, runs without faults have to delete the same parent at the same position."""
         baseline = self._baseline
+        self.report.fault_runs += 1
         run = await self._run_in_slot(replace(plan, baseline=baseline))
         last = run.last
         if last.before_parent is None or baseline.can_compare(last):
@@ -258,7 +270,7 @@ class Search:
         """Before problems that did not repeat fail the search, further runs without faults may show them."""
         while self._baselines_started < RACE_BASELINES_MAX:
             results = self._judge_again()
-            if confirm_across_points(results, self._baseline) == results:
+            if self._confirm(results, self._baseline) == results:
                 return
             async with asyncio.TaskGroup() as tasks:
                 for _ in range(self._options.jobs):
@@ -317,7 +329,7 @@ class Search:
         report = self.report
         judged = self._judge_again()
         if self._baselines_started >= RACE_BASELINES_MAX:
-            judged = confirm_across_points(judged, self._baseline)
+            judged = self._confirm(judged, self._baseline)
         results = {result.point: result for result in judged}
         report.results = [results[point] for point in planned if point in results]
         report.hot_loops = self._baseline.list_hot_loops()

@@ -64,6 +64,7 @@ class ExploredTest(pytest.Item):
         parameters = getattr(getattr(self._original, "callspec", None), "params", {})
         version = parameters.get("kubernetes_version") or options.get("kubernetes_version")
         options["kubernetes_version"] = version or self.config.getoption("--cluster-version")
+        options["tries"] = self.config.getoption("--cluster-fault-tries")
         return options | {"fault_point": self.config.getoption("--cluster-fault-point")}
 
     def _read_marker(self, name: str, valid: Sequence[str]) -> dict[str, Any]:

@@ -78,6 +78,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--cluster-seed", type=int, help="the seed of the `chaos` fixture, from a failed test's report")
     parser.addoption("--cluster-version", metavar="VERSION", help="the default Kubernetes version of the clusters")
     parser.addoption("--cluster-fault-point", metavar="POINT", help="the only fault point of an explored test to try")
+    parser.addoption("--cluster-fault-tries", metavar="N", help="how often to try the --cluster-fault-point")
 
 
 def pytest_configure(config: pytest.Config) -> None:

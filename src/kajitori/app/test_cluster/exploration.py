@@ -85,7 +85,7 @@ def explore(
     search: SearchOptions,
     nodes: int | Path,
     apiserver: Sequence[str],
-    command_for: Callable[[FaultPoint], str],
+    command_for: Callable[[FaultPoint, int], str],
     output: SavedOutput,
 ) -> int:
     """Print the report, and return the exit code. Raises CommandError."""
@@ -103,7 +103,7 @@ def explore(
     gc.freeze()  # the interpreter would spend seconds on collecting the last clusters before it exits
     places = {result.point: output.save(str(result.point), result.logs) for result in report.results if result.problems}
     sys.stdout.write(f"\n{format_report(report, command_for, lambda result: places[result.point])}\n")
-    if len(report.results) < report.planned:
+    if report.untried:
         return 128 + signals.SIGINT
     return 0 if report.has_passed else 1
 

@@ -77,6 +77,12 @@ def exploration_options(command: F) -> F:
         click.option("--ignore", multiple=True, metavar="KIND[/NAME][:FIELD]", help="Do not compare this. Repeatable."),
         click.option("--fault-point", metavar="POINT", help="Try only this fault point from a report."),
         click.option(
+            "--tries",
+            type=click.IntRange(1, 100_000),
+            metavar="N",
+            help="Try the --fault-point this often, and fail if a problem shows once. [default: 1]",
+        ),
+        click.option(
             "--jobs", type=click.IntRange(1, 64), metavar="N", help="Parallel runs. [default: 4 per core, up to 8]"
         ),
         click.option(
@@ -132,12 +138,15 @@ def run_with_operator(
     from kajitori.explore.verdict.keys import IgnoreRule
     from kajitori.explore.verdict.points import FaultPoint, parse_faults, parse_point
 
+    if options["tries"] and options["fault_point"] is None:
+        raise click.UsageError("--tries needs --fault-point: copy the command after `Repeat` in a report")
     try:
         account = None if options["as"] is None else parse_account(options["as"])
         search = SearchOptions(
             faults=parse_faults(",".join(options["faults"])) if options["faults"] else None,
             ignore=[IgnoreRule(text) for text in options["ignore"]],
             only=None if options["fault_point"] is None else parse_point(options["fault_point"]),
+            tries=options["tries"] or 1,
             jobs=1 if options["webhook_port"] else options["jobs"] or min(4 * cores(), 8),
             max_runs=options["max_runs"],
         )
@@ -159,10 +168,11 @@ def run_with_operator(
     if not options["explore"]:
         return run_once(run, nodes, apiserver, output)
 
-    def command_for(point: FaultPoint) -> str:
+    def command_for(point: FaultPoint, tries: int) -> str:
         if outer := os.environ.get(REPEAT_COMMAND):
-            return f"{outer}{shlex.quote(str(point))}"
-        return shlex.join(["kajitori", "test", *_given_options(), "--fault-point", str(point), "--", *test])
+            return f"{outer}{shlex.quote(str(point))} --cluster-fault-tries={tries}"
+        repetition = ("--fault-point", str(point), "--tries", str(tries))
+        return shlex.join(["kajitori", "test", *_given_options(), *repetition, "--", *test])
 
     return explore(run, search, nodes, apiserver, command_for, output)
 
@@ -171,7 +181,8 @@ def _given_options() -> Iterator[str]:
     context = click.get_current_context()
     for option in context.command.params:
         name = option.name or ""
-        if name in ("command", "fault_point") or context.get_parameter_source(name) is not ParameterSource.COMMANDLINE:
+        is_given = context.get_parameter_source(name) is ParameterSource.COMMANDLINE
+        if name in ("command", "fault_point", "tries") or not is_given:
             continue
         for value in context.params[name] if option.multiple else [context.params[name]]:
             yield from [option.opts[0]] if value is True else [option.opts[0], str(value)]

@@ -18,7 +18,7 @@ RUNS_PER_ORDER = 6
 _REMARK = (
     f"This comes and goes without faults, but {RUNS_PER_ORDER} runs in a row with this delay had it. "
     f"It is compared with {RUNS_PER_ORDER} runs in which the watch lagged instead, so either side may be the wrong "
-    "one. One point alone may pass, so check a fix with the whole search."
+    "one."
 )
 
 

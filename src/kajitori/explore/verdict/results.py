@@ -13,10 +13,9 @@ from kajitori.explore.verdict.problems import Problem, Symptom, find_in_all
 SIGHTINGS_MIN = 2
 """A problem that does not repeat at one point is believed when this many points have it."""
 _FLAKY_TEST = "A run without faults has failed too. Make the test and the operator pass reliably."
-_SEEN_ELSEWHERE = (
-    "This does not happen in every run, but it happened at several points, and never without a fault. "
-    "One point alone may pass, so check a fix with the whole search."
-)
+_SEEN_ELSEWHERE = "This does not happen in every run, but it happened at several points, and never without a fault."
+_SEEN_AGAIN = "This does not happen in every run, but it happened at this point, and never without a fault."
+_MAY_BE_FLAKY = "This does not happen in every run, and a time limit or a flaky test may be its cause."
 
 
 class Verdict(StrEnum):
@@ -53,6 +52,8 @@ class Result:
     checkpoints: int = 0
     objects: int = 0
     """Like `checkpoints`, as in `Comparison`."""
+    persisted_in: int = 0
+    """The number of runs with the fault, if each had the problems; 0 if they may come and go."""
 
     @property
     def fails_search(self) -> bool:
@@ -95,9 +96,9 @@ def judge_point(point: FaultPoint, runs: Sequence[Outcome], baseline: Baseline) 
     if is_unconfirmed or not persistent:
         result = _describe(point, Verdict.INTERMITTENT, suspect, suspect.problems, _explain(suspect.run, faulted))
         return replace(result, is_doubtful=bool(_find_doubt(suspect.problems, [suspect], baseline)))
-    if reason := _find_doubt(persistent, faulted, baseline):
-        return _describe(point, Verdict.UNDECIDED, suspect, persistent, reason)
-    return _describe(point, Verdict.FAILED, suspect, persistent)
+    reason = _find_doubt(persistent, faulted, baseline)
+    result = _describe(point, Verdict.UNDECIDED if reason else Verdict.FAILED, suspect, persistent, reason)
+    return replace(result, persisted_in=len(faulted))
 
 
 def _judge_clean_runs(point: FaultPoint, faulted: Sequence[_Judged]) -> Result:
@@ -130,9 +131,9 @@ def _describe(
 
 
 def combine_results(results: Sequence[Result]) -> Result:
-    """The result of a point whose runs stop the test at several positions."""
+    """The result of a point whose runs stop the test at several positions, or that is tried several times."""
     weights = list(Verdict)
-    heaviest = max(results, key=lambda result: weights.index(result.verdict))
+    heaviest = max(results, key=lambda each: (weights.index(each.verdict), bool(each.reached), not each.is_doubtful))
     checkpoints = sum(result.checkpoints for result in results)
     return replace(heaviest, checkpoints=checkpoints, objects=max(result.objects for result in results))
 
@@ -156,6 +157,22 @@ def confirm_across_points(results: Sequence[Result], baseline: Baseline) -> list
         return (
             replace(result, verdict=Verdict.FAILED, problems=problems, remark=_SEEN_ELSEWHERE) if problems else result
         )
+
+    return list(map(confirm, results))
+
+
+def confirm_named_point(results: Sequence[Result], baseline: Baseline) -> list[Result]:
+    """The results, in which one sighting of a problem fails: the user has named the point to check a fix, so the
+    problem is already known."""
+    without_fault = baseline.list_unexplained()
+
+    def confirm(result: Result) -> Result:
+        problems = [problem for problem in result.problems if problem not in without_fault]
+        if result.verdict is not Verdict.INTERMITTENT or result.reached is None or not problems:
+            return result
+        if result.is_doubtful:
+            return replace(result, verdict=Verdict.UNDECIDED, problems=problems, remark=_MAY_BE_FLAKY)
+        return replace(result, verdict=Verdict.FAILED, problems=problems, remark=_SEEN_AGAIN)
 
     return list(map(confirm, results))
 
