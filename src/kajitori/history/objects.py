@@ -69,9 +69,21 @@ async def recent_changes(client: Client, kinds: Sequence[str], namespace: str, s
 
 
 async def erase_history(client: Client, kind: str, name: str, namespace: str) -> Object:
-    """Without a name, this erases the history of all objects of the kind in the namespace."""
+    """Without a name, this erases the history of all objects of the kind in the namespace.
+
+    Raises LookupError for an unknown kind, and if the journal has nothing to erase.
+    """
     found = await find_kind(client, kind, namespace)
-    return await reading.erase(client, namespace if found.namespaced else "", resource_of(found), name)
+    namespace, resource = namespace if found.namespaced else "", resource_of(found)
+    erased = await reading.erase(client, namespace, resource, name)
+    if erased.get("matched") is False:
+        subject = f'{resource} "{name}"' if name else resource
+        within = f' in the namespace "{namespace}"' if namespace else ""
+        raise LookupError(
+            f"this server's journal has no history of {subject}{within}: check the name and the namespace; "
+            "`kajitori history -A` lists the changes"
+        )
+    return erased
 
 
 async def _newest(client: Client, namespace: str, resource: str, name: str, selection: Selection) -> _Found:

@@ -8,6 +8,7 @@ from kajitori.api.errors import BadRequest, Forbidden
 from kajitori.api.kinds import core
 from kajitori.apiserver.journal import erasures
 from kajitori.apiserver.journal.config import JournalConfig
+from kajitori.history.objects import erase_history
 from kajitori.history.reading import changes, erase, snapshot
 from kajitori.storage.memory import MemoryStorage
 from kajitori.testing.simulated import simulated_cluster
@@ -83,6 +84,38 @@ async def test_other_servers_erase_it_too_even_if_they_were_down(tmp_path, monke
         async with journaled(down, storage) as (_, carol):
             assert len((await changes(carol))["items"]) == (0 if is_forgotten else 3)
     assert not has_password(up.path) and not has_password(down.path)
+
+
+@pytest.mark.parametrize(
+    ("kind", "name", "namespace"),
+    [("cm", "leak", "default"), ("cm", "alice", "default"), ("cm", "leaky", "other"), ("pods", "", "default")],
+)
+async def test_erasing_fails_if_nothing_matches_and_keeps_all_other_history(kind, name, namespace):
+    async with journaled() as (_, alice):
+        await leak(alice)
+        with pytest.raises(LookupError, match=f'has no history of .*{name}.* in the namespace "{namespace}"'):
+            await erase_history(alice, kind, name, namespace)
+        assert len((await changes(alice, "default", "configmaps"))["items"]) == 5
+
+
+@pytest.mark.parametrize("name", ["leaky", ""])
+async def test_the_history_of_a_deleted_object_is_erased_once(name):
+    async with journaled() as (_, alice):
+        await leak(alice)
+        await alice.delete(core.CONFIG_MAP, "leaky", "default")
+        assert (await erase_history(alice, "cm", name, "default"))["matched"]
+        with pytest.raises(LookupError, match="has no history of configmaps"):
+            await erase_history(alice, "cm", name, "default")
+
+
+async def test_a_server_that_joined_later_passes_the_erasure_on(tmp_path):
+    storage, config = MemoryStorage(), JournalConfig(path=tmp_path / "older")
+    async with journaled(config, storage) as (_, alice):
+        await leak(alice)
+        await storage.compact(await storage.revision())
+        async with journaled(storage=storage) as (_, bob):
+            assert not (await erase(bob, "default", "configmaps", "leaky"))["matched"]
+        assert not (await changes(alice, "default", "configmaps", "leaky"))["items"]
 
 
 async def test_erasing_needs_a_permission_of_its_own():

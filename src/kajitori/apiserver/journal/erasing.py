@@ -2,7 +2,7 @@
 
 import orjson
 
-from kajitori.apiserver.journal.blocks import Block, Lane
+from kajitori.apiserver.journal.blocks import Block, Lane, Line
 from kajitori.apiserver.journal.erasures import Erasure
 from kajitori.apiserver.journal.file import JournalFile
 
@@ -28,6 +28,12 @@ def concerned(file: JournalFile, erasure: Erasure) -> list[int]:
     with file.transaction() as connection:
         found = connection.execute(_CONCERNED, (erasure.namespace, erasure.kind, erasure.until, needle)).get
     return list(orjson.loads(found))
+
+
+def has_match(file: JournalFile, erasure: Erasure) -> bool:
+    """Whether the file has a write that the erasure covers."""
+    rows = (row for number in concerned(file, erasure) for row in read(file, number).rows)
+    return any(erasure.covers(Line._make(row)) for row in rows)
 
 
 def read(file: JournalFile, number: int) -> Block:

@@ -11,10 +11,10 @@ import orjson
 from kajitori.api.errors import BadRequest, TooManyRequests
 from kajitori.api.kinds.journal import ACTOR_TYPES, CHANGE, ERASURE, GROUP, LIMIT_MAX, SNAPSHOT, VERSION
 from kajitori.api.times import parse_timestamp
-from kajitori.apiserver.journal import lookup
+from kajitori.apiserver.journal import erasing, lookup
 from kajitori.apiserver.journal.access import Access
 from kajitori.apiserver.journal.blocks import Scope, kind_of
-from kajitori.apiserver.journal.erasures import request_erasure
+from kajitori.apiserver.journal.erasures import Erasure, request_erasure
 from kajitori.apiserver.journal.reader import Detail, JournalReader, Window
 from kajitori.apiserver.journal.recorder import Journal
 from kajitori.apiserver.requests.query import Query
@@ -107,10 +107,15 @@ class JournalHandlers:
             if each.qualified_name == resource and each.namespaced != bool(context.namespace):
                 raise BadRequest(f"an erasure of {resource} needs {'a' if each.namespaced else 'no'} namespace")
         storage, now_s = self._backend.storage, self._journal.now_s()
+        await self._backend.cache.caught_up()
+        wanted = Erasure(await self._journal.flush(), now_s, context.namespace, kind_of(resource), name)
+        has_match = await self._journal.call(erasing.has_match, self._journal.file, wanted)
+        # It is requested also without a match, because the journal of another server may reach further back.
         until = await request_erasure(storage, context.namespace, kind_of(resource), name, now_s)
         await self._backend.cache.caught_up()
         await self._journal.flush()
-        return orjson.dumps({"resource": resource, "namespace": context.namespace, "name": name, "revision": until})
+        about = {"resource": resource, "namespace": context.namespace, "name": name}
+        return orjson.dumps({**about, "revision": until, "matched": has_match})
 
     async def _scope(self, context: RequestContext, *, with_current: bool) -> tuple[Scope, int]:
         """The query's objects that the user may see, and the newest revision. `with_current` includes the kinds of
