@@ -5,6 +5,6 @@
 - Values: `cache` (a bounded dictionary), `tables` (aligned text).
 - Observability: `log`, `health`, `activity`, and for metrics `series` and `exposition`.
 - Protocols: `http_parser`, `http_messages`, `websocket`, `streams`, `rpc`.
-- Files and the host: `files`, `durability`, `inotify`, `mounts`, `linux`.
+- Files and the host: `files`, `durability`, `disk_reserve`, `inotify`, `mounts`, `linux`.
 - Differences between operating systems: `system`.
 """

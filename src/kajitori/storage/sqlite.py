@@ -37,6 +37,7 @@ from kajitori.storage.sqlite_file import (
     suspicion,
     unavailable,
 )
+from kajitori.storage.sqlite_full_disk import StoreReserve
 from kajitori.storage.sqlite_reader import Reader
 from kajitori.storage.sqlite_writer import Commit, Compact, Outcome, Request, Stop, Writer
 
@@ -54,7 +55,9 @@ logger = logging.getLogger(__name__)
 class SqliteStorage:
     """Implements `kajitori.storage.interface.Storage`. Belongs to the event loop that opened it."""
 
-    def __init__(self, path: Path, history_revisions: int, mark: Path | None = None) -> None:
+    def __init__(
+        self, path: Path, history_revisions: int, mark: Path | None = None, reserve: StoreReserve | None = None
+    ) -> None:
         self._path = path
         self._loop = asyncio.get_running_loop()
         self._lock = FileLock(path)
@@ -72,7 +75,7 @@ class SqliteStorage:
             self._lock.release()
             raise
         self._reading = ThreadPoolExecutor(1, thread_name_prefix="store-reader")
-        self._writer = Writer(path, writer, self._publish, history_revisions, checkpoints, mark)
+        self._writer = Writer(path, writer, self._publish, history_revisions, checkpoints, mark, reserve)
         self._log = EventLog(self._writer.newest, self._older)
         self._slots = asyncio.Semaphore(PENDING_MAX)
         self._pending: deque[asyncio.Future[Revision]] = deque()
@@ -88,15 +91,20 @@ class SqliteStorage:
 
     @classmethod
     async def open(
-        cls, path: Path, *, history_revisions: int = HISTORY_REVISIONS, mark: Path | None = None
+        cls,
+        path: Path,
+        *,
+        history_revisions: int = HISTORY_REVISIONS,
+        mark: Path | None = None,
+        reserve: StoreReserve | None = None,
     ) -> "SqliteStorage":
         """Open the file, or create it.
 
         If `mark` is given, the newest revision is also written to that file, so that lost writes can be detected (see
-        `revision_mark`). Raises CannotOpen if the store is in use by another process, has another format, is damaged,
-        or is not writable.
+        `revision_mark`). With a `reserve`, deletions also work on a full disk (see `sqlite_full_disk`). Raises
+        CannotOpen if the store is in use by another process, has another format, is damaged, or is not writable.
         """
-        return cls(path, history_revisions, mark)
+        return cls(path, history_revisions, mark, reserve)
 
     async def read(self, key: Key, at: Revision = LATEST) -> Record | None:
         # Only current records may be read while the integrity check of a large file is still running.

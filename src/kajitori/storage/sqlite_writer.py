@@ -40,6 +40,7 @@ from kajitori.storage.revision_mark import advance_mark
 from kajitori.storage.sqlite_checkpoint import Checkpoints
 from kajitori.storage.sqlite_compaction import STEP_REVISIONS, Compaction
 from kajitori.storage.sqlite_file import read_meta, unavailable
+from kajitori.storage.sqlite_full_disk import ATTEMPTS_MAX, FullDisk, StoreReserve, is_out_of_space
 from kajitori.storage.sqlite_group import GroupStatements
 
 logger = logging.getLogger(__name__)
@@ -102,6 +103,7 @@ class Writer(threading.Thread):
         history_revisions: int,
         checkpoints: Checkpoints | None = None,
         mark: Path | None = None,
+        reserve: StoreReserve | None = None,
     ) -> None:
         """Make the thread, without starting it.
 
@@ -115,6 +117,7 @@ class Writer(threading.Thread):
         self._statements = GroupStatements(connection)
         self._compaction = Compaction(connection, history_revisions)
         self._checkpoints = checkpoints
+        self._full_disk = None if reserve is None else FullDisk(path, connection, reserve)
         self._compaction_failed = False
         self._writes_since_step = 0
         self.newest: Revision = read_meta(connection)["revision"]
@@ -188,11 +191,7 @@ class Writer(threading.Thread):
         newest = self.newest
         try:
             with unavailable(self._path):
-                current = self._statements.current([commit.change.key for commit in commits])
-                outcomes = [self._decide(commit, current) for commit in commits]
-                events = [outcome.event for outcome in outcomes if outcome.event is not None]
-                if events:
-                    self._statements.store(events)
+                return self._store_with_reserve(commits)
         except Exception as error:
             # Whatever the error was, this thread must survive: all other writes depend on it.
             self.newest = newest
@@ -200,6 +199,28 @@ class Writer(threading.Thread):
                 logger.exception("a group of %d writes failed", len(commits))
                 error = Unavailable(f"{self._path}: a write failed ({error!r}) and nothing was written: try again")
             return [Outcome(error) for _ in commits]
+
+    def _store_with_reserve(self, commits: Sequence[Commit]) -> list[Outcome]:
+        """Store the group. On a full disk, make room and decide it again. Raises apsw.Error."""
+        if self._full_disk is None:
+            return self._store(commits)
+        self._full_disk.note_free_space()
+        newest = self.newest
+        for attempt in range(1, ATTEMPTS_MAX):
+            try:
+                return self._store(commits)
+            except apsw.Error as error:
+                if not is_out_of_space(error):
+                    raise
+            self.newest = newest
+            self._full_disk.prepare_attempt(attempt)
+        return self._store(commits)
+
+    def _store(self, commits: Sequence[Commit]) -> list[Outcome]:
+        current = self._statements.current([commit.change.key for commit in commits])
+        outcomes = [self._decide(commit, current) for commit in commits]
+        if events := [outcome.event for outcome in outcomes if outcome.event is not None]:
+            self._statements.store(events)
         return outcomes
 
     def _decide(self, commit: Commit, current: dict[Key, Record]) -> Outcome:
@@ -213,6 +234,8 @@ class Writer(threading.Thread):
         current_revision = ABSENT if before is None else before.modified
         if commit.expect is not None and commit.expect != current_revision:
             return Outcome(Conflict(key, before))
+        if self._full_disk is not None and (rejection := self._full_disk.find_rejection(change, before)):
+            return Outcome(rejection)
         if isinstance(change, Put):
             revision = self.newest + 1
             record = Record(key, change.value, before.created if before else revision, revision)

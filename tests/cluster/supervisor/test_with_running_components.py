@@ -19,7 +19,7 @@ from tests.support.doubles import stub, write_files
 
 @pytest.fixture
 def supervisor(tmp_path, monkeypatch):
-    for name in ("keep_outputs_small", "schedule_backups"):
+    for name in ("keep_outputs_small", "keep_reserve", "schedule_backups"):
         stub(monkeypatch, supervise, name)
     stub(monkeypatch, supervise, "RenewalScheduler", AsyncMock())
     stub(monkeypatch, supervise, "components_of", (Component("a", ("apiserver",)),))

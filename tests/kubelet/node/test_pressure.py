@@ -10,10 +10,9 @@ from kajitori.api.kinds.core import POD
 from kajitori.kubelet.cgroups.limits import pod_cgroup
 from kajitori.kubelet.cgroups.usage import Memory
 from kajitori.kubelet.images.garbage_collection import ImageCollector, ImageLimits
-from kajitori.kubelet.node.disk_reserve import PIECES
 from kajitori.kubelet.node.eviction import Availability, Signal
 from kajitori.kubelet.node.headroom import read_headroom
-from kajitori.kubelet.node.housekeeping import Housekeeping
+from kajitori.kubelet.node.housekeeping import RESERVE_PIECES, Housekeeping
 from kajitori.kubelet.pods import tear_down
 from kajitori.kubelet.pods.state import PodEnd
 from kajitori.kubelet.runtime.interface import ContainerUsage, ImageRecord, RuntimeFailure
@@ -164,7 +163,7 @@ def test_memory_also_runs_out_at_the_limit_of_a_cgroup(tmp_path):
 
 async def test_an_eviction_that_stalls_on_a_full_disk_gets_reserved_space(node, layers, monkeypatch):
     async def stop_if_there_is_space(*arguments):
-        if len(list(node.config.containerd.root.iterdir())) == PIECES:
+        if len(list(node.config.containerd.root.iterdir())) == RESERVE_PIECES:
             raise RuntimeFailure("no space left on device")
         await stop_container(*arguments)
 
@@ -176,7 +175,29 @@ async def test_an_eviction_that_stalls_on_a_full_disk_gets_reserved_space(node, 
     layers["hog"] = 10
     await node.advance(400)
     assert await phases(node) == {"hog": "Failed", "quiet": "Running"}
-    assert len(list(node.config.containerd.root.iterdir())) == PIECES
+    assert len(list(node.config.containerd.root.iterdir())) == RESERVE_PIECES
+
+
+@pytest.mark.parametrize(("free_gib", "is_released"), [(0, True), (0.1, False)])
+async def test_a_deletion_that_stalls_gets_reserved_space_only_on_a_full_disk(
+    node, layers, monkeypatch, free_gib, is_released
+):
+    async def stop_if_there_is_space(*arguments):
+        if len(list(node.config.containerd.root.iterdir())) == RESERVE_PIECES:
+            raise RuntimeFailure("no space left on device")
+        await stop_container(*arguments)
+
+    stop_container = node.runtime.stop_container
+    monkeypatch.setattr(node.runtime, "stop_container", stop_if_there_is_space)
+    node.config.containerd.root.mkdir()
+    await run(node, "hog", terminationGracePeriodSeconds=30)
+    await node.advance(10)
+    layers["hog"] = 10 - free_gib
+    await node.client.delete(POD, "hog", "default")
+    await node.advance(25)
+    assert len(list(node.config.containerd.root.iterdir())) == RESERVE_PIECES
+    await node.advance(100)
+    assert bool(await phases(node)) is not is_released
 
 
 async def test_an_image_in_use_is_kept_although_time_passes_between_two_readings_of_the_clock():

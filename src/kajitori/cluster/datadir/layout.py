@@ -316,6 +316,11 @@ class Layout:
         """It exists from `component stop` until `component start`, or the next start of the supervisor."""
         return self.root / "parts" / f"{component}.stopped"
 
+    @property
+    def reserve(self) -> Path:
+        """The directory of the datastore's reserve. Backups leave it out, and earlier releases delete it in a purge."""
+        return self.root / "parts"
+
     def lease_lock(self, key: str) -> Path:
         """An empty file, locked by the process that takes part in a leader election for this data directory."""
         return self.root / "parts" / f"lease-{key}.lock"

@@ -10,7 +10,9 @@ from typing import Any
 from kajitori.cluster.component_options import ComponentOptions
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord, require_record
+from kajitori.cluster.datadir.store_reserve import reserve_of
 from kajitori.cluster.etcd.cluster import reject_clone, reject_superseded
+from kajitori.cluster.etcd.full_disk import make_room
 from kajitori.cluster.etcd.member import (
     CLIENT_PORT,
     LOOPBACK,
@@ -107,6 +109,9 @@ async def run_etcd(options: ComponentOptions, stopping: asyncio.Event) -> None:
     """Run etcd until `stopping` is set. Raises CommandError with the reason when it ends by itself."""
     layout = Layout(options.data_dir)
     record = require_record(layout)
+    await make_room(layout, reserve_of(layout, record), SystemClock(), stopping)
+    if stopping.is_set():
+        return
     await reject_clone(layout, record, SystemClock())
     await reject_superseded(layout, record, SystemClock())
     while await _run_once(layout, record, stopping):

@@ -39,6 +39,7 @@ from kajitori.cluster.supervisor.forking import Child, execute_command
 from kajitori.cluster.supervisor.log_rotation import keep_outputs_small
 from kajitori.cluster.supervisor.progress import Event, Reporter
 from kajitori.cluster.supervisor.renewal_schedule import RenewalScheduler, renew_in_process
+from kajitori.cluster.supervisor.reserve_schedule import keep_reserve
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.system import signals
@@ -74,6 +75,7 @@ class Supervisor:
 
     def __init__(self, layout: Layout, record: ClusterRecord, report: Reporter, limits: StartLimits) -> None:
         self._layout = layout
+        self._record = record
         self._components = components_of(record)
         self._forked: dict[str, Started] = {}
         self._kept: dict[str, asyncio.Task[None]] = {}
@@ -215,6 +217,7 @@ class Supervisor:
             self._report_waiting(),
             self.certificates.run(),
             keep_outputs_small(self._layout),
+            keep_reserve(self._layout, self._record, SystemClock()),
             schedule_backups(self._layout, SystemClock()),
         )
         tasks = [asyncio.ensure_future(chore) for chore in chores]

@@ -12,6 +12,7 @@ from contextlib import suppress
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.objects.pods import GUARANTEED, containers_of, is_critical, is_terminal
 from kajitori.kit.clock import Clock
+from kajitori.kit.disk_reserve import PIECE_BYTES, DiskReserve
 from kajitori.kubelet.cgroups.limits import class_cgroup
 from kajitori.kubelet.cgroups.usage import CgroupFiles
 from kajitori.kubelet.config import KubeletConfig
@@ -19,12 +20,12 @@ from kajitori.kubelet.images.garbage_collection import ImageCollector, ImageLimi
 from kajitori.kubelet.images.puller import lookup_name, normalise
 from kajitori.kubelet.metrics import AgentMetrics
 from kajitori.kubelet.node.disk_limits import disk_directories, excess, is_limited, sizes
-from kajitori.kubelet.node.disk_reserve import DiskReserve
 from kajitori.kubelet.node.eviction import (
     DISK_SIGNALS,
     Headroom,
     Pressure,
     PressureWatch,
+    Signal,
     Threshold,
     eviction_message,
     marks_of,
@@ -49,6 +50,8 @@ FREEING_MAX_S = 60.0
 """How long, beyond its grace period, the next eviction waits for a pod to free what it holds."""
 STALLED_S = 3.0
 """After this part of that time, containerd may lack the disk space to record the end of a container."""
+RESERVE_PIECES = 4
+"""containerd must write in order to stop or remove a container, so on a full disk no pod could ever end."""
 SETTLE_S = 3.0
 """containerd deletes the files of a removed container or image a moment later."""
 
@@ -99,7 +102,7 @@ class Housekeeping:
         )
         self._images = ImageCollector(runtime, clock, limits, self._images_in_use, loaded_images)
         self._images_at_s = clock.monotonic()
-        self._reserve = DiskReserve(config.containerd.root)
+        self._reserve = DiskReserve(config.containerd.root, RESERVE_PIECES)
         self.disk_pressure = asyncio.Event()
         self._victims: list[PodWorker] = []
         """The pods that were evicted since the last check of the pressure."""
@@ -118,7 +121,8 @@ class Housekeeping:
     async def beat(self) -> bool:
         """Returns whether the node's pressure has changed."""
         before = self.pressure
-        for duty in (self._rotate_logs, self._hold_to_limits, self._collect_images, self._relieve, self._fill_reserve):
+        duties = (self._rotate_logs, self._hold_to_limits, self._collect_images, self._relieve, self._adjust_reserve)
+        for duty in duties:
             await self._alone(duty)
         if self.pressure.disk:
             self.disk_pressure.set()
@@ -220,9 +224,21 @@ class Housekeeping:
         if mark.is_crossed(headroom[mark.signal], with_reclaim=True):
             await self._evict(mark, headroom)
 
-    async def _fill_reserve(self) -> None:
+    async def _adjust_reserve(self) -> None:
+        """Fill containerd's reserve, or release a piece for a deleted pod that cannot end on a full disk."""
         if not self.pressure.disk:
             await asyncio.to_thread(self._reserve.fill)
+            return
+        rooms = [room for signal, room in self.headroom().items() if signal in (Signal.DISK, Signal.IMAGE_DISK)]
+        is_full = any(room.available < PIECE_BYTES for room in rooms)
+        if is_full and any(map(self._is_deletion_stalled, self._workers())):
+            self._reserve.release()
+
+    def _is_deletion_stalled(self, worker: PodWorker) -> bool:
+        state = worker.state
+        if not state.is_leaving or state.ending_since_s is None or not left_to_free(state):
+            return False
+        return self._clock.monotonic() > state.ending_since_s + ending_grace_s(state) + STALLED_S
 
     async def _reclaim_disk(self) -> None:
         """Remove the containers and logs of finished pods, and then the images that are unused."""
@@ -240,7 +256,7 @@ class Housekeeping:
             return
         grace_s = max(ending_grace_s(worker.state) if any(worker.state.running()) else 0.0 for worker in workers)
         if not await self._are_freed_within(workers, grace_s + STALLED_S):
-            self._reserve.release_piece()
+            self._reserve.release()
             await self._are_freed_within(workers, FREEING_MAX_S - STALLED_S)
         await self._clock.sleep(SETTLE_S)
 
