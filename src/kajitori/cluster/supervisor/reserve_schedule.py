@@ -15,7 +15,9 @@ CHECK_INTERVAL_S = 30.0
 
 async def keep_reserve(layout: Layout, record: ClusterRecord, clock: Clock) -> None:
     """Runs until cancelled, if this machine needs a reserve."""
-    while needs_reserve(record):
+    if not needs_reserve(record):
+        return
+    while True:
         try:
             await asyncio.to_thread(fill_reserve, layout, record)
         except OSError as error:
