@@ -36,9 +36,8 @@ STATUS_NOT_NEEDED = {
     "kubelet/node/logind.py:announcements": "every exit is an error",
     "kubelet/node/logind.py:delay": "it runs as long as the lock is held",
     "kubelet/runtime/ctr.py:program_version": "no output is an unknown version",
-    "kubelet/volumes/tree_copy.py:_size_of": "du fails if a file vanishes; success is a total",
-    "kubelet/volumes/tree_copy.py:frozen": "success is a line of output",
-    "kubelet/volumes/tree_copy.py:thaw": "it fails for a file system that is not frozen",
+    "kubelet/runtime/pause.py:_guarded": "its kill fails if the processes have already been resumed",
+    "kit/tar.py:__aenter__": "the end of the context reads it",
 }
 
 

@@ -27,9 +27,11 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord, require_record, write_record
 from kajitori.cluster.datadir.restore_commit import recover
 from kajitori.controllers.volumes.local_path_volume import make_volume, snapshot_volume
+from kajitori.kit.disk_space import Reserve
 from kajitori.kit.mounts import current_mounts_under, remove_tree, unmount
 from kajitori.kubelet.node.local_path_creation import LocalPathCreation
-from kajitori.kubelet.volumes import tree_copy
+from kajitori.kubelet.runtime.pause import Containers
+from kajitori.kubelet.volumes.copying import source as copy_source
 from kajitori.kubelet.volumes.disk_image import create_image, mount_image
 from kajitori.storage.interface import Put
 from kajitori.storage.sqlite import SqliteStorage
@@ -128,7 +130,7 @@ class Restore:
         pass
 
     def operate(self):
-        restore(self.layout.root, self.archive, force=True, yes=True)
+        restore(self.layout.root, self.archive, force=True, keep_volumes=False)
 
     def outcome(self):
         if json.loads(self.layout.record.read_text())["format"] == 1:  # any version would start this cluster
@@ -194,7 +196,7 @@ class StoredVolume:
 
 
 class Snapshot:
-    """The source has an enforced size, so it is mounted and frozen."""
+    """The source has an enforced size, so it is mounted."""
 
     def __init__(self, machine, random):
         self.machine, self.random, self.api = machine, random, StoredVolume(machine.memory / "volume.json")
@@ -212,6 +214,7 @@ class Snapshot:
         config = SimpleNamespace(
             claims_dir=None, check_volume_path=str, node_name="n1", root_dir=self.machine.memory / "kubelet"
         )
+        config.disk_reserve, config.containers = Reserve(), Containers(self.machine.memory / "paused", tuple)
         return LocalPathCreation(self.api, SimpleNamespace(event=lambda *_: None), config, {})
 
     def operate(self):
@@ -302,7 +305,7 @@ def test_every_interruption_leaves_the_old_state_or_the_new_one(name, tmp_path):
 
 
 def main(name, top):
-    tree_copy._MARGIN_S = 0  # nothing writes to the sources, so even the newest files are compared
+    copy_source._MARGIN_S = 0  # nothing writes to the sources, so even the newest files are compared
     random, machine = Random(f"{name} {os.environ.get('KAJITORI_SEED', '1')}"), Machine(top)
     with redirect_stderr(io.StringIO()):
         result = machine.explore(SCENARIOS[name](machine, random), random)

@@ -2,6 +2,8 @@
 
 import errno
 import os
+import subprocess
+from contextlib import nullcontext
 from subprocess import DEVNULL
 
 import pytest
@@ -9,10 +11,22 @@ import pytest
 from kajitori.kit import tar
 from tests.support.programs import Operation, fake_programs
 
+
+async def pack(path):
+    async with tar.packing(path):
+        pass
+
+
+async def pack_listed(path):
+    with (path / "archive").open("wb") as archive:
+        return await tar.pack_listed(path, [b"."], archive)
+
+
 OPERATIONS = {
-    "pack": Operation(lambda path: tar.pack([(path, ".")], DEVNULL), OSError, "tar", accepted=("tar exit 1",)),
+    "pack": Operation(pack, OSError, "tar", accepted=("tar exit 1",)),
+    "pack listed": Operation(pack_listed, OSError, "tar", accepted=("tar exit 1",)),
     "unpack": Operation(lambda path: tar.unpack(DEVNULL, path), OSError, "tar"),
-    "list": Operation(lambda _: list(tar.paths_in(DEVNULL)), OSError, "tar"),
+    "unpack pieces": Operation(lambda path: tar.unpack_pieces([bytes(1 << 20)] * 3, path), OSError, "tar"),
 }
 
 
@@ -33,7 +47,7 @@ async def test_copy_fails_if_either_side_does(tmp_path, side):
 @pytest.mark.parametrize("status", [0, 1])
 async def test_changed_files_are_reported(tmp_path, status):
     with fake_programs(tmp_path, {"tar": f"exit {status}"}):
-        assert await tar.pack([(tmp_path, ".")], DEVNULL) is bool(status)
+        assert await pack_listed(tmp_path) is not bool(status)
 
 
 @pytest.mark.parametrize("warning", [os.strerror(errno.ENOSPC), "Wrote only 1 of 2 bytes"])
@@ -41,3 +55,29 @@ async def test_warning_about_lost_data_is_an_error(tmp_path, warning):
     with fake_programs(tmp_path, {"tar": f"echo tar: file: {warning} >&2"}), pytest.raises(OSError) as raised:
         await tar.unpack(DEVNULL, tmp_path)
     assert raised.value.errno == errno.ENOSPC
+
+
+@pytest.mark.parametrize(("number", "is_race"), [(errno.ELOOP, True), (errno.EACCES, False), (errno.EIO, False)])
+async def test_only_an_entry_that_was_being_replaced_may_be_left_out(tmp_path, number, is_race):
+    messages = f"tar: a: Cannot open: {os.strerror(number)}\\ntar: Exiting with failure status due to previous errors"
+    outcome = nullcontext() if is_race else pytest.raises(OSError)
+    with fake_programs(tmp_path, {"tar": f"printf '{messages}' >&2; exit 2"}), outcome:
+        await pack(tmp_path)
+
+
+async def test_the_index_has_each_path_and_time_as_find_prints_them(tmp_path):
+    (top := tmp_path / "top").mkdir()
+    for number, name in enumerate(
+        ("a b", 'quote" -> "x', "line\nbreak", "back\\slash", "\udcff", "\u65e5\u672c", "??")
+    ):
+        (top / name).touch()
+        os.utime(top / name, ns=(0, 10**number * 123 + number * 10**9))
+    (top / "link").symlink_to('to" x')
+    (top / "hard").hardlink_to(top / "a b")
+    (top / "directory").mkdir()
+    with (tmp_path / "index").open("w+b") as index:
+        async with tar.packing(top, index=index) as archive:
+            await tar.unpack(archive, tmp_path)
+        listed = {b"%s %d %s" % entry for entry in tar.read_index(index)}
+    words = ("find", ".", "-type", "d", "-printf", "%p 1 %T@\\0", "-o", "-printf", "%p 0 %T@\\0")
+    assert listed == set(subprocess.check_output(words, cwd=top).split(b"\0")[:-1])

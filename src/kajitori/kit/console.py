@@ -7,6 +7,7 @@ because the supervisor imports it.
 import sys
 
 from kajitori.kit.errors import CommandError
+from kajitori.kit.system.console import write_to_terminal
 
 
 def progress(text: str) -> None:
@@ -19,14 +20,22 @@ def warn(text: str) -> None:
 
 
 def is_interactive() -> bool:
-    return all(stream is not None and stream.isatty() for stream in (sys.stdin, sys.stderr))
+    """Whether somebody can type an answer."""
+    return sys.stdin is not None and sys.stdin.isatty()
 
 
 def confirm(warning: str, question: str, *, yes: bool) -> None:
-    """Print the warning and, on a terminal, ask for confirmation. Raises CommandError if the user declines."""
-    progress(warning)
+    """Show the warning and, if the input is a terminal, ask there. Raises CommandError if the user declines."""
     if is_interactive() and not yes:
-        import click
+        ask(f"{warning}\n{question}")
+    else:
+        progress(warning)
 
-        if not click.confirm(question, err=True):
-            raise CommandError("canceled: nothing was changed")
+
+def ask(question: str) -> None:
+    """Raise CommandError unless the next line of input agrees. A terminal always shows the question."""
+    prompt = f"{question} [y/N]: "
+    if sys.stderr.isatty() or not is_interactive() or not write_to_terminal(prompt):
+        print(prompt, end="", file=sys.stderr, flush=True)
+    if sys.stdin.readline().strip().lower() not in ("y", "yes"):
+        raise CommandError("canceled: nothing was changed")

@@ -44,10 +44,47 @@ class _Mount(NamedTuple):
     device: bytes
     root: bytes
     point: bytes
+    options: bytes
 
 
-def _read_mounts() -> list[_Mount]:
-    return [_Mount(*line.split(b" ", 5)[:5]) for line in MOUNTINFO.read_bytes().split(b"\n") if line]
+def _read_mounts(mountinfo: Path | None = None) -> list[_Mount]:
+    return [_Mount(*line.split(b" ", 6)[:6]) for line in (mountinfo or MOUNTINFO).read_bytes().split(b"\n") if line]
+
+
+class Place(NamedTuple):
+    """A directory of a file system, wherever it is mounted."""
+
+    device: bytes
+    path: Path
+
+    def contains(self, other: "Place") -> bool:
+        return self.device == other.device and other.path.is_relative_to(self.path)
+
+
+def place_of(directory: Path) -> Place:
+    """Raises OSError."""
+    directory = directory.resolve()
+    number = _mount_id(directory).encode()
+    for each in _read_mounts():
+        if each.number == number:
+            return Place(each.device, Path(_decode(each.root), directory.relative_to(_decode(each.point))))
+    raise OSError(f"{directory} is on a mount that this process cannot see")
+
+
+def writable_places(pid: int) -> list[Place]:
+    """Return what is mounted for a process, except read-only. Raises OSError."""
+    mounts = _read_mounts(Path(f"/proc/{pid}/mountinfo"))
+    return [Place(each.device, Path(_decode(each.root))) for each in mounts if each.options.startswith(b"rw")]
+
+
+def find_image_mount(image: Path) -> Path | None:
+    """Return a mount point of the file system in a disk image; None if it is not mounted."""
+    for each in _read_mounts():
+        with suppress(OSError):  # only loop devices have this file
+            backing = Path(f"/sys/dev/block/{each.device.decode()}/loop/backing_file").read_bytes()
+            if each.root == b"/" and image.samefile(os.fsdecode(backing.removesuffix(b"\n"))):
+                return Path(_decode(each.point))
+    return None
 
 
 def mounts_of_same_directory(point: Path) -> list[Path]:

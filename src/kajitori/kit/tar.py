@@ -2,15 +2,23 @@
 
 Unlike `cp` and `tarfile`, it opens each entry relative to its parent without following links, so a container that
 writes to the tree meanwhile cannot redirect it to other files. Owners, modes, attributes and holes are preserved.
+All functions raise OSError.
 """
 
 import asyncio
 import codecs
 import errno
 import os
+import re
 import subprocess
-from collections.abc import Iterator, Sequence
+from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
+from contextlib import asynccontextmanager, suppress
+from datetime import datetime
+from functools import lru_cache
 from pathlib import Path
+from typing import IO
+
+from kajitori.kit.linux import memfd_create
 
 PATH_BYTES_MAX = 4000
 """The longest path that tar extracts with its attributes: PATH_MAX, less the prefix that it adds to set them. It packs
@@ -19,76 +27,183 @@ paths of any length."""
 _EXACT = ("--numeric-owner", "--xattrs", "--xattrs-include=*", "--acls")
 _CHANGED = 1
 """The exit status when a file has changed or vanished while it was read."""
+_RACES = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.EINVAL)
+"""The errors about an entry that was replaced by one of another type while tar opened it."""
 _LOSSES = (errno.ENOSPC, errno.EDQUOT, errno.EIO, errno.EROFS, errno.EFBIG, errno.ENAMETOOLONG)
 """These errors fail an extraction even if tar only warns, as it does for attributes and ACLs."""
+_QUIET = tuple(f"--warning=no-{each}" for each in ("file-changed", "file-removed", "file-shrank", "file-ignored"))
+_INDEX = ("--verbose", "--verbose", "--utc", "--full-time", "--quoting-style=c")
+_INDEX_LINE = re.compile(rb'(.)\S+ +\S+ +\S+ +([^".]+?)(?:\.(\d+))? +"((?:[^"\\]+|\\.)*)"')
+"""The type, the modification time with its fraction, and the path."""
+_LARGE_RECORDS = "--record-size=256K"
 _MESSAGE_CHARACTERS_MAX = 500
+_PIPE_BYTES = 1 << 20
 
 
-async def pack(entries: Sequence[tuple[Path, str]], descriptor: int) -> bool:
-    """Write entries, each given by its directory and its name there, to a file descriptor. Returns whether files
-    changed while they were read. Raises OSError."""
-    words = ["--create", "--sparse", "--one-file-system"]
-    for directory, name in entries:
-        words += ("--directory", str(directory.absolute()), f"--add-file={name}")
-    status, errors = await _tar(words, stdout=descriptor)
-    if status not in (0, _CHANGED):
-        raise _failure(status, errors)
-    return status == _CHANGED
+@asynccontextmanager
+async def packing(
+    directory: Path, *, crosses_mounts: bool = False, index: IO[bytes] | None = None
+) -> AsyncIterator[int]:
+    """Yield a pipe with the archive of a directory, whose files may be changing. Read it to its end. `index` gets the
+    list of the entries, for `read_index`."""
+    words = _creation(directory)
+    if not crosses_mounts:
+        words.append("--one-file-system")
+    if index is not None:
+        words += (*_INDEX, f"--index-file=/proc/self/fd/{index.fileno()}")
+    reading, writing = _large_pipe()
+    with os.fdopen(reading, "rb"), os.fdopen(writing, "wb") as output:
+        async with _Run((*words, "."), stdout=writing, passed=() if index is None else (index.fileno(),)) as run:
+            output.close()
+            yield reading
+    if run.status not in (0, _CHANGED) and not _has_only_races(run):
+        raise run.failure()
 
 
-async def unpack(descriptor: int, directory: Path, entries: Sequence[str] = ()) -> None:
-    """Extract these entries with their content, by default all. Raises OSError."""
-    words = ("--extract", "--same-permissions", "--directory", str(directory), "--", *entries)
-    status, errors = await _tar(words, stdin=descriptor)
-    if status or _loss(errors):
-        raise _failure(status, errors)
+async def pack_listed(directory: Path, paths: Iterable[bytes], archive: IO[bytes]) -> bool:
+    """Write exactly these entries of a directory to a file. Returns False if one of them changed meanwhile.
+
+    The parents in these paths are opened by name, so trust the result only if nothing in the directory has changed.
+    """
+    with os.fdopen(memfd_create("paths"), "w+b") as listed:
+        listed.writelines(path + b"\0" for path in paths)
+        listed.seek(0)
+        words = (*_creation(directory), "--no-recursion", "--null", "--files-from=-")
+        async with _Run(words, stdin=listed.fileno(), stdout=archive.fileno()) as run:
+            pass
+    if run.status not in (0, _CHANGED) and not _has_only_races(run):
+        raise run.failure()
+    return not run.status
 
 
-def paths_in(descriptor: int) -> Iterator[bytes]:
-    """The paths in an archive. Raises OSError at the end if the archive is incomplete."""
-    words = ("tar", "--file=-", "--list", "--quoting-style=escape")
-    with subprocess.Popen(words, stdin=descriptor, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
-        assert process.stdout is not None
-        for line in process.stdout:
-            yield codecs.decode(line.removesuffix(b"\n"), "unicode_escape").encode("latin-1")
-    if process.returncode:
-        raise OSError(f"tar cannot read the archive that it wrote (exit status {process.returncode})")
+def _creation(directory: Path) -> list[str]:
+    return ["--create", "--sparse", _LARGE_RECORDS, *_QUIET, "--directory", str(directory.absolute())]
 
 
-async def copy_tree(source: Path, target: Path) -> None:
-    """Copy the content of `source` into the existing directory `target`. Raises OSError."""
-    reading, writing = os.pipe()
-
-    async def produce() -> None:
-        try:
-            await pack([(source, ".")], writing)
-        finally:
-            os.close(writing)
-
-    async def consume() -> None:
-        try:
-            await unpack(reading, target)
-        finally:
-            os.close(reading)
-
-    for result in await asyncio.gather(consume(), produce(), return_exceptions=True):
-        if result is not None:
-            raise result
+def read_index(index: IO[bytes]) -> Iterator[tuple[bytes, bool, bytes]]:
+    """Yield the path of each packed entry, whether it is a directory, and its modification time as find's `%T@`."""
+    with open(index.fileno(), "rb", closefd=False) as lines:
+        lines.seek(0)
+        for line in lines:
+            if not (found := _INDEX_LINE.match(line)):
+                raise OSError(f"tar has listed an entry in an unknown form: {line[:200]!r}")
+            kind, second, fraction, path = found.groups(b"")
+            yield _unquote(path).rstrip(b"/"), kind == b"d", _epoch_of(second) + fraction.ljust(10, b"0")
 
 
-async def _tar(words: Sequence[str], stdin: int | None = None, stdout: int | None = None) -> tuple[int, list[str]]:
-    """Returns the exit status and the lines of standard error."""
-    command, environment = ("tar", "--file=-", *_EXACT, *words), {"PATH": os.getenv("PATH", os.defpath), "LC_ALL": "C"}
-    process = await asyncio.create_subprocess_exec(
-        *command, stdin=stdin, stdout=stdout, stderr=asyncio.subprocess.PIPE, env=environment
-    )
+@lru_cache(maxsize=4096)
+def _epoch_of(second: bytes) -> bytes:
     try:
-        _, errors = await process.communicate()
-    finally:
-        if process.returncode is None:
-            process.kill()
-            await process.wait()
-    return process.returncode or 0, errors.decode(errors="replace").splitlines()
+        return b"%d." % datetime.fromisoformat(f"{second.decode()}Z").timestamp()
+    except ValueError:  # a year beyond 9999
+        return b"unknown."
+
+
+def _unquote(path: bytes) -> bytes:
+    return codecs.decode(path, "unicode_escape").encode("latin-1") if b"\\" in path else path
+
+
+async def unpack(descriptor: int, directory: Path) -> None:
+    """Extract the archive in a file or a pipe."""
+    async with _Run(_extraction(directory, ()), stdin=descriptor) as run:
+        pass
+    _check_extraction(run)
+
+
+async def unpack_pieces(pieces: Iterable[bytes], directory: Path, entries: Sequence[str] = ()) -> None:
+    """Extract these entries with their content, by default all. This blocks the event loop."""
+    reading, writing = _large_pipe()
+    with os.fdopen(reading, "rb") as source, os.fdopen(writing, "wb") as pipe:
+        async with _Run(_extraction(directory, entries), stdin=reading) as run:
+            source.close()
+            with suppress(BrokenPipeError), pipe:  # if tar has failed, it says why
+                for piece in pieces:
+                    pipe.write(piece)
+                    await asyncio.sleep(0)  # for Ctrl-C
+    _check_extraction(run)
+
+
+def _extraction(directory: Path, entries: Sequence[str]) -> tuple[str, ...]:
+    words = ("--extract", "--same-permissions", _LARGE_RECORDS, "--read-full-records")
+    return *words, "--warning=no-timestamp", "--directory", str(directory), "--", *entries
+
+
+def _check_extraction(run: "_Run") -> None:
+    if run.status or _loss(run.errors):
+        raise run.failure()
+
+
+async def copy_tree(source: Path, target: Path, *, crosses_mounts: bool = False) -> None:
+    """Copy the content of `source` into the existing directory `target`, file by file."""
+    async with packing(source, crosses_mounts=crosses_mounts) as archive:
+        await unpack(archive, target)
+
+
+def _large_pipe() -> tuple[int, int]:
+    """With the default size, switching between the two processes costs more than the copying."""
+    import fcntl  # Windows lacks it
+
+    reading, writing = os.pipe()
+    with suppress(PermissionError):
+        fcntl.fcntl(writing, fcntl.F_SETPIPE_SZ, _PIPE_BYTES)
+    return reading, writing
+
+
+class _Run:
+    """A context in which tar runs. Its end waits for tar, or after an exception kills it."""
+
+    def __init__(
+        self,
+        words: Sequence[str],
+        stdin: int = subprocess.DEVNULL,
+        stdout: int | None = None,
+        passed: Sequence[int] = (),
+    ) -> None:
+        self._words, self._stdin, self._stdout, self._passed = words, stdin, stdout, passed
+        self.status = 0
+        self.errors: list[str] = []
+
+    async def __aenter__(self) -> "_Run":
+        # A pipe for the messages would stop tar when it is full, because nobody reads it meanwhile.
+        self._messages = os.fdopen(memfd_create("errors"), "w+b")
+        try:
+            self._process = await asyncio.create_subprocess_exec(
+                *("tar", "--file=-", *_EXACT, *self._words),
+                stdin=self._stdin,
+                stdout=self._stdout,
+                stderr=self._messages,
+                pass_fds=self._passed,
+                env={"PATH": os.getenv("PATH", os.defpath), "LC_ALL": "C"},
+            )
+        except BaseException:
+            self._messages.close()
+            raise
+        return self
+
+    async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        with self._messages:
+            try:
+                if kind is None:
+                    self.status = await self._process.wait()
+            finally:
+                if self._process.returncode is None:
+                    with suppress(ProcessLookupError):
+                        self._process.kill()
+                    await self._process.wait()
+            self._messages.seek(0)
+            self.errors = self._messages.read().decode(errors="replace").splitlines()
+
+    def failure(self) -> OSError:
+        if number := _loss(self.errors):
+            return OSError(number, os.strerror(number))
+        return OSError(f"tar failed with exit status {self.status}: {' '.join(self.errors)[:_MESSAGE_CHARACTERS_MAX]}")
+
+
+def _has_only_races(run: _Run) -> bool:
+    """Whether tar has reached its end, and has left out only entries that were being replaced."""
+    *errors, last = run.errors or [""]
+    endings = tuple(f": {os.strerror(number)}" for number in _RACES)
+    return last.endswith("due to previous errors") and all(line.endswith(endings) for line in errors)
 
 
 def _loss(errors: Sequence[str]) -> int | None:
@@ -99,9 +214,3 @@ def _loss(errors: Sequence[str]) -> int | None:
             if line.endswith(f": {os.strerror(number)}"):
                 return number
     return None
-
-
-def _failure(status: int, errors: Sequence[str]) -> OSError:
-    if number := _loss(errors):
-        return OSError(number, os.strerror(number))
-    return OSError(f"tar failed with exit status {status}: {' '.join(errors)[:_MESSAGE_CHARACTERS_MAX]}")

@@ -9,11 +9,15 @@ from pathlib import Path
 from kajitori.api.meta import Object
 from kajitori.api.objects.pods import CRITICAL_PRIORITY
 from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
+from kajitori.api.values.quantity import value
+from kajitori.kit.disk_space import Reserve
 from kajitori.kit.version import served_version
 from kajitori.kubelet.runtime.cgroup_names import slice_of
-from kajitori.kubelet.runtime.containerd_config import CDI_DIR, ContainerdConfig
+from kajitori.kubelet.runtime.containerd_config import CDI_DIR, ContainerdConfig, tasks_directory
+from kajitori.kubelet.runtime.pause import Containers
 
 MAX_PODS = 110
+_DISK_SIGNALS = ("nodefs.available", "imagefs.available")
 
 
 class Verification(StrEnum):
@@ -180,6 +184,8 @@ class KubeletConfig:
     OSError."""
     shares_machine: Callable[[], bool] = field(default=lambda: False, compare=False)
     """Whether other nodes may run on this machine now, of this cluster or another."""
+    machine_containers: Containers | None = field(default=None, compare=False)
+    """Those of all nodes that share this node's volumes; None if only this one uses them. Read `containers`."""
     node_of_init: str = ""
     """The node to which process 1 belongs, if that is another node of this machine."""
     node_auth: Path = Path("/var/lib/kubelet/config.json")
@@ -190,6 +196,23 @@ class KubeletConfig:
     @property
     def login_files(self) -> tuple[Path, ...]:
         return tuple(filter(None, (self.registry_auth, self.root_dir / "config.json", self.node_auth)))
+
+    @property
+    def containers(self) -> Containers:
+        """The containers that a copy of a volume may have to pause."""
+        own = Containers(self.root_dir / "paused", lambda: tasks_directory(self.containerd).glob("*"))
+        return self.machine_containers or own
+
+    @property
+    def disk_reserve(self) -> Reserve:
+        """The free space below which this node evicts pods."""
+        configured = (self.eviction_hard or {}, self.eviction_soft)
+        amounts = [each[signal] for each in configured for signal in _DISK_SIGNALS if signal in each]
+        return Reserve(
+            str(self.root_dir),
+            max((value(each) for each in amounts if not each.endswith("%")), default=0),
+            max((float(each.removesuffix("%")) for each in amounts if each.endswith("%")), default=0.0),
+        )
 
     @property
     def reports_own_usage(self) -> bool:

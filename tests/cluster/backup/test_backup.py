@@ -137,7 +137,7 @@ def test_a_server_that_had_joined_is_restored_at_the_new_machines_address(
 def test_a_machine_that_is_no_server_rejects_a_backup(layout: Layout, tmp_path: Path) -> None:
     write_record(layout, ClusterRecord(joined_as="worker", control_plane=False))
     with pytest.raises(CommandError, match="run this on a server"):
-        back_up(layout.root, tmp_path / "backup.tar.gz")
+        back_up(layout.root, tmp_path / "backup.tar.gz", volumes=False)
 
 
 @pytest.fixture
@@ -266,7 +266,7 @@ def test_a_rejected_restore_changes_nothing(layout: Layout, archive: Path) -> No
         restore(layout.root, archive)
 
 
-def test_volumes_are_saved_on_request_and_overwrite_newer_data(layout: Layout, tmp_path: Path) -> None:
+def test_volumes_are_saved_by_default_and_replace_newer_data_on_request(layout: Layout, tmp_path: Path) -> None:
     async def create_store() -> None:
         await (await written(layout.store, "/a")).close()
 
@@ -276,13 +276,13 @@ def test_volumes_are_saved_on_request_and_overwrite_newer_data(layout: Layout, t
     (volume / "table").write_text("saved")
     (volume / "table").chmod(0o640)
     (volume / "link").symlink_to("/absent")
-    back_up(layout.root, tmp_path / "without.tar.gz")
-    back_up(layout.root, tmp_path / "with.tar.gz", volumes=True)
+    back_up(layout.root, tmp_path / "without.tar.gz", volumes=False)
+    back_up(layout.root, tmp_path / "with.tar.gz")
     (volume / "table").write_text("newer")
     (layout.volumes / "pvc-2").mkdir()
     restore(layout.root, tmp_path / "without.tar.gz", yes=True)
     assert (volume / "table").read_text() == "newer"
-    restore(layout.root, tmp_path / "with.tar.gz", yes=True)
+    restore(layout.root, tmp_path / "with.tar.gz", keep_volumes=False)
     assert ((volume / "table").read_text(), (volume / "table").stat().st_mode & 0o777) == ("saved", 0o640)
     assert (volume / "link").readlink() == Path("/absent")
     assert (layout.volumes / "pvc-2").is_dir()
@@ -325,19 +325,19 @@ def test_linked_volumes_and_keys_are_saved_with_their_files(layout: Layout, arch
     restore(new.root, archive)
     assert (new.volumes / "pvc-1" / "orders").read_text() == "42"
     assert (new.pki / "ca.key").read_bytes() == (layout.pki / "ca.key").read_bytes()
-    with pytest.raises(CommandError, match="volume pvc-1 is a link"):
+    with pytest.raises(CommandError, match="pvc-1 is a link to"):
         back_up(layout.root, tmp_path / "dangling.tar.gz", volumes=True)
 
 
 def test_a_path_is_saved_only_if_it_can_be_restored(layout: Layout, archive: Path, tmp_path: Path) -> None:
-    deep = ("pvc-1/" + "\N{CHERRY BLOSSOM}\n\\dddd/" * 400).encode()[: PATH_BYTES_MAX - 1].decode().rstrip("/")
-    subprocess.run(("mkdir", "-p", deep), cwd=layout.volumes, check=True)
+    deep = ("./" + "\N{CHERRY BLOSSOM}\n\\dddd/" * 400).encode()[: PATH_BYTES_MAX - 1].decode().rstrip("/")
+    subprocess.run(("mkdir", "-p", deep), cwd=layout.volumes / "pvc-1", check=True)
     back_up(layout.root, tmp_path / "longest.tar.gz", volumes=True)
-    restore(layout.root, tmp_path / "longest.tar.gz")
-    subprocess.run(("mkdir", f"{deep}/more"), cwd=layout.volumes, check=True)
-    with pytest.raises(CommandError, match="volume pvc-1 has a path of more than 4000 bytes"):
+    restore(layout.root, tmp_path / "longest.tar.gz", keep_volumes=False)
+    subprocess.run(("mkdir", f"{deep}/more"), cwd=layout.volumes / "pvc-1", check=True)
+    with pytest.raises(CommandError, match="pvc-1: it has a path of more than 4000 bytes"):
         back_up(layout.root, tmp_path / "too-long.tar.gz", volumes=True)
-    assert not (tmp_path / "too-long.tar.gz").exists()
+    assert not has_volumes(tmp_path / "too-long.tar.gz")
 
 
 def test_a_backup_of_a_volume_with_an_enforced_size_has_its_format(layout: Layout, archive: Path) -> None:
@@ -361,7 +361,7 @@ def test_containers_are_stopped_before_their_volumes_are_replaced(
     archive.unlink()
     back_up(layout.root, archive, volumes=True)
     (layout.volumes / "pvc-1" / "orders").write_text("43")
-    restore(layout.root, archive)
+    restore(layout.root, archive, keep_volumes=False)
     assert seen == [("node-1", False, "43")]
 
 
@@ -433,7 +433,7 @@ def test_lost_file_returns_and_decides_what_other_servers_must_do(
     layout.settings.mkdir(exist_ok=True)
     (layout.settings / "a").write_text("saved")
     archive.unlink()
-    back_up(layout.root, archive)
+    back_up(layout.root, archive, volumes=False)
     (layout.settings / "b").write_text("later")
     directory, name = changed.split("/")
     content = (file := getattr(layout, directory) / name).read_bytes()
@@ -456,12 +456,10 @@ def test_datastore_that_is_a_mount_point_stays(layout: Layout, archive: Path, mo
 def test_scheduled_backup_exits_with_the_reason_of_its_failure(
     layout: Layout, archive: Path, monkeypatch: pytest.MonkeyPatch, error: Exception
 ) -> None:
-    monkeypatch.setattr(os, "nice", nice := Mock())
     monkeypatch.setattr("sys.argv", ["backup", str(layout.root)])
-    monkeypatch.setattr(scheduled, "write_backup", Mock(side_effect=error))
+    monkeypatch.setattr(scheduled, "preparing_backup", Mock(side_effect=error))
     with pytest.raises(SystemExit, match=r"choose another --backup-dir|^unreadable$"):
         scheduled.main()
-    nice.assert_called_once_with(10)
 
 
 def test_a_snapshot_of_etcd_is_recognized(tmp_path: Path) -> None:

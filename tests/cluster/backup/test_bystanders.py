@@ -17,8 +17,8 @@ ARCHIVES = [f"cluster.backups/00000{number}-20260101T000000Z.tar.gz" for number 
 
 def rotate(root):
     entries = (Entry(number, len(name), sha256(name.encode()).hexdigest()) for number, name in enumerate(ARCHIVES, 1))
-    write_ledger(Layout(root), ledger := Ledger(Layout(root).backups, tuple(entries)))
-    scheduled._delete_oldest(Layout(root), SimpleNamespace(backup_dir="", backup_retention=2, backup_size=1), ledger)
+    write_ledger(Layout(root), Ledger(Layout(root).backups, tuple(entries)))
+    scheduled._Generations(Layout(root), SimpleNamespace(backup_dir="", backup_retention=2, backup_size=1)).rotate(())
 
 
 def start_two_backups(root):

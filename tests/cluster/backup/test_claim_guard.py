@@ -148,7 +148,7 @@ def test_a_declined_choice_changes_nothing(site, monkeypatch):
 
 def test_a_rollback_is_confirmed_with_the_claims_name_and_says_where_the_newer_data_stays(site):
     site.down()
-    site.restore(site.archive, "--yes")
+    site.restore(site.archive, "--replace-volumes")
     assert f"Some claims ({CLAIM}) have newer data" in site.said
     assert re.search(rf"{site.new.name} \({TIME}\), which has newer data of claim {CLAIM}", site.said)
     site.up()
@@ -185,7 +185,7 @@ def test_on_a_new_machine_a_retired_directory_is_called_older_and_gets_no_comman
 
 def test_a_restore_of_only_the_volumes_names_the_claim_that_will_not_use_them(site):
     site.down()
-    site.restore(site.archive, "--only-volumes", "--yes")
+    site.restore(site.archive, "--only-volumes", "--replace-volumes")
     assert f"the claim {CLAIM} will not use the restored {site.old.name}" in site.said
     (command,) = commands_in(site.said)
     site.up()

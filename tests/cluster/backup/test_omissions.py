@@ -57,5 +57,5 @@ def test_a_backup_and_its_restore_on_a_new_machine_name_what_is_missing(layout, 
 
 def test_a_restore_in_place_names_the_volumes_that_it_does_not_roll_back(layout, tmp_path, capsys):
     back_up(layout.root, tmp_path / "backup")
-    restore(layout.root, tmp_path / "backup", yes=True)
+    restore(layout.root, tmp_path / "backup", keep_volumes=True)
     assert "volumes that keep their present data (claim shop/a on node-1)" in omitted(capsys)

@@ -11,7 +11,6 @@ from random import Random
 import pytest
 
 from kajitori.app.commands.status import cluster_status
-from kajitori.cluster.backup import scheduled
 from kajitori.cluster.backup.data_loss import accept_data_loss
 from kajitori.cluster.backup.health import backup_status
 from kajitori.cluster.backup.restore import restore
@@ -23,6 +22,7 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import read_record, write_record
 from kajitori.cluster.supervisor.backup_schedule import back_up_if_due, schedule_backups
 from kajitori.kit.clock import SystemClock, VirtualClock
+from kajitori.kit.disk_space import Reserve
 from kajitori.kit.errors import CommandError
 from tests.support.cluster.used_directory import NOW_S, RECORD, serve, used_directory
 
@@ -38,7 +38,7 @@ def kept(layout):
 
 def test_a_backup_is_due_after_the_interval_or_a_step_of_the_clock(layout):
     assert is_backup_due(layout, RECORD, NOW_S)
-    for change in ({"backup_interval": 0}, {"store": "memory"}, {"control_plane": False}):
+    for change in ({"backup_interval": 0}, {"store": "memory"}, {"control_plane": False, "backup_volumes": False}):
         assert not is_backup_due(layout, replace(RECORD, **change), NOW_S)
     make_scheduled_backup(layout, NOW_S)
     assert [hours for hours in (-999, 0, 5, 6) if is_backup_due(layout, RECORD, NOW_S + hours * 3600)] == [-999, 6]
@@ -163,13 +163,14 @@ def test_the_size_is_bounded_and_a_failure_deletes_nothing(layout, monkeypatch):
     for _ in range(3):
         make_scheduled_backup(layout, NOW_S)
     serve(layout, "/larger", value=Random(2).randbytes(800_000))
-    with pytest.raises(CommandError, match="needs 2 MiB: raise --backup-size"):
+    with pytest.raises(CommandError, match="needs more than 1 MiB: raise --backup-size"):
         make_scheduled_backup(layout, NOW_S)
     write_record(layout, replace(RECORD, apiserver=("--encryption-provider-config={data-dir}/settings/key.yaml",)))
     with pytest.raises(CommandError, match=r"key\.yaml is missing"):
         make_scheduled_backup(layout, NOW_S)
-    monkeypatch.setattr(scheduled, "RESERVE_BYTES", 1 << 60)
-    with pytest.raises(CommandError, match="free space"):
+    write_record(layout, RECORD)
+    monkeypatch.setattr(Reserve, "room_bytes", lambda *_: 0)
+    with pytest.raises(CommandError, match="free above the eviction threshold"):
         make_scheduled_backup(layout, NOW_S)
     assert kept(layout) == [2, 3]
 

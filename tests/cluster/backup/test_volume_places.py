@@ -2,8 +2,11 @@
 
 import asyncio
 import errno
+import os
+import shlex
 import shutil
 import subprocess
+from contextlib import closing
 from dataclasses import replace
 from unittest.mock import AsyncMock, Mock
 
@@ -11,8 +14,10 @@ import pytest
 
 from kajitori.api.objects.local_path import NODE_ANNOTATION
 from kajitori.api.objects.machines import VOLUMES_DIR
+from kajitori.app.commands.status import _data_status
+from kajitori.cli.commands import backup as cli
+from kajitori.cluster.backup import copy_choice, volume_move
 from kajitori.cluster.backup import restore as restoring
-from kajitori.cluster.backup import volume_move
 from kajitori.cluster.backup.coverage import claim_backups, note_backups
 from kajitori.cluster.backup.restore import restore, restore_volumes
 from kajitori.cluster.backup.save import back_up
@@ -20,12 +25,14 @@ from kajitori.cluster.backup.volume_data import describe_purged
 from kajitori.cluster.datadir import volume_use
 from kajitori.cluster.datadir.data_dir import volumes_in
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locks import lock_data_dir
 from kajitori.cluster.datadir.record import require_record, write_record
 from kajitori.cluster.datadir.saved_volumes import saved_annotation
 from kajitori.cluster.datadir.volume_claims import read_claims
 from kajitori.cluster.datadir.volume_copies import describe_unusable
 from kajitori.cluster.datadir.volume_disk import purge_disk
 from kajitori.cluster.datadir.volume_mark import next_mark, read_mark, write_mark
+from kajitori.cluster.datadir.volume_objects import record_volumes
 from kajitori.cluster.datadir.volume_use import end_use
 from kajitori.cluster.nodes.configurations import kubelet_config
 from kajitori.kit.errors import CommandError
@@ -41,7 +48,9 @@ def copy_of(layout):
 
 
 def run_fix(error, number=0):
-    subprocess.run(("sh", "-c", str(error.value).split("`")[1 + 2 * number]), check=True)
+    words = shlex.split(str(error.value).split("`")[1 + 2 * number])
+    assert words[:2] == ["kajitori", "restore"], "the owner chooses data in only one way"
+    cli.restore.main(words[2:], standalone_mode=False)
 
 
 def has_backup(layout):
@@ -52,7 +61,7 @@ def has_backup(layout):
 
 @pytest.fixture
 def layout(tmp_path, monkeypatch):
-    for module in (restoring, volume_move):
+    for module in (restoring, volume_move, copy_choice):
         stub(monkeypatch, module, "release_volumes")
     layout = used_directory(tmp_path / "data")
     layout.node("node-1").root.mkdir(parents=True)
@@ -63,7 +72,7 @@ def layout(tmp_path, monkeypatch):
 
 @pytest.fixture
 def archive(layout, tmp_path):
-    back_up(layout.root, tmp_path / "archive", volumes=True)
+    back_up(layout.root, tmp_path / "archive")
     return tmp_path / "archive"
 
 
@@ -81,7 +90,7 @@ def test_the_owner_chooses_between_two_copies_and_the_backup_has_that_one(layout
     rows(copy).write_text("later")
     assert (has_backup(layout), has_backup(copy)) == ([True], [False])
     with pytest.raises(CommandError, match="exist twice"):
-        back_up(copy.root, second, volumes=True)
+        back_up(copy.root, archive.with_name("only objects"))
     with pytest.raises(OSError, match="moved or copied"):
         kubelet_config(copy, RECORD, "node-1").check_volume_path(rows(copy).parent)
     with pytest.raises(CommandError, match=r"\(claim shop/a\) exist twice") as error:
@@ -90,10 +99,10 @@ def test_the_owner_chooses_between_two_copies_and_the_backup_has_that_one(layout
     start(copy)
     assert rows(copy).read_text() == wanted
     assert {path.read_text() for path in archive.parent.rglob("rows")} == {"first", "later"}
-    back_up(copy.root, second, volumes=True)
+    back_up(copy.root, second)
     assert has_backup(copy) == [True]
     rows(copy).write_text("damaged")
-    restore(copy.root, second, yes=True)
+    restore(copy.root, second, keep_volumes=False)
     start(copy)
     assert rows(copy).read_text() == wanted
 
@@ -101,13 +110,13 @@ def test_the_owner_chooses_between_two_copies_and_the_backup_has_that_one(layout
 def test_a_moved_directory_starts_and_restores_after_its_fix(layout, archive):
     moved = Layout(layout.root.rename(layout.root.with_name("moved")))
     with pytest.raises(CommandError, match="would be restored in"):
-        restore_volumes(moved.root, archive, yes=True)
+        restore_volumes(moved.root, archive, keep_volumes=False)
     with pytest.raises(CommandError, match="was moved or copied") as error:
         start(moved)
     run_fix(error)
     start(moved)
     rows(moved).write_text("damaged")
-    restore_volumes(moved.root, archive, yes=True)
+    restore_volumes(moved.root, archive, keep_volumes=False)
     assert rows(moved).read_text() == "first"
 
 
@@ -116,27 +125,80 @@ def test_a_restore_into_another_directory_leaves_the_original_alone(layout, arch
     restore((new := Layout(tmp_path / "new")).root, archive)
     start(new)
     assert (rows(new).read_text(), rows(layout).read_text()) == ("first", "later")
-    back_up(layout.root, tmp_path / "objects")
-    restore(tmp_path / "without", tmp_path / "objects")
-    assert f"not restored: the place of volumes ({layout.volumes})" in capsys.readouterr().err
+    back_up(layout.root, tmp_path / "objects", volumes=False)
+    restore((without := Layout(tmp_path / "without")).root, tmp_path / "objects")
+    assert rows(without) == without.volumes / "pvc-a/rows"
+    assert "whose data is not in this data directory (claim shop/a" in capsys.readouterr().err
+    assert "the data of claim shop/a is missing" in _data_status(without, RECORD)
+
+
+def test_a_cluster_never_uses_saves_or_deletes_the_directory_of_another(layout, tmp_path):
+    """The paths of encrypted objects, and of those in external etcd, stay as they are in a restore."""
+    shutil.rmtree((second := copy_of(layout)).volumes)
+    second.expected_mark.unlink(missing_ok=True)
+    start(second)
+    config = kubelet_config(second, RECORD, "node-1")
+    with pytest.raises(OSError, match="another cluster's"):
+        config.check_volume_path(rows(second).parent)
+    assert f"run `kajitori restore {layout.volumes}/pvc-a --claim shop/a" in _data_status(second, RECORD)
+    client, (volume,) = AsyncMock(), stored(second)
+    volume["metadata"]["resourceVersion"] = "1"
+    checks = {"check_path": config.check_volume_path, "owns_volumes_in": config.owns_volumes_in}
+    asyncio.run(LocalPathCleanup(client, "node-1", **checks).reconcile(volume))
+    assert client.patch.called and rows(layout).read_text() == "first"
+    with pytest.raises(CommandError, match="belongs to another cluster") as error:
+        back_up(second.root, tmp_path / "archive")
+
+    with closing(os.fdopen(lock_data_dir(layout))), pytest.raises(CommandError, match=f"{layout.root} is running"):
+        run_fix(error, 1)
+    run_fix(error, 1)
+    assert start_pod(second) == "first"
+
+
+@pytest.mark.parametrize("name", ["pvc-a", ".."])
+def test_only_a_copy_of_the_volumes_can_be_chosen(layout, name):
+    with pytest.raises(CommandError, match="is no copy of this machine's volumes"):
+        copy_choice.choose_volumes(layout.root, layout.volumes / name)
+
+
+@pytest.mark.parametrize("command", [restore, restore_volumes])
+@pytest.mark.parametrize("yes", [True, False])
+def test_only_the_option_replaces_a_volume(layout, archive, command, yes):
+    rows(layout).write_text("later")
+    with pytest.raises(CommandError, match=r"exist twice.*--keep-volumes`.*--replace-volumes`"):
+        command(layout.root, archive, yes=yes)
+    command(layout.root, archive, yes=yes, keep_volumes=True)
+    assert rows(layout).read_text() == "later"
+    command(layout.root, archive, yes=yes, keep_volumes=False)
+    assert rows(layout).read_text() == "first"
 
 
 def test_the_format_follows_a_restore_at_once(layout, archive):
     add_volume(layout, "b", "local")
     back_up(layout.root, later := archive.with_name("later"))
     for backup, wanted in ((archive, 1), (later, 8)):
-        restore(layout.root, backup, yes=True)
+        restore(layout.root, backup, keep_volumes=False)
         assert require_record(layout).format == wanted
 
 
-def test_a_lost_volume_is_named_and_fails_the_backup_only_if_none_is_left(layout, tmp_path, capsys):
-    shutil.rmtree(rows(layout).parent)
-    with pytest.raises(CommandError, match=r"all volumes \(claim shop/a\) are missing"):
-        back_up(layout.root, tmp_path / "archive", volumes=True)
+def test_a_lost_volume_fails_the_backup_and_the_status_but_the_others_are_saved(layout, tmp_path):
     add_volume(layout, "b")
-    back_up(layout.root, tmp_path / "archive", volumes=True)
-    assert "directory is missing (claim shop/a)" in capsys.readouterr().err
+    shutil.rmtree(rows(layout).parent)
+    with pytest.raises(CommandError, match=r"was written, but it lacks these volumes:\n  claim shop/a: .* is missing"):
+        back_up(layout.root, tmp_path / "archive")
     assert has_backup(layout) == [False, True]
+    assert "the data of claim shop/a is missing" in _data_status(layout, RECORD)
+    restore((new := Layout(tmp_path / "new")).root, tmp_path / "archive")
+    assert [path.parent.name for path in new.volumes.glob("*/rows")] == ["pvc-b"]
+
+
+def test_the_owner_may_delete_the_directory_of_a_released_volume(layout, tmp_path):
+    (volume,) = stored(layout)
+    volume["spec"]["claimRef"]["uid"] = "deleted"
+    record_volumes(layout, RECORD, [volume | {"status": {"phase": "Released"}}])
+    shutil.rmtree(rows(layout).parent)
+    back_up(layout.root, tmp_path / "archive")
+    assert _data_status(layout, RECORD) == "ok"
 
 
 def test_volumes_move_between_disks_and_back_and_the_originals_stay(layout, disk, tmp_path):
@@ -178,7 +240,7 @@ def test_an_unfit_directory_is_rejected(layout, tmp_path, files, name, reason):
 
 def test_nothing_succeeds_on_an_empty_mount_point(layout, disk, tmp_path, capsys):
     start(layout, volume_dir=str(disk))
-    back_up(layout.root, archive := tmp_path / "archive", volumes=True)
+    back_up(layout.root, archive := tmp_path / "archive")
     disk.rename(tmp_path / "unmounted")
     disk.mkdir()
     start(layout)
@@ -187,9 +249,9 @@ def test_nothing_succeeds_on_an_empty_mount_point(layout, disk, tmp_path, capsys
         AsyncMock(), "node-1", check_path=kubelet_config(layout, RECORD, "node-1").check_volume_path
     )
     for attempt in (
-        lambda: back_up(layout.root, tmp_path / "second", volumes=True),
-        lambda: restore(layout.root, archive, yes=True),
-        lambda: restore_volumes(layout.root, archive, yes=True),
+        lambda: back_up(layout.root, tmp_path / "second"),
+        lambda: restore(layout.root, archive, keep_volumes=False),
+        lambda: restore_volumes(layout.root, archive, keep_volumes=False),
         lambda: restore(tmp_path / "new", archive),
         lambda: asyncio.run(cleanup.reconcile(stored(layout)[0])),
     ):
@@ -203,7 +265,7 @@ def test_nothing_succeeds_on_an_empty_mount_point(layout, disk, tmp_path, capsys
 
 def test_a_reinstalled_machine_adopts_the_volumes_on_its_disk(layout, disk, tmp_path):
     start(layout, volume_dir=str(disk))
-    back_up(layout.root, tmp_path / "objects")
+    back_up(layout.root, tmp_path / "objects", volumes=False)
     rows(layout).write_text("later")
     shutil.rmtree(layout.root)
     restore(layout.root, tmp_path / "objects")
@@ -250,7 +312,7 @@ def test_nothing_uses_saves_moves_or_deletes_an_older_copy_until_it_is_chosen(la
     for attempt in (
         lambda: start_pod(layout),
         lambda: files.prepare("/data", creates=True),
-        lambda: back_up(layout.root, tmp_path / "archive", volumes=True),
+        lambda: back_up(layout.root, tmp_path / "archive"),
         lambda: start(layout, volume_dir=""),
     ):
         with pytest.raises((CommandError, OSError), match=r"older \(last used at 2.* in use since 2") as error:
@@ -300,7 +362,7 @@ def test_a_move_leaves_its_source_unchanged_and_an_earlier_backup_does_not_adopt
     def changes():
         return {path: path.stat().st_ctime_ns for path in (disk / "kajitori-volumes").rglob("*")}
 
-    back_up(layout.root, archive := tmp_path / "objects")
+    back_up(layout.root, archive := tmp_path / "objects", volumes=False)
     before = changes()
     start(layout, volume_dir="")
     assert changes() == before
@@ -323,7 +385,7 @@ def test_a_restore_stops_at_volumes_that_have_survived(layout, disk, older, arch
 
 def test_a_restore_of_lost_objects_can_keep_the_present_volumes_and_adds_the_missing(layout, tmp_path):
     add_volume(layout, "b")
-    back_up(layout.root, archive := tmp_path / "archive", volumes=True)
+    back_up(layout.root, archive := tmp_path / "archive")
     start(layout)
     rows(layout).write_text("later")
     shutil.rmtree(layout.volumes / "pvc-b")
@@ -335,7 +397,7 @@ def test_a_restore_of_lost_objects_can_keep_the_present_volumes_and_adds_the_mis
 
 
 def test_a_disk_is_known_by_its_mark_unless_another_directory_uses_it(layout, disk, older, tmp_path, monkeypatch):
-    back_up(layout.root, archive := tmp_path / "archive")
+    back_up(layout.root, archive := tmp_path / "archive", volumes=False)
     monkeypatch.setattr("socket.gethostname", lambda: "replacement")
     with pytest.raises(CommandError, match="has the volumes of"):
         restore(tmp_path / "second", archive)
@@ -365,21 +427,15 @@ def test_a_renamed_host_can_move_after_either_choice_between_two_copies(layout, 
 def test_a_rejected_or_failed_restore_leaves_nothing_on_a_spare_disk(layout, older, archive, monkeypatch, keep, reason):
     shutil.rmtree(layout.root)
     (spare := archive.with_name("spare")).mkdir()
-    monkeypatch.setattr("kajitori.kit.tar.unpack", AsyncMock(side_effect=OSError(errno.ENOSPC, "full")))
+    monkeypatch.setattr("kajitori.kit.tar.unpack_pieces", AsyncMock(side_effect=OSError(errno.ENOSPC, "full")))
     with pytest.raises(CommandError, match=reason):
         restore(layout.root, archive, volume_dir=str(spare), keep_volumes=keep)
     assert not layout.root.exists() and not list(spare.iterdir())
 
 
-def test_a_damaged_record_makes_a_restore_ask(layout, archive):
-    layout.store.write_bytes(layout.store.read_bytes().replace(b'"Bound"', b'"Round"'))
-    with pytest.raises(CommandError, match="exist twice"):
-        restore(layout.root, archive)
-
-
 def test_data_names_its_claim_after_a_restore_and_a_move(layout, archive, disk, capsys):
     add_volume(layout, "b")
-    restore(layout.root, archive)
+    restore(layout.root, archive, keep_volumes=True)
     assert f"restore {layout.volumes}/pvc-b --claim shop/b" in capsys.readouterr().err
     start(layout, volume_dir=str(disk))
     assert read_claims(disk / "kajitori-volumes") == {"pvc-a": "shop/a", "pvc-b": "shop/b"}

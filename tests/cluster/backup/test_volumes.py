@@ -1,106 +1,158 @@
-"""A disk image is saved only while nothing can write to it, and a restore never replaces data by a link."""
+"""What a backup does with each volume, and that the volumes in backups of the first format open whole."""
 
-import asyncio
-import fcntl
+import io
+import json
 import os
+import subprocess
 import tarfile
-from unittest.mock import Mock
+from random import Random
 
 import pytest
 
 from kajitori.api.objects.local_path import IMAGE_FILE, SIZE_FILE
-from kajitori.cluster.backup import volumes
-from kajitori.cluster.backup.restore import _moves_whole
-from kajitori.cluster.backup.volumes import volumes_size_bytes
+from kajitori.cluster.backup import restore as restoring
+from kajitori.cluster.backup import save_volumes, volumes
+from kajitori.cluster.backup.archive import open_archive
+from kajitori.cluster.backup.restore import _moves_whole, restore
+from kajitori.cluster.backup.save import back_up, stream_backup
+from kajitori.cluster.datadir.disk_reserve import write_reserve
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import write_record
 from kajitori.cluster.datadir.volume_inventory import take_inventory
-from kajitori.kit.durability import open_directory
+from kajitori.kit import tar
+from kajitori.kit.disk_space import MIB, Reserve
 from kajitori.kit.errors import CommandError
+from kajitori.kit.mounts import place_of
+from tests.support.cluster.used_directory import used_directory
+from tests.support.cluster.volumes import RECORD, add_volume
 from tests.support.doubles import stub, write_files
-from tests.support.programs import Operation, fake_programs
 
 
-def make_volume(root):
-    directory = Layout(root).volumes / "pv"
-    directory.mkdir(parents=True, exist_ok=True)
-    for name in (IMAGE_FILE, SIZE_FILE):
-        (directory / name).write_text("1")
-    return directory
+@pytest.fixture
+def layout(tmp_path, monkeypatch):
+    stub(monkeypatch, restoring, "release_volumes")
+    write_record(layout := used_directory(tmp_path / "data"), RECORD)
+    layout.node("node-1").root.mkdir(parents=True)
+    for name in "ab":
+        add_volume(layout, name)
+    return layout
 
 
-def pack(root):
-    make_volume(root)
-    return volumes.pack_volumes(Layout(root), take_inventory(Layout(root)), root / "packed")
+def restored_rows(archive, root):
+    restore(root, archive)
+    return {path.parent.name: path.read_text() for path in Layout(root).volumes.glob("*/rows")}
 
 
-async def test_failing_program_fails_the_backup(tmp_path):
-    operation = Operation(
-        lambda root: asyncio.to_thread(pack, root), (CommandError, OSError), "losetup tar", accepted=("tar exit 1",)
-    )
-    await operation.assert_failures_are_reported(tmp_path)
+def test_a_volume_that_cannot_be_copied_at_one_moment_fails_alone(layout, tmp_path, monkeypatch):
+    pack_listed = tar.pack_listed
+
+    async def pack_and_write(directory, *arguments):
+        if directory.name == "pvc-a":
+            (directory / f"more-{len(list(directory.iterdir()))}").touch()
+        return await pack_listed(directory, *arguments)
+
+    monkeypatch.setattr(tar, "pack_listed", pack_and_write)
+    os.utime(layout.volumes / "pvc-a")
+    monkeypatch.setattr("kajitori.kubelet.volumes.copying.source._MARGIN_S", 3600)
+    with pytest.raises(CommandError, match=r"lacks these volumes:\n  claim shop/a: its files keep changing[^\n]*$"):
+        back_up(layout.root, tmp_path / "archive")
+    assert restored_rows(tmp_path / "archive", tmp_path / "new") == {"pvc-b": "first"}
+    assert not (tmp_path / "new/volumes/pvc-a").exists(), "the pieces of the failed copy are no volume"
 
 
-@pytest.mark.parametrize("running", ["is_running", "_containers_run"])
-def test_mounted_image_is_not_saved(tmp_path, monkeypatch, running):
-    monkeypatch.setattr(volumes, running, lambda _: True)
-    programs = {"losetup": f'[ "$*" = "--associated {make_volume(tmp_path) / IMAGE_FILE}" ] && echo loop0'}
-    with fake_programs(tmp_path, programs), pytest.raises(CommandError, match=r"while pods use them \(pv\)"):
-        pack(tmp_path)
+def test_a_volume_can_be_extracted_with_tar_alone(layout, tmp_path):
+    content = Random(1).randbytes(3 * MIB)
+    (layout.volumes / "pvc-a/large").write_bytes(content)
+    back_up(layout.root, tmp_path / "archive")
+    subprocess.run("tar -xOf archive saved-volumes/pvc-a/files | tar -x", shell=True, cwd=tmp_path, check=True)
+    assert (tmp_path / "large").read_bytes() == content
 
 
-def test_image_that_a_node_has_locked_is_not_saved(tmp_path):
-    with fake_programs(tmp_path, {"losetup": "", "tar": ""}), open_directory(make_volume(tmp_path)) as lock:
-        assert pack(tmp_path)
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        with pytest.raises(CommandError, match="while pods use them"):
-            pack(tmp_path)
+def test_nothing_is_written_past_the_eviction_threshold_but_a_pipe_needs_no_room(layout, tmp_path, monkeypatch):
+    (layout.volumes / "pvc-a/large").write_bytes(Random(1).randbytes(3 * MIB))
+    monkeypatch.setattr("kajitori.kubelet.volumes.copying.source._MARGIN_S", -1)  # nothing is being written
+    monkeypatch.setattr(Reserve, "room_bytes", lambda *_: 2 * MIB)
+    needs = r"needs 4 MiB in .*, but only 2 MiB are free above the eviction threshold"
+    with pytest.raises(CommandError, match=needs):
+        back_up(layout.root, tmp_path / "archive")
+    assert [path.name for path in tmp_path.iterdir()] == ["data"]
+    with (tmp_path / "redirected").open("wb") as file, pytest.raises(CommandError, match=needs):
+        stream_backup(layout.root, file)
+    assert not (tmp_path / "redirected").stat().st_size
+
+    stream_backup(layout.root, pipe := io.BytesIO())
+    (tmp_path / "archive").write_bytes(pipe.getvalue())
+    with pytest.raises(CommandError, match=needs):
+        restore(tmp_path / "new", tmp_path / "archive")
+    assert not (tmp_path / "new/cluster.json").exists()
+    restore(layout.root, tmp_path / "archive", keep_volumes=True)
 
 
-def test_link_in_an_earlier_backup_does_not_replace_a_volume(tmp_path):
-    make_volume(tmp_path)
+def test_the_threshold_that_the_owner_has_set_for_the_nodes_holds(layout, tmp_path):
+    write_reserve(layout, Reserve(str(layout.root), node_percent=100.0))
+    with pytest.raises(CommandError, match="only 0 MiB are free above the eviction threshold"):
+        back_up(layout.root, tmp_path / "archive")
+
+
+def test_the_volumes_of_one_container_are_copied_together(layout):
+    add_volume(layout, "c")
+    add_volume(layout, "d")
+    measured = save_volumes.plan_volumes(layout, take_inventory(layout)).included
+    a, b, c, d = (place_of(each.volume.directory) for each in measured)
+    mounts = [[a, c._replace(path=c.path / "sub-path")], [c, d], [b], [place_of(layout.root)]]
+    groups = save_volumes._group_by_containers(measured, mounts)
+    assert [[each.volume.name for each in group] for group in groups] == [["pvc-a", "pvc-c", "pvc-d"], ["pvc-b"]]
+
+
+def write_first_format(layout, archive, entries):
+    """`entries` has the path of each member of the one archive that had all volumes."""
+    with tarfile.open(packed := archive.with_name("volumes.tar"), "w") as file:
+        for name, path in entries.items():
+            file.add(path, name)
+    with tarfile.open(archive, "w:gz") as file:
+        for path in (layout.pki, layout.store, packed, layout.record):
+            file.add(path, path.name)
+    return archive
+
+
+@pytest.mark.parametrize("name", ["pvc-a", "./pvc-a"])
+def test_a_backup_of_the_first_format_has_its_volumes(layout, tmp_path, name):
+    image = write_files(tmp_path / "image", {IMAGE_FILE: "x" * 5000, SIZE_FILE: "1"})
+    archive = write_first_format(layout, tmp_path / "archive", {name: layout.volumes / "pvc-a", "pvc-b": image})
+    with open_archive(archive, Reserve(), tmp_path) as opened:
+        opened.unpack(Layout(write_files(tmp_path / "saved", {"other": ""})))
+        assert {name: each.is_image for name, each in opened.volumes.items()} == {"pvc-a": False, "pvc-b": True}
+    assert restored_rows(archive, tmp_path / "new") == {"pvc-a": "first"}
+
+
+def test_a_link_in_such_a_backup_does_not_replace_a_volume(layout, tmp_path):
     (tmp_path / "link").symlink_to("disk")
-    with tarfile.open(tmp_path / "packed", "w") as archive:
-        for name in ("pv", "pv2"):
-            archive.add(tmp_path / "link", name)
-    assert [path.name for path in volumes.unpack_volumes(Layout(tmp_path), tmp_path / "packed")] == ["pv2"]
+    archive = write_first_format(layout, tmp_path / "archive", dict.fromkeys(("pvc-a", "pvc-c"), tmp_path / "link"))
+    restore(layout.root, archive, keep_volumes=False)
+    assert ((layout.volumes / "pvc-a/rows").read_text(), (layout.volumes / "pvc-c").is_symlink()) == ("first", True)
+
+
+@pytest.mark.parametrize(("name", "reason"), [("..", "has a volume named"), ("pvc-c", "no files of volume pvc-c")])
+def test_a_record_that_does_not_fit_its_archive_is_rejected(layout, tmp_path, name, reason):
+    saved = {"saved_volumes": {name: {"disk_bytes": 1, "entries": 1, "is_image": False}}}
+    layout.record.write_text(json.dumps(json.loads(layout.record.read_text()) | saved))
+    with tarfile.open(tmp_path / "archive", "w:gz") as file:
+        for path in (layout.pki, layout.store, layout.record):
+            file.add(path, path.name)
+    with pytest.raises(CommandError, match=reason):
+        restore(tmp_path / "new", tmp_path / "archive")
 
 
 def test_restore_plans_no_move_of_a_file_that_the_backup_lacks(tmp_path):
     assert _moves_whole(tmp_path / "missing", tmp_path / "target") == []
 
 
-def test_data_that_may_be_missing_from_the_backup_is_named(tmp_path, monkeypatch, capsys):
-    monkeypatch.setattr(volumes, "current_mounts_under", lambda path: [str(path), f"{path}/disk"])
-    monkeypatch.setattr(volumes.os, "sync", sync := Mock())
-    with fake_programs(tmp_path, {"losetup": "echo loop0", "tar": 'case "$*" in *--create*) exit 1; esac'}):
-        assert pack(tmp_path)
-    assert (capsys.readouterr().err.count("warning: "), sync.call_count) == (2, 1)
-
-
-def test_restore_replaces_a_linked_volume_but_no_mount_point(tmp_path, monkeypatch, capsys):
-    directory = make_volume(tmp_path / "saved")
-    with tarfile.open(tmp_path / "packed", "w") as archive:
-        archive.add(directory, "pv")
-    (layout := Layout(tmp_path)).volumes.mkdir()
-    (layout.volumes / "pv").symlink_to(directory)
-    assert volumes.unpack_volumes(layout, tmp_path / "packed") == [layout.volumes_draft / "pv"]
-    assert f"target {directory} is unchanged" in capsys.readouterr().err
-    monkeypatch.setattr(volumes, "is_mount", directory.__eq__)
-    with pytest.raises(CommandError, match="is a mount point"):
-        volumes.unpack_volumes(Layout(tmp_path / "saved"), tmp_path / "packed")
-
-
-def test_the_size_is_that_on_disk_without_drafts_and_files_that_vanish(tmp_path, monkeypatch):
-    """stat(2) counts blocks of 512 bytes."""
-    root = write_files(Layout(tmp_path).volumes, {"pv/a": "a" * 9000, "pv/b": "b", ".draft/a": "a" * 9000})
-    walk = os.walk
-    monkeypatch.setattr("os.walk", lambda top: ((path, [], ["gone", *files]) for path, _, files in walk(top)))
-    assert volumes_size_bytes(Layout(tmp_path)) == 512 * sum((root / "pv" / name).stat().st_blocks for name in "ab")
-
-
-def test_only_a_file_system_inside_a_volume_is_reported_as_not_saved(tmp_path, monkeypatch, capsys):
-    directory = make_volume(tmp_path)
-    stub(monkeypatch, volumes, "current_mounts_under", [str(directory), f"{directory}/inner"])
-    volumes._member_name(directory)
-    (line,) = capsys.readouterr().err.splitlines()
-    assert f"{directory}/inner is another file system" in line
+def test_restore_replaces_a_linked_volume_but_no_mount_point(layout, tmp_path, monkeypatch, capsys):
+    (volume := layout.volumes / "pvc-a").symlink_to(volume.rename(tmp_path / "disk"))
+    back_up(layout.root, tmp_path / "archive")
+    with monkeypatch.context() as mounted, pytest.raises(CommandError, match="is a mount point"):
+        mounted.setattr(volumes, "is_mount", (layout.volumes / "pvc-b").__eq__)
+        restore(layout.root, tmp_path / "archive", keep_volumes=False)
+    restore(layout.root, tmp_path / "archive", keep_volumes=False)
+    assert f"target {tmp_path / 'disk'} is unchanged" in capsys.readouterr().err
+    assert not volume.is_symlink() and (volume / "rows").read_text() == "first"

@@ -52,7 +52,7 @@ def test_only_a_complete_stream_is_restored(layout: Layout, tmp_path: Path, monk
 def test_a_restore_in_place_keeps_the_replaced_data(layout: Layout, tmp_path: Path) -> None:
     back_up(layout.root, tmp_path / "backup", volumes=True)
     (layout.root / FILE).write_text("later")
-    restore_volumes(layout.root, tmp_path / "backup")
+    restore_volumes(layout.root, tmp_path / "backup", keep_volumes=False)
     assert (layout.root / FILE).read_text() == "saved"
     assert [path.read_text() for path in layout.volumes.glob(".before-restore.*/pvc-1/notes")] == ["later"]
     assert require_record(layout) == WORKER
@@ -61,7 +61,7 @@ def test_a_restore_in_place_keeps_the_replaced_data(layout: Layout, tmp_path: Pa
 def test_the_backup_has_no_keys_and_fits_no_other_machine(layout: Layout, tmp_path: Path) -> None:
     back_up(layout.root, archive := tmp_path / "backup", volumes=True)
     with tarfile.open(archive) as file:
-        assert file.getnames() == ["volumes.tar", "cluster.json"]
+        assert {name.partition("/")[0] for name in file.getnames()} == {"saved-volumes", "cluster.json"}
     with pytest.raises(CommandError, match="add --only-volumes"):
         restore(tmp_path / "new", archive)
     write_record(layout, replace(WORKER, joined_as="other"))
@@ -75,8 +75,7 @@ def test_a_claim_counts_as_saved_only_after_its_machine_has_saved_it(layout: Lay
     with Path("/dev/full").open("wb", buffering=0) as full, pytest.raises(CommandError, match="not sent completely"):
         stream_backup(layout.root, full, volumes=True)
     assert not saved_annotation(own)
-    assert not has_schedule(WORKER)
-    write_record(layout, replace(WORKER, backup_volumes=True))
+    assert has_schedule(WORKER) and not has_schedule(replace(WORKER, backup_volumes=False))
     make_scheduled_backup(layout, 1_800_000_000.0)
     nodes = [{"metadata": {"name": "worker", "annotations": saved_annotation(own)}}]
     for name, node, is_saved in (("pvc-1", "worker", True), ("pvc-2", "worker", False), ("pvc-1", "other", False)):

@@ -40,6 +40,12 @@ CLONE = bind("clone", "3", is_clone=True)
 
 # Each row: the history, the binding to mount, the directories that have a PersistentVolume, and the state.
 MUST_WAIT = {
+    "a waiting claim is deleted and created again": (
+        seen(seen(BOTH, replace(OLD, is_bound=True)), replace(OLD, is_retired=True)),
+        bind("empty", "3"),
+        "empty",
+        State.FORGOTTEN,
+    ),
     "a restore brings the earlier claim back": (BOTH, OLD, "old", State.RETURNED),
     "the same, after the newer claim was deleted": (DELETED, OLD, "old", State.RETURNED),
     "the same, while the newer volume has its object": (BOTH, OLD, "old new", State.RETURNED),
@@ -98,12 +104,6 @@ MUST_START = {
         State.CREATED_AGAIN,
     ),
     "a clone or a restored snapshot": (DELETED, CLONE, "clone", State.CLONED),
-    "a waiting claim is deleted and created again": (
-        seen(seen(BOTH, replace(OLD, is_bound=True)), replace(OLD, is_retired=True)),
-        bind("empty", "3"),
-        "empty",
-        State.CREATED_AGAIN,
-    ),
     "the scratch volume of an earlier pod": (
         mounted(OLD, replace(NEW, is_ephemeral=True)),
         OLD,

@@ -29,6 +29,17 @@ def test_record_round_trips(tmp_path: Path) -> None:
     assert ClusterRecord().node_address("node-3") == "10.89.0.3"
 
 
+def test_backups_have_volumes_and_the_budget_of_their_disk_unless_the_owner_has_chosen(tmp_path: Path) -> None:
+    layout = Layout(tmp_path)
+    for stored, wanted in (((False, 1024), (True, 0)), ((True, 2048), (True, 2048))):
+        layout.record.write_text(json.dumps({"format": 8, "backup_volumes": stored[0], "backup_size": stored[1]}))
+        assert (read_record(layout).backup_volumes, read_record(layout).backup_size) == wanted
+    write_record(layout, chosen := ClusterRecord(backup_volumes=False, backup_size=1024))
+    assert read_record(layout) == chosen
+    write_record(layout, ClusterRecord())
+    assert json.loads(layout.record.read_text())["backup_size"] == 1024, "a rollback must not read a limit of 0"
+
+
 def test_nodes_are_added_at_the_lowest_free_number_and_removed_from_the_highest() -> None:
     three = ClusterRecord(nodes=3)
     gap = three.without_node("node-2")

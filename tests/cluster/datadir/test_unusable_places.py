@@ -67,7 +67,11 @@ def test_kinds_configuration_is_no_foreign_file(tmp_path):
     ("check", "record", "fix"),
     [
         (reject_copy, SimpleNamespace(is_copy=True), "--simulated-nodes N"),
-        (check_backup_dir, ClusterRecord(joined_as="w", control_plane=False, backup_dir="a"), "--backup-volumes"),
+        (
+            check_backup_dir,
+            ClusterRecord(joined_as="w", control_plane=False, backup_dir="a", backup_volumes=False),
+            "--backup-volumes",
+        ),
     ],
 )
 def test_options_that_do_not_fit_the_machine(check, record, fix):

@@ -3,6 +3,7 @@
 import asyncio
 from contextlib import asynccontextmanager, suppress
 from types import SimpleNamespace
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -21,10 +22,14 @@ from kajitori.controllers.catalogue import chosen
 from kajitori.controllers.names import Choice
 from kajitori.controllers.run import ControllerManager
 from kajitori.controllers.settings import Settings
+from kajitori.kit import tar
 from kajitori.kit.clock import VirtualClock
+from kajitori.kit.disk_space import Reserve
 from kajitori.kubelet.node import local_path_creation
 from kajitori.kubelet.node.local_path_cleanup import LocalPathCleanup
-from kajitori.kubelet.volumes import tree_copy
+from kajitori.kubelet.runtime.pause import Containers
+from kajitori.kubelet.volumes.copying import directory as copied_directory
+from kajitori.kubelet.volumes.copying import source as copied_source
 from kajitori.kubelet.volumes.local_directory import create_directory
 from kajitori.testing.secured import secured_server
 from kajitori.testing.simulated import simulated_cluster
@@ -36,24 +41,17 @@ UPSTREAM = "snapshot.storage.kubernetes.io/"
 
 @pytest.fixture(autouse=True)
 def _without_flushing_the_disk(monkeypatch):
-    run = tree_copy.run
-
-    async def without_sync(*words):
-        return (0, "") if words[0] == "sync" else await run(*words)
-
-    monkeypatch.setattr(tree_copy, "run", without_sync)
-    monkeypatch.setattr(tree_copy, "sync_file_system", lambda _: None)
-    monkeypatch.setattr(tree_copy, "_MARGIN_S", -0.001)
+    monkeypatch.setattr(copied_source, "_flush", AsyncMock())
+    monkeypatch.setattr(copied_directory, "sync_file_system", lambda _: None)
 
 
 class SnapshotCluster:
     def __init__(self, server, clock, top):
         self.client, self.clock, self.top = LocalClient(server), clock, top
         self.node = LocalClient(server, User("system:node:n1", ("system:nodes", "system:authenticated")))
-        config, events = (
-            SimpleNamespace(claims_dir=None, check_volume_path=str, node_name="n1", root_dir=top),
-            EventRecorder(self.node, clock, "kubelet"),
-        )
+        config = SimpleNamespace(claims_dir=None, check_volume_path=str, node_name="n1", root_dir=top)
+        config.disk_reserve, config.containers = Reserve(), top and Containers(top / "paused", tuple)
+        events = EventRecorder(self.node, clock, "kubelet")
         self.duties = (
             local_path_creation.LocalPathCreation(self.node, events, config, {}),
             LocalPathCleanup(self.node, "n1"),
@@ -165,23 +163,24 @@ async def test_a_snapshot_outlives_its_claim_is_restored_and_waits_for_that_befo
     assert len(await cluster.names(PERSISTENT_VOLUME)) == 1
 
 
-async def test_a_write_during_the_copy_fails_the_attempt_unless_the_class_allows_it(cluster):
-    copy_tree = local_path_creation.copy_tree
+async def test_a_writer_that_cannot_be_paused_fails_the_attempt_unless_the_class_allows_it(cluster):
+    pack_listed = tar.pack_listed
 
-    async def copy_and_write(source, target):
-        await copy_tree(source, target)
-        await asyncio.sleep(0.02)  # longer than a tick of the clock for change times
-        (source / "file").write_text("second")
+    async def pack_and_write(directory, *arguments):
+        with (directory / "file").open("a") as file:
+            file.write("more")
+        return await pack_listed(directory, *arguments)
 
     await cluster.snapshot_class("busy", requireConsistency="false")
     await cluster.snapshot("exact")
     await cluster.snapshot("loose", volumeSnapshotClassName="busy")
-    cluster.monkeypatch.setattr(local_path_creation, "copy_tree", copy_and_write)
+    cluster.monkeypatch.setattr(copied_source.Source, "has_changed", AsyncMock(return_value=True))
+    cluster.monkeypatch.setattr(tar, "pack_listed", pack_and_write)
     await cluster.work()
     assert (await cluster.status("loose"))["readyToUse"]
-    assert "files changed during the copy" in (await cluster.status("exact"))["error"]["message"]
+    assert "keep changing while its pods are paused" in (await cluster.status("exact"))["error"]["message"]
     assert len(cluster.copies()) == 1
-    cluster.monkeypatch.setattr(local_path_creation, "copy_tree", copy_tree)
+    cluster.monkeypatch.setattr(tar, "pack_listed", pack_listed)
     await cluster.work()
     status = await cluster.status("exact")
     assert (status["readyToUse"], "error" in status) == (True, False)

@@ -1,16 +1,16 @@
 """A clone or snapshot appears only when it is complete. A disk image is the directory `image` here."""
 
-from contextlib import asynccontextmanager
-from functools import partial
 from types import SimpleNamespace
-from unittest.mock import AsyncMock, Mock, call
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
 from kajitori.api.kinds.core import PERSISTENT_VOLUME
+from kajitori.kit.disk_space import Reserve
 from kajitori.kubelet.node import local_path_creation
 from kajitori.kubelet.node.local_path_creation import LocalPathCreation
-from kajitori.kubelet.volumes import tree_copy
+from kajitori.kubelet.runtime.pause import Containers
+from kajitori.kubelet.volumes.copying import directory, source
 from tests.support.doubles import RecordedEvents, stub, write_files
 
 NOTE = "kajitori.io/local-path-"
@@ -23,9 +23,10 @@ def user(namespace, claim):
 
 class Node:
     def __init__(self, root):
-        self.root, self.events, self.steps, self.client = root, RecordedEvents(), [], AsyncMock()
+        self.root, self.events, self.client = root, RecordedEvents(), AsyncMock()
         self.users = [user("a", "data"), user("b", "data"), user("a", "other")]
         self.config = SimpleNamespace(root_dir=root, node_name="n", claims_dir=None, check_volume_path=str)
+        self.config.disk_reserve, self.config.containers = Reserve(), Containers(root / "paused", tuple)
         self.creation = LocalPathCreation(self.client, self.events, self.config, dict(enumerate(self.users)))
         write_files(root, {"plain/file": "data", "sized/image/file": "data"})
         self.mounted = {}
@@ -58,36 +59,32 @@ class Node:
         if target in self.mounted:
             target.rename(self.mounted.pop(target))
 
-    @asynccontextmanager
-    async def guard(self, name, path):
-        self.steps.append(f"{name} {path.name}")
-        yield
-
 
 @pytest.fixture
 def node(tmp_path, monkeypatch):
     node = Node(tmp_path)
     for name in ("create_image", "mount_image", "unmount_under"):
         monkeypatch.setattr(local_path_creation, name, getattr(node, name))
-    for name in ("locked", "frozen", "unchanged"):
-        monkeypatch.setattr(local_path_creation, name, partial(node.guard, name))
-    for name in ("unmount_image", "check_image", "verify_copy", "thaw", "mark_changes"):
-        setattr(node, name, stub(monkeypatch, local_path_creation, name, 7))
-    stub(monkeypatch, tree_copy, "sync_file_system")
+    for name in ("unmount_image", "check_image", "verify_copy"):
+        setattr(node, name, stub(monkeypatch, local_path_creation, name))
+    stub(monkeypatch, directory, "sync_file_system")
+    stub(monkeypatch, source, "_flush")
     return node
 
 
 @pytest.mark.parametrize(
-    ("source", "snapshot", "steps"),
+    ("origin", "notes", "is_one_moment"),
     [
-        ("plain", "any", []),
-        ("plain", "consistent", ["unchanged plain"]),
-        ("sized", "consistent", ["locked sized", "frozen pv.source"]),
+        ("plain", {"snapshot": "any"}, False),
+        ("plain", {"snapshot": "consistent"}, True),
+        ("sized", {"snapshot": "consistent"}, True),
+        ("plain", {}, True),
     ],
 )
-async def test_a_copy_has_the_files_and_wakes_only_its_pods(node, tmp_path, source, snapshot, steps):
-    await node.create(source, snapshot=snapshot)
-    assert ((tmp_path / "volumes/pv/file").read_text(), node.steps, node.mounted) == ("data", steps, {})
+async def test_a_copy_has_the_files_and_wakes_only_its_pods(node, tmp_path, monkeypatch, origin, notes, is_one_moment):
+    monkeypatch.setattr(directory, "copy_at_one_moment", routine := AsyncMock(wraps=directory.copy_at_one_moment))
+    await node.create(origin, **notes)
+    assert ((tmp_path / "volumes/pv/file").read_text(), routine.called, node.mounted) == ("data", is_one_moment, {})
     assert [each.objects_changed.called for each in node.users] == [True, False, False]
 
 
@@ -95,8 +92,7 @@ async def test_a_sized_clone_is_verified_and_ready_for_any_user(node, tmp_path):
     await node.create(sized="")
     image = tmp_path / "volumes/pv/image"
     assert [path.name for path in image.iterdir()] == ["file"]
-    node.verify_copy.assert_called_once_with(tmp_path / "plain", tmp_path / "local-path/pv", 7)
-    node.mark_changes.assert_called_once_with(tmp_path / "plain")
+    assert node.verify_copy.call_args.args[:2] == (tmp_path / "plain", tmp_path / "local-path/pv")
     node.unmount_image.assert_called_with(tmp_path / "local-path/pv")
     node.check_image.assert_called_once_with(tmp_path / "volumes/.pv.draft")
 
@@ -106,8 +102,9 @@ async def test_a_failed_clone_leaves_nothing_and_warns_its_claim_and_pods(node, 
     with pytest.raises(OSError, match="differs"):
         await node.create(sized="")
     assert not list((tmp_path / "volumes").iterdir()) and not node.client.patch.called
-    assert node.events == [("data", "Warning", "ProvisioningFailed", "cannot create volume pv: differs")]
-    node.users[0].record_event.assert_called_once_with("Warning", "FailedMount", "cannot create volume pv: differs")
+    message = "cannot create volume pv: cannot copy volume plain: differs"
+    assert node.events == [("data", "Warning", "ProvisioningFailed", message)]
+    node.users[0].record_event.assert_called_once_with("Warning", "FailedMount", message)
 
 
 async def test_a_snapshot_of_a_lost_directory_fails_instead_of_being_empty(node):
@@ -124,8 +121,7 @@ async def test_data_in_the_users_directory_has_kinds_name(node, tmp_path):
     assert (tmp_path / "volumes/pv/file").resolve(strict=True) == tmp_path / "claims/pv_a_data/file"
 
 
-async def test_a_new_agent_thaws_and_unmounts_what_a_killed_one_left(node, tmp_path, monkeypatch):
-    await node.mount_image(tmp_path / "sized", point := tmp_path / "local-path/pv")
-    monkeypatch.setattr(local_path_creation, "is_mount", node.mounted.__contains__)
+async def test_a_new_agent_unmounts_what_a_killed_one_left(node, tmp_path):
+    await node.mount_image(tmp_path / "sized", tmp_path / "local-path/pv")
     await node.creation.recover()
-    assert (node.thaw.mock_calls, node.mounted) == ([call(point)], {})
+    assert node.mounted == {}

@@ -2,7 +2,6 @@
 
 import asyncio
 import os
-from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
 
 import pytest
@@ -10,7 +9,7 @@ import pytest
 from kajitori.api.objects import local_path as names
 from kajitori.api.patch.merge import apply as merge_patch
 from kajitori.kit.clock import VirtualClock
-from kajitori.kubelet.volumes import local, local_path, pod_volumes, tree_copy
+from kajitori.kubelet.volumes import local, local_path, pod_volumes
 from kajitori.kubelet.volumes.pod_volumes import PodVolumes, VolumesNode
 from kajitori.kubelet.volumes.problems import VolumeProblem
 from kajitori.kubelet.volumes.sub_path import WrongSubPath
@@ -151,19 +150,6 @@ async def test_file_is_read_only_inside_its_volume(tmp_path):
         with pytest.raises(WrongSubPath):
             volumes.read_file(data, name, 2)
     assert not (data / "missing").exists()
-
-
-@pytest.mark.parametrize(("disk_mib", "reserve_mib"), [(1000, 50), (100_000, 1024)])
-async def test_copies_leave_a_reserve_on_the_disk(tmp_path, monkeypatch, disk_mib, reserve_mib):
-    disk = SimpleNamespace(f_frsize=MIB, f_blocks=disk_mib, f_bavail=reserve_mib + 20)
-    monkeypatch.setattr(tree_copy.os, "statvfs", lambda _: disk)
-    monkeypatch.setattr(tree_copy, "_size_of", AsyncMock(return_value=10 * MIB))
-    space = tree_copy.CopySpace()
-    message = f"^no space left on the node for a copy of 10Mi and a reserve of {reserve_mib}Mi: free disk space$"
-    for _ in range(2):
-        async with space.reserved(tmp_path, tmp_path), space.reserved(tmp_path, tmp_path):
-            with pytest.raises(OSError, match=message):
-                await space.reserved(tmp_path, tmp_path).__aenter__()
 
 
 async def test_volume_without_a_claim_has_no_persistent_volume(tmp_path):

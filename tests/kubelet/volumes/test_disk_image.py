@@ -17,11 +17,11 @@ from kajitori.api.meta import ObjectKey
 from kajitori.api.objects import local_path
 from kajitori.client.events import EventRecorder
 from kajitori.controllers.volumes.local_path_volume import make_volume, snapshot_volume
+from kajitori.kit.mounts import find_image_mount
 from kajitori.kubelet.command import run
 from kajitori.kubelet.node.local_path_creation import LocalPathCreation
 from kajitori.kubelet.volumes.disk_image import grow_mounted_image, locked, mount_image, unmount_image
 from kajitori.kubelet.volumes.problems import ExpansionInfeasible
-from kajitori.kubelet.volumes.tree_copy import CopySpace, frozen
 from kajitori.testing.cluster import ControlPlane
 from kajitori.testing.node import NODE_NAME, FakeNode
 
@@ -61,23 +61,13 @@ async def scenario(top: Path) -> None:
         await mount_image((await create("again", sized=True, source=plain))[1], top / "again")
         assert (top / "again/file").read_text() == "kept"
 
-        async with frozen(one):
-            writer = await asyncio.create_subprocess_exec("touch", str(other / "late"))
-            while "State:\tD" not in Path(f"/proc/{writer.pid}/status").read_text():
-                await asyncio.sleep(0.01)
-            assert not (one / "late").exists()
-        assert await writer.wait() == 0
+        (other / "late").touch()
+        assert find_image_mount(directory / local_path.IMAGE_FILE) in (one, other)
         node, key = {"metadata": {"name": NODE_NAME}}, ObjectKey("default", "nightly")
         snapshot = snapshot_volume("snapshot-1", volume, node, key, is_consistent=True)
         await creation.reconcile(await plane.client.create(PERSISTENT_VOLUME, snapshot))
         (one / "late").unlink()
         assert sorted(path.name for path in (top / "snapshot-1").iterdir()) == ["file", "late"]
-        (top / "large").mkdir()
-        (top / "large/file").write_bytes(b"x" * 6 * MIB)
-        space = CopySpace()
-        async with space.reserved(top / "large", one):
-            with pytest.raises(OSError, match="no space left on the node for a copy of 7Mi"):
-                await space.reserved(top / "large", one).__aenter__()
 
         await unmount_image(one)
         await unmount_image(other)
@@ -108,7 +98,7 @@ async def scenario(top: Path) -> None:
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or not Path("/dev/loop-control").exists(), reason="needs root and loop devices")
-def test_a_sized_volume_is_shared_limited_cloned_frozen_and_expanded(tmp_path):
+def test_a_sized_volume_is_shared_limited_cloned_and_expanded(tmp_path):
     subprocess.run([*PRIVATE, sys.executable, __file__, str(tmp_path)], check=True)
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from kajitori.api.objects.local_path import IMAGE_FILE, SIZE_FILE
 from kajitori.kit.clock import VirtualClock
-from kajitori.kubelet.volumes import disk_image, host_mounts, in_tree, local, ownership, pod_certificates, tree_copy
+from kajitori.kubelet.volumes import disk_image, host_mounts, in_tree, local, ownership, pod_certificates
 from kajitori.kubelet.volumes.atomic_writer import write_payload
 from kajitori.kubelet.volumes.content import Contents, Downward
 from kajitori.kubelet.volumes.host_path import WrongHostPath, settle_host_path
@@ -158,12 +158,6 @@ async def test_image_has_one_user_at_a_time(tmp_path, monkeypatch):
     monkeypatch.setattr(disk_image, "_LOCK_POLL_S", 0)
     await asyncio.gather(use("a"), use("b"))
     assert steps == ["a", "a", "b", "b"]
-
-
-async def test_thaw_unfreezes(tmp_path):
-    with fake_programs(tmp_path, {"fsfreeze": "exit 1"}) as list_calls:
-        await tree_copy.thaw(Path("point"))
-    assert list_calls() == ["fsfreeze --unfreeze point"]
 
 
 async def test_sources_of_disabled_gates_say_so():

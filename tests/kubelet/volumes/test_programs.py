@@ -6,7 +6,9 @@ from unittest.mock import Mock
 import pytest
 
 from kajitori.api.objects.local_path import IMAGE_FILE, SIZE_FILE
-from kajitori.kubelet.volumes import disk_image, host_mounts, tree_copy
+from kajitori.kubelet.volumes import disk_image, host_mounts
+from kajitori.kubelet.volumes.copying import directory
+from kajitori.kubelet.volumes.copying.source import Source
 from kajitori.kubelet.volumes.image import CtrImageMounter, ImageMountFailed
 from kajitori.kubelet.volumes.payload import MissingPart
 from kajitori.kubelet.volumes.problems import ExpansionFailed
@@ -118,25 +120,12 @@ OPERATIONS = {
         ),
         ["ctr --address socket --namespace k8s.io images mount --snapshotter native i pod/v"],
     ),
-    "measure": (
-        Operation(
-            lambda path: enter(tree_copy.CopySpace().reserved(make_volume(path), path)),
-            OSError,
-            "du",
-            {"du": "printf 'a\\nb\\n5\\tx'"},
-        ),
-        ["du --summarize --one-file-system --block-size=1 volume"],
-    ),
-    "detect changes": (
-        Operation(lambda path: enter(tree_copy.unchanged(path / "v")), OSError, "sync find"),
-        ["sync --file-system v", "sync --file-system v", "find v -xdev -newerct @99.900 -printf x -quit"],
-    ),
+    "flush": (Operation(lambda path: Source(path / "v").mark_changes(), OSError, "sync"), ["sync --file-system v"]),
 }
 
 
 @pytest.mark.parametrize("name", OPERATIONS)
-async def test_operation_runs_these_commands(tmp_path, monkeypatch, name):
-    monkeypatch.setattr(tree_copy.time, "time", lambda: 100.0)
+async def test_operation_runs_these_commands(tmp_path, name):
     operation, commands = OPERATIONS[name]
     assert await operation.run(tmp_path) == commands
 
@@ -202,24 +191,10 @@ async def test_kernel_expands_the_image_where_it_may(tmp_path, monkeypatch):
     assert describe_volume(tmp_path) == (b"old", 2, 2)
 
 
-async def test_volume_is_copied_only_while_it_is_frozen(tmp_path):
-    programs = {"sh": 'exec /bin/sh "$@"', "fsfreeze": ""}
-    with fake_programs(tmp_path, programs) as list_calls:
-        async with tree_copy.frozen(tmp_path / "v"):
-            assert list_calls()[-1] == "fsfreeze --freeze v"
-        assert list_calls()[-1] == "fsfreeze --unfreeze v"
-    for failure in FAILURES:
-        with (
-            fake_programs(tmp_path, programs, ("fsfreeze", 2), failure),
-            pytest.raises(OSError, match="cannot freeze the volume: broken"),
-        ):
-            await enter(tree_copy.frozen(tmp_path / "v"))
-
-
 async def test_write_that_did_not_reach_the_disk_fails_the_copy(tmp_path, monkeypatch):
-    monkeypatch.setattr(tree_copy, "sync_file_system", Mock(side_effect=OSError(5, "lost")))
+    monkeypatch.setattr(directory, "sync_file_system", Mock(side_effect=OSError(5, "lost")))
     with pytest.raises(OSError, match=r"did not reach the disk \(lost\)"):
-        await enter(tree_copy.flushed(tmp_path))
+        await enter(directory.flushed(tmp_path))
 
 
 async def test_an_image_is_private_and_on_disk_before_and_after_its_file_system_grows(tmp_path, monkeypatch):
@@ -234,12 +209,3 @@ async def test_an_image_is_private_and_on_disk_before_and_after_its_file_system_
     image = tmp_path / IMAGE_FILE
     assert steps == ["mkfs.ext4", MIB, image, "losetup", "resize2fs", Path("loop"), 2 * MIB]
     assert (image.stat().st_mode & 0o777, image.stat().st_size) == (0o600, 2 * MIB)
-
-
-@pytest.mark.parametrize("result", [(0, "x"), (1, "")])
-async def test_a_copy_is_inconsistent_if_a_file_has_changed_or_the_search_has_failed(tmp_path, monkeypatch, result):
-    stub(monkeypatch, tree_copy, "mark_changes", 0.0)
-    stub(monkeypatch, tree_copy, "run", result)
-    with pytest.raises(OSError, match="files changed during the copy"):
-        async with tree_copy.unchanged(tmp_path):
-            pass

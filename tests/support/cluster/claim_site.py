@@ -135,9 +135,9 @@ class Site:
 
         asyncio.run(write())
 
-    def back_up(self, archive, *, volumes=True):
+    def back_up(self, archive, **options):
         self._save()
-        back_up(self.layout.root, archive, volumes=volumes)
+        back_up(self.layout.root, archive, **options)
 
     def restore(self, *words):
         if "--data-dir" not in words:

@@ -9,9 +9,11 @@ The disk of the volumes is a bind mount, so this runs in its own mount namespace
 
 import io
 import json
+import os
 import re
 import shlex
 import sys
+import tarfile
 from collections import Counter
 from contextlib import redirect_stderr, suppress
 from dataclasses import dataclass
@@ -24,6 +26,7 @@ from kajitori.api.kinds.apps import STATEFUL_SET
 from kajitori.api.kinds.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD
 from kajitori.api.kinds.storage import STORAGE_CLASS
 from kajitori.cluster.backup.data_loss import accept_data_loss
+from kajitori.cluster.backup.volume_data import read_objects
 from kajitori.kit.errors import CommandError
 from kajitori.kit.mounts import MS_BIND, mount, unmount
 from tests.support.cluster.claim_site import NAMESPACE, SETTLE_S, Site, database, storage_class
@@ -47,6 +50,9 @@ class Backup:
 
 class Sequence:
     """`rows` is what each pod must have. Only a write or an explicit choice of the owner changes it."""
+
+    has_new_steps = not os.environ.get("KAJITORI_FIRST_STEPS")
+    """Off for the seeds that are known to find the faults of a release."""
 
     def __init__(self, site, top, seed, counts):
         self.site, self.top, self.random, self.counts = site, top, Random(seed), counts
@@ -73,6 +79,9 @@ class Sequence:
             self.restore_only_volumes,
         ]
         disasters = [self.keep_volumes, self.keep_volumes_without_disk, self.apply_by_hand]
+        if self.has_new_steps:
+            ordinary += [self.back_up_busy_volume, self.rehearse_in_second_cluster, self.restore_without_a_choice]
+            disasters += [self.retry_installation]
         for step in self.random.choices([*ordinary, *disasters, self.restore_claim, self.keep_volumes], k=length):
             self.note(step.__name__)
             self.write()
@@ -156,9 +165,71 @@ class Sequence:
         assert policy == self.when_scaled, "the advice changes the workload for good"
 
     def back_up(self):
-        self.site.back_up(archive := self.top / f"backup-{len(self.backups)}")
+        options = {} if self.has_new_steps else {"volumes": True}
+        self.site.back_up(archive := self.top / f"backup-{len(self.backups)}", **options)
         directories = {each.name: read_rows(each) for each in self.layout.volumes.glob("pvc-*")}
         self.backups.append(Backup(archive, {pod: set(rows) for pod, rows in self.rows.items()}, directories))
+
+    def back_up_busy_volume(self):
+        """Each row goes to two files. One is written after the backup has read the other."""
+        directory, add_bytes = self.site.mounts()[self.random.choice(PODS)], tarfile.TarFile.addfile
+        pending = [f"busy/{len(self.log)}"]
+
+        def add_and_write(archive, member, *content):
+            if pending and directory.name in member.name:
+                for name in ("ledger", "journal"):
+                    with (directory / name).open("a") as file:
+                        print(pending[0], file=file)
+                pending.clear()
+            return add_bytes(archive, member, *content)
+
+        with patch.object(tarfile.TarFile, "addfile", add_and_write):
+            self.back_up()
+        restored = self.restore_in_second_cluster(self.backups[-1]) / "volumes" / directory.name
+        assert not pending, "a backup copies a volume to the disk first"
+        for name in ("ledger", "journal"):
+            assert (restored / name).read_text() == (directory / name).read_text(), "a backup mixes two moments"
+
+    def restore_in_second_cluster(self, backup):
+        self.site.restore(backup.archive, "--data-dir", second := self.top / f"second-{len(self.log)}")
+        return second
+
+    def rehearse_in_second_cluster(self):
+        """Overwrite the rows wherever the second cluster's objects lead."""
+        if self.random.random() < 0.5:
+            backup = self.random.choice(self.backups)
+        else:
+            self.site.back_up(archive := self.top / f"objects-{len(self.log)}", volumes=False)
+            backup = Backup(archive, {}, {})
+        for _, volume in read_objects(self.restore_in_second_cluster(backup) / "store.db", "persistentvolumes"):
+            with suppress(FileNotFoundError):
+                Path(volume["spec"]["hostPath"]["path"], "rows").write_text("rehearsal")
+
+    def restore_without_a_choice(self):
+        self.back_up()
+        self.write()
+        self.site.down()
+        with suppress(CommandError):
+            self.site.restore(self.backups[-1].archive, *self.random.choice(((), ("--yes",))))
+        self.site.up()
+
+    def retry_installation(self):
+        """Like `helm install --atomic` after a loss of the objects: the first attempt waits, and is undone."""
+        self.apply_by_hand()
+        self.site.wait(SETTLE_S)
+        started = self.site.mounts()
+
+        async def uninstall(client):
+            for pod in PODS:
+                if pod not in started:
+                    await client.delete(PERSISTENT_VOLUME_CLAIM, f"data-{pod}", NAMESPACE)
+                    await client.delete(POD, pod, NAMESPACE)
+
+        self.site.ask(uninstall)
+        self.site.wait()
+        for pod in self.site.list(POD):  # one that was created before its claim was gone gets no new one
+            if pod["metadata"]["name"] not in started:
+                self.site.ask(lambda client, pod=pod: client.delete(POD, pod["metadata"]["name"], NAMESPACE))
 
     def create_claim_again(self):
         pod = self.random.choice(PODS)
@@ -194,14 +265,14 @@ class Sequence:
     def roll_back(self):
         backup = self.random.choice(self.backups)
         self.site.down()
-        self.site.restore(backup.archive, "--yes")
+        self.site.restore(backup.archive, "--replace-volumes")
         self.rows = {pod: set(rows) for pod, rows in backup.rows.items()}
         self.site.up()
 
     def restore_only_volumes(self):
         backup, mounts = self.random.choice(self.backups), self.site.mounts()
         self.site.down()
-        self.site.restore(backup.archive, "--only-volumes", "--yes")
+        self.site.restore(backup.archive, "--only-volumes", "--replace-volumes")
         for pod, directory in mounts.items():
             self.rows[pod] = set(backup.directories.get(directory.name, self.rows[pod]))
             is_named = f"{NAMESPACE}/data-{pod} will not use" in self.site.said

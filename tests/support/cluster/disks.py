@@ -39,6 +39,9 @@ STEPS = 25
 HINTS_MAX = 20
 POINTS = ("a", "b")
 VOLUMES, ROWS = "kajitori-volumes", "pvc-a/rows"
+HAS_CHOICE = any(option.name == "keep_volumes" for option in restore.params)
+"""Releases without marks lack these options."""
+REPLACE = "--replace-volumes" if HAS_CHOICE else "--yes"
 _REMOUNT_READ_ONLY = MS_BIND | 32 | 1
 
 
@@ -166,7 +169,7 @@ class Sequence:
         steps = [self.write, self.move, self.copy, self.swap] * 2
         steps += [self.back_up, self.unmount, self.make_read_only, self.lose_disk, self.lose_system, self.roll_back]
         steps += [self.restart, self.purge]
-        if any(option.name == "keep_volumes" for option in restore.params):  # releases without marks lack it
+        if HAS_CHOICE:
             steps += [self.rename_host, self.replace_host, self.damage_pages, self.add_claim]
         for step in self.random.choices(steps, k=STEPS):
             self.note(step.__name__)
@@ -314,8 +317,8 @@ class Sequence:
     def roll_back(self):
         archive, rows, _ = self.random.choice([each for each in self.backups if each[1]])
         self.stop()
-        self.interrupt(lambda: self.machine.restore(archive, "--yes"), 20)
-        self.machine.restore(archive, "--yes")
+        self.interrupt(lambda: self.machine.restore(archive, REPLACE), 20)
+        self.machine.restore(archive, REPLACE)
         self.rows = rows
 
     def lose_system(self):
@@ -343,7 +346,7 @@ class Sequence:
 
     def follow_hints(self, words, spare):
         """Try the hints of all rejections so far, in any order, until a restore succeeds."""
-        untried = [(None, words)]
+        untried = [(None, first := words)]
         for _ in range(HINTS_MAX):
             assert untried, "a command stops without a fix"
             deleted, words = untried.pop(self.random.randrange(len(untried)))
@@ -355,6 +358,9 @@ class Sequence:
                 self.note("(follows a hint)")
                 untried += hints_in(str(error), words, spare)
             else:
+                if Path(words[0]).is_dir():  # the choice of a copy, after which the owner repeats the restore
+                    untried = [(None, first)]
+                    continue
                 if "--replace-volumes" in words:
                     self.rows = self.backups[-1][1]
                 return

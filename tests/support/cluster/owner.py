@@ -64,9 +64,9 @@ class Owner:
     def prove_backup(self, row: str) -> None:
         """Leaves the archive /mnt/ROW."""
         self.write(row)
-        self.succeeds(f"backup --volumes /mnt/{row}")
+        self.succeeds(f"backup /mnt/{row}")
         self.write("mistake")
-        self.succeeds(DOWN, f"restore --yes /mnt/{row}", UP)
+        self.succeeds(DOWN, f"restore --replace-volumes /mnt/{row}", UP)
         assert self.last_row() == row
 
     def start(self) -> None:

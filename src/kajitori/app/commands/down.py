@@ -10,6 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from kajitori.cluster.datadir import data_dir
+from kajitori.cluster.datadir.backups import describe_purged_backups
 from kajitori.cluster.datadir.failure import one_line
 from kajitori.cluster.datadir.known_clusters import describe_clusters, existing_clusters
 from kajitori.cluster.datadir.layout import Layout
@@ -75,8 +76,8 @@ def down(  # noqa: C901
 
         for node in nodes:
             check_purgeable(layout, node)
-    if purge and not keep_volumes:
-        _confirm_loss_of_volumes(layout, record, yes=yes)
+    if purge:
+        _confirm_loss_of_data(layout, record, keep_volumes=keep_volumes, yes=yes)
     if purge and record.runs_etcd:
         from kajitori.cluster.etcd.member_removal import leave
 
@@ -138,14 +139,18 @@ def _stop_deleted(layout: Layout, grace_s: float) -> None:
         raise CommandError(f"the cluster in {layout.root} was not stopped completely: {failure}; run this again")
 
 
-def _confirm_loss_of_volumes(layout: Layout, record: ClusterRecord, *, yes: bool) -> None:
-    if not data_dir.volume_directories(layout):
-        return
-    from kajitori.cluster.backup.volume_data import describe_purged
+def _confirm_loss_of_data(layout: Layout, record: ClusterRecord, *, keep_volumes: bool, yes: bool) -> None:
+    warnings = []
+    if not keep_volumes and data_dir.volume_directories(layout):
+        from kajitori.cluster.backup.volume_data import describe_purged
 
-    if lines := describe_purged(layout, record):
-        warning = "--purge deletes the data of these PersistentVolumes (--keep-volumes keeps it):"
-        confirm("\n  ".join((warning, *lines)), "Delete this data?", yes=yes)
+        if volumes := describe_purged(layout, record):
+            heading = "--purge deletes the data of these PersistentVolumes (--keep-volumes keeps it):"
+            warnings.append("\n  ".join((heading, *volumes)))
+    if backups := describe_purged_backups(layout):
+        warnings.append("\n  ".join(("--purge deletes these backups (to keep them, move them elsewhere):", *backups)))
+    if warnings:
+        confirm("\n".join(warnings), "Delete this data?", yes=yes)
 
 
 def _purge_disk(layout: Layout) -> str:

@@ -22,13 +22,14 @@ from kajitori.cluster.backup.health import backup_status
 from kajitori.cluster.credentials.administrator import ask
 from kajitori.cluster.datadir.addresses import local_addresses
 from kajitori.cluster.datadir.backups import can_back_up
-from kajitori.cluster.datadir.claim_guard import describe_waits
+from kajitori.cluster.datadir.claim_guard import describe_waits, select_lost
 from kajitori.cluster.datadir.data_dir import full_disk
 from kajitori.cluster.datadir.datastore_check import reject_lost_state
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running
 from kajitori.cluster.datadir.record import SWITCH_PORT, ClusterRecord, require_record, require_server
 from kajitori.cluster.datadir.volume_copies import describe_unusable
+from kajitori.cluster.datadir.volume_inventory import describe_elsewhere, list_titles, take_inventory
 from kajitori.cluster.host.clock_skew import skewed_clocks
 from kajitori.cluster.host.processes import components_of, is_component, read_state, workers_of
 from kajitori.cluster.host.saturation import describe_saturation, find_saturated
@@ -132,6 +133,14 @@ def _data_status(layout: Layout, record: ClusterRecord) -> str:
 def _describe_waiting_claims(layout: Layout) -> str:
     waits = describe_waits(layout)
     lines = [f"pods wait, because {each}" for each in waits[:WAITS_SHOWN]]
+    volumes = take_inventory(layout)
+    if elsewhere := describe_elsewhere(volumes):
+        lines.append(elsewhere)
+    if lost := select_lost(layout, volumes):
+        lines.append(
+            f"the data of {list_titles(lost)} is missing in {lost[0].directory.parent}: restore each from a backup "
+            "with `kajitori restore BACKUP --claim NAMESPACE/NAME`, or delete its claim"
+        )
     if len(waits) > WAITS_SHOWN:
         lines.append(f"so do the pods of {len(waits) - WAITS_SHOWN} more claims: see their FailedMount events")
     return "\n".join(lines)

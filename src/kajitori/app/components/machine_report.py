@@ -10,13 +10,13 @@ from dataclasses import replace
 from kajitori.cluster.backup.health import backup_status
 from kajitori.cluster.certificates.inventory import certificates_of
 from kajitori.cluster.datadir.backups import can_back_up
-from kajitori.cluster.datadir.claim_guard import find_waits, list_directories
+from kajitori.cluster.datadir.claim_guard import find_waits, list_directories, select_lost
 from kajitori.cluster.datadir.claim_history import read_history
 from kajitori.cluster.datadir.data_dir import full_disk
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.options import FLAG_FIELDS, STORES, Scope, in_scope
 from kajitori.cluster.datadir.record import ClusterRecord, require_record
-from kajitori.cluster.datadir.volume_copies import CopyState, copy_state, describe_read_only
+from kajitori.cluster.datadir.volume_copies import describe_read_only, is_current_copy
 from kajitori.cluster.datadir.volume_inventory import describe_missing_disk, take_inventory
 from kajitori.cluster.etcd.member import member_name
 from kajitori.cluster.host.processes import components_of, is_component, read_stalls, read_state
@@ -61,14 +61,17 @@ def volume_problem(layout: Layout) -> str:
     try:
         if describe_missing_disk(layout):
             return "the disk of its volumes is missing"
-        if any(each.is_misplaced for each in take_inventory(layout)):
+        volumes = take_inventory(layout)
+        if any(each.is_misplaced or each.is_foreign for each in volumes):
             return "its data directory was moved or copied away from its volumes"
-        if copy_state(layout) is not CopyState.CURRENT:
+        if not is_current_copy(layout):
             return "its volumes are not the expected copy"
         if describe_read_only(layout):
             return "the disk of its volumes is read-only"
         if find_waits(read_history(layout.volumes), list_directories(layout)):
             return "one of its claims is not bound to its newest data"
+        if select_lost(layout, volumes):
+            return "the directory of one of its claims is missing"
         is_full = layout.volumes.is_symlink() and full_disk(Layout(layout.volumes))
     except OSError:
         return "its volumes cannot be read"

@@ -10,6 +10,7 @@ from kajitori.app.commands.entering import enter_sandbox, releasing_name
 from kajitori.cli.help import Command
 from kajitori.cli.options.selection import selection
 from kajitori.cli.options.shared import data_dir_option, yes_option
+from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.host.linux_features import require_linux
 from kajitori.kit.console import progress
 
@@ -32,17 +33,19 @@ def _up_command() -> str:
     return "kajitori up"
 
 
-@click.command(
-    cls=Command, examples=("kajitori backup cluster.tar.gz", "kajitori backup --volumes - | restic backup --stdin")
-)
+@click.command(cls=Command, examples=("kajitori backup cluster.tar.gz", "kajitori backup - | restic backup --stdin"))
 @data_dir_option
 @click.argument("archive", type=click.Path(path_type=Path, dir_okay=False, allow_dash=True))
-@click.option("--volumes", is_flag=True, help="Include this machine's default volumes, and its nodes' own files.")
+@click.option(
+    "--volumes/--no-volumes",
+    default=True,
+    help="Whether to include this machine's default volumes, and its nodes' own files. They are included by default.",
+)
 def backup(data_dir: Path, archive: Path, volumes: bool) -> None:
-    """Save the cluster's objects, keys and settings to an archive.
+    """Save the cluster's objects and keys, and this machine's volumes.
 
-    The cluster may be running or stopped. ARCHIVE must not exist yet; - is standard output. Images are not included.
-    A worker saves only its volumes.
+    The cluster may be running or stopped. Containers that write to a volume are paused for at most five seconds.
+    ARCHIVE must not exist yet; - is standard output. Images are not included. A worker saves only its volumes.
     """
     require_linux("backup")
     name = _name(archive, "standard output", is_terminal=sys.stdout.isatty())
@@ -59,10 +62,13 @@ def backup(data_dir: Path, archive: Path, volumes: bool) -> None:
 
 @click.command(
     cls=Command,
-    examples=("kajitori down && kajitori restore cluster.tar.gz", "kajitori restore worker.tar.gz --claim shop/data"),
+    examples=(
+        "kajitori down && kajitori restore cluster.tar.gz --keep-volumes",
+        "kajitori restore worker.tar.gz --claim shop/data",
+    ),
 )
 @data_dir_option
-@click.argument("archive", type=click.Path(path_type=Path, exists=True, allow_dash=True))
+@click.argument("archive", type=click.Path(path_type=Path, allow_dash=True))
 @click.option("--only-volumes", is_flag=True, help="Restore only this machine's volumes, also before it joins.")
 @click.option("--force", is_flag=True, help="Replace a cluster whose CA differs from the backup's.")
 @click.option("--volume-dir", metavar="DIR", help="On a new machine: the disk for the volumes, as in `up`.")
@@ -92,11 +98,16 @@ def restore(
 ) -> None:
     """Restore a backup into a stopped or new cluster.
 
-    Images are kept, and so are volumes unless the backup contains them. ARCHIVE can be - for standard input.
+    If the machine still has volumes of the backup, add --keep-volumes or --replace-volumes. Images are kept. ARCHIVE
+    can be - for standard input, or a directory with the copy of the volumes that pods should use.
     """
     name = _name(archive, "standard input", is_terminal=bool(sys.stdin) and sys.stdin.isatty())
     require_linux("restore")
-    is_directory = name == str(archive) and archive.is_dir()
+    # The owner may choose to continue with no volumes at all.
+    is_directory = name == str(archive) and (archive.is_dir() or archive.absolute() == Layout(data_dir).volumes)
+    if name == str(archive) and not is_directory and not archive.exists():
+        raise click.BadParameter(f"Path '{archive}' does not exist.", param_hint="'ARCHIVE'")
+    volume_dir = volume_dir and str(Path(volume_dir).absolute())
     if from_volume and (claim is None or is_directory):
         raise click.UsageError("--from-volume needs --claim, and a backup")
     if claim is not None:
@@ -109,7 +120,16 @@ def restore(
         progress(f"restored the claim {claim}: {next_step}")
         return
     if is_directory:
-        raise click.UsageError(f"{archive} is a directory: name a backup, or add --claim for a volume's directory")
+        if only_volumes or force or keep_volumes is not None:
+            raise click.UsageError(
+                f"{archive} is a directory: name a backup, or omit the options other than --volume-dir"
+            )
+        enter_sandbox(data_dir)
+        from kajitori.cluster.backup.copy_choice import choose_volumes
+
+        choose_volumes(data_dir, archive.absolute(), volume_dir=volume_dir, yes=yes)
+        progress(f"pods will use the volumes in {Layout(data_dir).volumes.resolve()}")
+        return
     from kajitori.app.commands.sandboxed import enter_new
     from kajitori.cluster.backup.archive import has_volumes
 
@@ -117,7 +137,6 @@ def restore(
     from kajitori.cluster.backup.restore import restore as run_restore
     from kajitori.cluster.backup.restore import restore_volumes
 
-    volume_dir = volume_dir and str(Path(volume_dir).absolute())
     with releasing_name(data_dir):
         if only_volumes:
             next_step = restore_volumes(

@@ -111,7 +111,7 @@ def _describe_claims(found: ClusterStatus, most: int = 20) -> Iterator[str]:
         yield f"{len(times)} of {len(found.claims)} claims have a backup, the oldest from {_local_time(min(times))}"
     unsaved = [each for each in found.claims if each.time is None]
     for each in unsaved[:most]:
-        fix = f"run `kajitori backup --volumes FILE` on {each.node}" if each.node else "use the tools of its storage"
+        fix = f"run `kajitori backup FILE` on {each.node}" if each.node else "use the tools of its storage"
         yield f"no backup of claim {each.claim}: {fix}"
     if unsaved[most:]:
         yield f"no backup of {len(unsaved) - most} more claims: see `kajitori status -o json`"

@@ -8,7 +8,7 @@ from kajitori.app.commands.entering import enter_sandbox
 from kajitori.cli.help import Group
 from kajitori.cli.options.shared import data_dir_option, yes_option
 from kajitori.cluster.host.linux_features import require_linux
-from kajitori.kit.console import progress
+from kajitori.kit.console import ask, progress
 
 _START = "start it with `kajitori up --detach --wait`"
 
@@ -55,7 +55,7 @@ def force_new_cluster(data_dir: Path, yes: bool) -> None:
     be stopped. Those that return need `kajitori store rejoin`.
     """
     if not yes:
-        click.confirm("Are the other servers down, and do you want to continue without them?", abort=True, err=True)
+        ask("Are the other servers down, and do you want to continue without them?")
     require_linux("the embedded etcd")
     enter_sandbox(data_dir, start=True)
     from kajitori.app.commands.store_repair import force_new_cluster as run_force_new_cluster

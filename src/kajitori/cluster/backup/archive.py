@@ -1,105 +1,219 @@
-"""Reads a backup: a gzip-compressed tar archive, whose CRC covers all members. All functions raise OSError or
-CommandError."""
+"""Reads a backup (`archive_format`). All functions raise OSError or CommandError.
 
+A restore reads the archive twice: first to verify it and to unpack everything but the volumes, and then for the volumes
+that it has chosen. So those need no space until they are extracted.
+"""
+
+import asyncio
 import errno
-import gzip
+import json
 import os
-import shutil
 import sys
 import tarfile
-import zlib
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import contextmanager, nullcontext, suppress
+from itertools import groupby
 from pathlib import Path, PurePosixPath
-from typing import IO
+from typing import IO, cast
 
+from isal import igzip, isal_zlib
+
+from kajitori.api.objects.local_path import IMAGE_FILE, SIZE_FILE
+from kajitori.cluster.backup.archive_format import (
+    PIECE_BYTES,
+    REMOVED,
+    SINGLE_VOLUMES_MEMBER,
+    VOLUMES_DIRECTORY,
+    VOLUMES_FIELD,
+    SavedVolume,
+)
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.kit import tar
+from kajitori.kit.disk_space import Reserve
 from kajitori.kit.errors import CommandError
+from kajitori.kit.waiting import waiting_for
+from kajitori.kubelet.volumes.copying.directory import remove_paths
 
-VOLUMES_MEMBER = "volumes.tar"
-MARK_FIELD = "volume_mark"
-"""A field of a backup's record. Earlier releases ignore it, whereas they would reject another member."""
-CLAIMS_FIELD = "volume_claims"
-"""Another such field: the claim of each saved volume."""
-HISTORY_FIELD = "claim_history"
-"""Another such field: the directories that these claims have used."""
 STANDARD_STREAM = Path("-")
-_CHUNK_BYTES = 1 << 20
+_DAMAGE: tuple[type[Exception], ...] = (tarfile.TarError, igzip.BadGzipFile, EOFError, isal_zlib.error)
+_OF_VOLUMES = (VOLUMES_DIRECTORY, SINGLE_VOLUMES_MEMBER)
 _BOLT_MAGIC = (0xED0CDAED).to_bytes(4, "little")
 """It follows the first page header in a database of bbolt, the format of etcd's snapshots."""
 
 
-def verify_archive(archive: Path) -> None:
-    with _checked_stream(archive):
+class Archive:
+    """`file` can be read again. `volumes` is known after `unpack`."""
+
+    def __init__(self, path: Path, file: IO[bytes], reserve: Reserve) -> None:
+        self.path = path
+        self.volumes: dict[str, SavedVolume] = {}
+        self._file, self._reserve = file, reserve
+        self._single_members: dict[str, str] = {}
+        """The name of each volume in `SINGLE_VOLUMES_MEMBER`, if the archive has that."""
+
+    def unpack(self, saved: Layout) -> None:
+        """Verify the archive, and extract a cluster's plain files and directories, readable by their owner alone."""
+        parts = (saved.pki.name, saved.settings.name, saved.store.name, saved.record.name, *_OF_VOLUMES)
+        with self._reading("the verification of") as file:
+            for member in file:
+                path = PurePosixPath(member.name)
+                if not path.parts or path.is_absolute() or ".." in path.parts or path.parts[0] not in parts:
+                    raise CommandError(f"{self.path} is not a backup of a cluster: it contains {member.name}")
+                if member.name == SINGLE_VOLUMES_MEMBER:
+                    self._list_single_member(file.extractfile(member))
+                elif path.parts[0] not in _OF_VOLUMES:
+                    self._unpack_member(file, member, saved.root / path)
+        self.volumes |= self._read_saved_volumes(saved)
+
+    def _unpack_member(self, file: tarfile.TarFile, member: tarfile.TarInfo, target: Path) -> None:
+        if member.isdir():
+            target.mkdir(mode=0o700, exist_ok=True)
+        elif member.isfile():
+            target.parent.mkdir(mode=0o700, exist_ok=True)
+            self._reserve.require(target.parent, member.size, f"the backup's {member.name}")
+            with _naming_full_disk(target.parent), open(target, "xb", opener=_private) as copy:
+                copy.writelines(_pieces_of(file, [member]))
+            os.utime(target, (member.mtime, member.mtime))  # that of the record is the time of the backup
+
+    def _read_saved_volumes(self, saved: Layout) -> dict[str, SavedVolume]:
+        try:
+            listed = json.loads(saved.record.read_bytes()).get(VOLUMES_FIELD, {})
+            volumes = {name: SavedVolume(**values) for name, values in listed.items()}
+        except FileNotFoundError:
+            raise CommandError(f"{self.path} is incomplete: it has no {saved.record.name}") from None
+        except (ValueError, TypeError, AttributeError) as error:
+            raise CommandError(f"the {saved.record.name} in {self.path} cannot be used ({error})") from error
+        if wrong := [name for name in volumes if not name or "/" in name or name.startswith(".")]:
+            raise CommandError(f"{self.path} is not a backup of a cluster: it has a volume named {wrong[0]!r}")
+        return volumes
+
+    def _list_single_member(self, content: IO[bytes] | None) -> None:
+        sizes: dict[str, list[int]] = {}
+        image_files = set()
+        with tarfile.open(fileobj=content, mode="r|", bufsize=PIECE_BYTES >> 4) as file:
+            for member in file:
+                if parts := PurePosixPath(member.name).parts:
+                    self._single_members.setdefault(parts[0], "./" * member.name.startswith("./") + parts[0])
+                    sizes.setdefault(parts[0], []).append(_stored_bytes(member))
+                    if parts[1:] in ((IMAGE_FILE,), (SIZE_FILE,)):
+                        image_files.add(parts)
+        for name, found in sizes.items():
+            is_image = {(name, IMAGE_FILE), (name, SIZE_FILE)} <= image_files
+            self.volumes[name] = SavedVolume(sum(found), len(found), is_image)
+
+    def require_room(self, names: Collection[str], directory: Path) -> None:
+        """Raise NoSpace unless these volumes fit on the disk of a directory."""
+        chosen = [self.volumes[name] for name in names]
+        size_bytes, entries = sum(each.disk_bytes for each in chosen), sum(each.entries for each in chosen)
+        self._reserve.require(directory, size_bytes, "the data of the volumes", files=entries)
+
+    def extract_volumes(self, names: Collection[str], directory: Path) -> None:
+        """Create these volumes in a new directory."""
+        self.require_room(names, directory)
+        with self._reading("the extraction of the volumes in") as file:
+            asyncio.run(self._extract(file, names, directory))
+        if lacking := [name for name in names if not os.path.lexists(directory / name)]:
+            raise CommandError(f"{self.path} is incomplete: it has no files of volume {lacking[0]}")
+
+    async def _extract(self, file: tarfile.TarFile, names: Collection[str], directory: Path) -> None:
+        for path, members in groupby(file, lambda member: member.name.split("/")[:3]):
+            pieces = _pieces_of(file, members)
+            if path == [SINGLE_VOLUMES_MEMBER]:
+                await tar.unpack_pieces(pieces, directory, [self._single_members[name] for name in names])
+            elif path[0] == VOLUMES_DIRECTORY and len(path) == 3 and path[1] in names:
+                volume = directory / path[1]
+                volume.mkdir(mode=0o700, exist_ok=True)
+                if path[2] == REMOVED:
+                    remove_paths(volume, b"".join(pieces).split(b"\0"))
+                else:
+                    await tar.unpack_pieces(pieces, volume)
+
+    @contextmanager
+    def _reading(self, step: str) -> Iterator[tarfile.TarFile]:
+        size_bytes = self._file.seek(0, os.SEEK_END)
+        self._file.seek(0)
+
+        def describe() -> str:
+            return f"{step} {self.path}, at {100 * os.lseek(self._file.fileno(), 0, os.SEEK_CUR) // size_bytes} %"
+
+        with (
+            waiting_for(describe),
+            _checked_stream(self.path, self._file) as stream,
+            tarfile.open(fileobj=stream, mode="r:") as file,
+        ):
+            yield file
+
+
+@contextmanager
+def open_archive(path: Path, reserve: Reserve, spool_directory: Path) -> Iterator[Archive]:
+    """Open a backup. One from a pipe is first stored in `spool_directory`, in a file without a name."""
+    with nullcontext(sys.stdin.buffer) if path == STANDARD_STREAM else path.open("rb") as file:
+        if path != STANDARD_STREAM and file.seekable():
+            yield Archive(path, file, reserve)
+            return
+        with reserve.temporary_file([spool_directory], 0, "the backup") as spool, _naming_full_disk(spool_directory):
+            with waiting_for("the backup to arrive"):
+                while piece := file.read(PIECE_BYTES):
+                    reserve.require(spool_directory, len(piece), "the rest of the backup")
+                    spool.write(piece)
+            yield Archive(path, spool, reserve)
+
+
+def verify_archive(path: Path) -> None:
+    with path.open("rb") as file, _checked_stream(path, file):
         pass
 
 
-def has_volumes(archive: Path) -> bool:
-    """Standard input can be read only once, so it is assumed to have some."""
-    if archive == STANDARD_STREAM:
+def has_volumes(path: Path) -> bool:
+    """A pipe can be read only once, so it is assumed to have some."""
+    if path == STANDARD_STREAM or path.is_fifo():
         return True
-    with suppress(tarfile.TarError, OSError, EOFError, zlib.error), tarfile.open(archive, "r|gz") as file:
-        return any(member.name == VOLUMES_MEMBER for member in file)
+    with suppress(OSError, *_DAMAGE), igzip.open(path) as stream, tarfile.open(fileobj=stream, mode="r:") as file:
+        return any(member.name.partition("/")[0] in _OF_VOLUMES for member in file)
     return False  # `unpack` reports the fault
 
 
-def unpack(layout: Layout, archive: Path, packed_volumes: Path | None = None) -> None:
-    """Extract only a cluster's plain files and directories, readable by their owner alone. With `packed_volumes`,
-    the archive of the volumes is written there, and linked."""
-    parts = (layout.pki.name, layout.settings.name, layout.store.name, layout.record.name, VOLUMES_MEMBER)
-    with _checked_stream(archive) as stream, tarfile.open(fileobj=stream, mode="r:") as file:
-        for member in file:
-            path = PurePosixPath(member.name)
-            if not path.parts or path.is_absolute() or ".." in path.parts or path.parts[0] not in parts:
-                raise CommandError(f"{archive} is not a backup of a cluster: it contains {member.name}")
-            target = layout.root / path
-            if member.isdir():
-                target.mkdir(mode=0o700, exist_ok=True)
-            elif member.isfile() and (content := file.extractfile(member)):
-                target.parent.mkdir(mode=0o700, exist_ok=True)
-                if packed_volumes and member.name == VOLUMES_MEMBER:
-                    target.symlink_to(packed_volumes)
-                    target = packed_volumes
-                _write_file(content, target)
-                if target == layout.record:  # its time is that of the backup
-                    os.utime(target, (member.mtime, member.mtime))
+def _pieces_of(file: tarfile.TarFile, members: Iterable[tarfile.TarInfo]) -> Iterator[bytes]:
+    for member in members:
+        content = file.extractfile(member) if member.isfile() else None
+        while content and (piece := content.read(PIECE_BYTES)):
+            yield piece
 
 
-def _write_file(content: IO[bytes], target: Path) -> None:
+def _stored_bytes(member: tarfile.TarInfo) -> int:
+    """Return the size without holes, in whole blocks of a usual file system."""
+    data = cast("list[tuple[int, int]] | None", member.sparse)
+    size_bytes = member.size if data is None else sum(length for _, length in data)
+    return -(-size_bytes // 4096) * 4096
+
+
+@contextmanager
+def _naming_full_disk(directory: Path) -> Iterator[None]:
     try:
-        with open(target, "xb", opener=_private) as copy:
-            shutil.copyfileobj(content, copy, _CHUNK_BYTES)
+        yield
     except OSError as error:
-        if error.errno == errno.ENOSPC:  # the message must name the disk that is full
-            error.filename = str(target.parent)
+        if error.errno == errno.ENOSPC:
+            error.filename = error.filename or str(directory)
         raise
 
 
 @contextmanager
-def _checked_stream(archive: Path) -> Iterator[gzip.GzipFile]:
-    """The uncompressed content. The rest is read at the end of the context, because the CRC follows tar's end
-    marker."""
+def _checked_stream(path: Path, file: IO[bytes]) -> Iterator[IO[bytes]]:
+    """Yield the uncompressed content. The rest is read at the end, because the CRC follows tar's end marker."""
     try:
-        with gzip.open(sys.stdin.buffer if archive == STANDARD_STREAM else archive) as stream:
+        with igzip.open(file) as stream:
             yield stream
-            while stream.read(_CHUNK_BYTES):
+            while stream.read(PIECE_BYTES):
                 pass
-    except (tarfile.TarError, gzip.BadGzipFile, EOFError, zlib.error) as error:
-        if _is_etcd_snapshot(archive):
+    except _DAMAGE as error:
+        if os.pread(file.fileno(), len(_BOLT_MAGIC), 16) == _BOLT_MAGIC:
             raise CommandError(
-                f"{archive} is a snapshot of etcd, but this command takes an archive of `kajitori backup`, which "
+                f"{path} is a snapshot of etcd, but this command takes an archive of `kajitori backup`, which "
                 "also has the cluster's keys; restore an external etcd with `etcdctl snapshot restore`"
             ) from error
         raise CommandError(
-            f"{archive} is not a backup, is damaged or is incomplete ({error}): use another copy"
+            f"{path} is not a backup, is damaged or is incomplete ({error}): use another copy"
         ) from error
-
-
-def _is_etcd_snapshot(archive: Path) -> bool:
-    if archive == STANDARD_STREAM or not archive.is_file():
-        return False
-    with archive.open("rb") as file:
-        return file.read(20)[16:] == _BOLT_MAGIC
 
 
 def _private(path: str, flags: int) -> int:

@@ -1,26 +1,30 @@
-"""The place in which `restore --claim` prepares a volume, on the volumes' disk. All functions raise OSError."""
+"""Copies a volume's directory for `restore --claim`. Raises OSError and CommandError."""
 
 import asyncio
-import math
+from functools import partial
 from pathlib import Path
 
+from kajitori.cluster.backup.save_volumes import source_of
+from kajitori.cluster.backup.volumes import make_draft
+from kajitori.cluster.datadir.disk_reserve import read_reserve
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.kit import durability, tar
+from kajitori.cluster.nodes.daemons import machine_containers
+from kajitori.kit import durability
 from kajitori.kit.waiting import waiting_for
 from kajitori.kubelet.volumes.copy_check import verify_copy
+from kajitori.kubelet.volumes.copying.directory import copy_to_directory
 
 
-def make_draft(layout: Layout) -> Path:
-    layout.volumes.mkdir(mode=0o700, exist_ok=True)
-    layout.volumes_draft.mkdir(mode=0o700)
-    return layout.volumes_draft
-
-
-def copy_to_draft(layout: Layout, source: Path) -> Path:
-    """Return a verified copy of a volume's directory."""
-    copy = make_draft(layout) / source.name
+def copy_to_draft(layout: Layout, directory: Path) -> Path:
+    """Return a verified copy of a volume's directory, which another claim's pods may be using."""
+    copy = make_draft(layout) / directory.name
     copy.mkdir()
-    with waiting_for(f"the copy of {source}"), durability.syncing_file_system(copy):
-        asyncio.run(tar.copy_tree(source, copy))
-        verify_copy(source, copy, since_s=math.inf)
+    reserve = read_reserve(layout)
+    source = source_of(directory)
+    open_temporary = partial(reserve.temporary_file, [layout.volumes, layout.root])
+    with waiting_for(f"the copy of {directory}"), durability.syncing_file_system(copy):
+        usage = asyncio.run(source.measure())
+        reserve.require(layout.volumes, usage.disk_bytes, f"the copy of {directory}", files=usage.entries)
+        since_s = asyncio.run(copy_to_directory(source, usage, copy, machine_containers(layout), open_temporary))
+        verify_copy(directory, copy, since_s)
     return copy

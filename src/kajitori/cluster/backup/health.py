@@ -1,8 +1,13 @@
 """Whether scheduled backups work. `status`, the events and the metrics all show this result."""
 
-from contextlib import suppress
-
-from kajitori.cluster.datadir.backups import MissingDisk, last_backup, list_unowned_backups, require_backup_disk
+from kajitori.cluster.datadir.backups import (
+    MissingDisk,
+    last_backup,
+    list_unowned_backups,
+    omitted_by_last,
+    require_backup_disk,
+    start_time_s,
+)
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.reports import BackupStatus
@@ -17,7 +22,7 @@ def backup_status(layout: Layout, record: ClusterRecord, now_s: float, *, is_run
     last = last_backup(layout, record)
     is_overdue = False
     if is_running and record.backup_interval:
-        started_s = _start_time_s(layout, now_s)
+        started_s = start_time_s(layout, now_s)
         due_s = last.time_s + record.backup_interval * 3600 if last else started_s
         is_overdue = now_s > max(due_s + LATE_S, started_s + CATCH_UP_S)
     return BackupStatus(
@@ -30,12 +35,6 @@ def backup_status(layout: Layout, record: ClusterRecord, now_s: float, *, is_run
     )
 
 
-def _start_time_s(layout: Layout, now_s: float) -> float:
-    with suppress(OSError):
-        return layout.supervisor_pid.stat().st_mtime
-    return now_s
-
-
 def _read_error(layout: Layout, record: ClusterRecord) -> str:
     try:
         require_backup_disk(layout, record)
@@ -43,4 +42,5 @@ def _read_error(layout: Layout, record: ClusterRecord) -> str:
     except MissingDisk as error:
         return str(error)
     except OSError:
-        return ""
+        omitted = omitted_by_last(layout, record)
+        return omitted and f"it lacks the data of {omitted}. `kajitori restart` repeats it"

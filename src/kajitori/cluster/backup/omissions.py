@@ -53,11 +53,11 @@ def _describe_volume(name: str, volume: Object) -> str:
 def omitted_by_backup(
     layout: Layout, record: ClusterRecord, found: Contents, volumes: Sequence[Volume], *, has_volumes: bool
 ) -> Iterator[str]:
-    local, lost = _present_names(volumes), [each for each in volumes if each.is_lost]
-    if local and not has_volumes:
-        yield f"this machine's volumes ({_list([found.volumes.get(name, name) for name in local])}): add --volumes"
-    if lost:
-        yield f"volumes whose directory is missing ({_list([each.title for each in lost])}): keep your earlier backups"
+    if not has_volumes and (local := _present_names(volumes)):
+        titles = [found.volumes.get(name, name) for name in local]
+        yield f"this machine's volumes ({_list(titles)}): omit --no-volumes to save them"
+    if strays := [str(each.entry) for each in volumes if not each.is_hidden and each.entry.is_file()]:
+        yield f"files that belong to no volume ({_list(strays)}): keep a copy"
     if others := _other_volumes(found, [each.name for each in volumes]):
         yield f"volumes outside this data directory ({_list(others)}): back them up where they are"
     if nodes := _other_nodes(found, record):
@@ -92,8 +92,6 @@ def omitted_by_restore(
         yield f"volumes that keep their present data ({_list(kept)})"
     if others := _other_volumes(found, local):
         yield f"volumes whose data is not in this data directory ({_list(others)}): restore lost ones separately"
-    if paths := sorted({str(each.directory.parent) for each in volumes if each.is_elsewhere}):
-        yield f"the place of volumes ({_list(paths)}): pods use the files there, not those in {layout.volumes}"
     if nodes := _other_nodes(found, record):
         yield f"other machines ({_list(nodes)}): servers need `kajitori store rejoin`, and lost ones must join again"
     if files := [file for file in _option_files(layout, record) if not os.path.lexists(file)]:

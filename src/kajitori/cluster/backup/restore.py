@@ -1,6 +1,6 @@
 """`kajitori restore` puts a backup into a new data directory, or in place of a stopped cluster's objects.
 
-Images and logs are never touched, and volumes only if the backup has them. Everything is unpacked, verified and
+Images and logs are never touched, and present volumes only with --replace-volumes. Everything is unpacked, verified and
 flushed before `restore_commit` replaces anything. Replaced files are moved aside.
 """
 
@@ -9,13 +9,11 @@ import os
 import shutil
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-import apsw
-
-from kajitori.cluster.backup.archive import STANDARD_STREAM, VOLUMES_MEMBER, unpack
+from kajitori.cluster.backup.archive import STANDARD_STREAM, Archive, open_archive
 from kajitori.cluster.backup.claim_report import ClaimReport
 from kajitori.cluster.backup.claim_rollbacks import (
     describe_rollbacks,
@@ -34,31 +32,37 @@ from kajitori.cluster.backup.restore_copies import (
     find_other_disk,
     prepare_marks,
     saved_claims,
-    saved_names,
 )
 from kajitori.cluster.backup.restore_place import (
     Disk,
     choose_disk,
     list_restored_volumes,
-    place_for_packed,
+    place_for_pipe,
     read_if_present,
     reject_other_paths,
     using_disk,
 )
-from kajitori.cluster.backup.restore_plan import Cluster, Request, Step, Survivor, Wish, decide
 from kajitori.cluster.backup.save import as_command_error
 from kajitori.cluster.backup.volume_data import update_history
 from kajitori.cluster.backup.volumes import release_volumes, unpack_volumes
 from kajitori.cluster.datadir import data_dir
 from kajitori.cluster.datadir.backup_ledger import disown_backups
-from kajitori.cluster.datadir.datastore_check import reached_revision, reject_lost_state
+from kajitori.cluster.datadir.datastore_check import reached_revision
+from kajitori.cluster.datadir.disk_reserve import read_reserve
 from kajitori.cluster.datadir.known_servers import read_servers
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running, lock_data_dir
-from kajitori.cluster.datadir.lost_state import has_content, lost_keys, new_stamp, uses_sqlite
+from kajitori.cluster.datadir.lost_state import has_content, lost_keys, new_stamp
 from kajitori.cluster.datadir.node_ip import with_chosen_address
 from kajitori.cluster.datadir.options import Scope, in_scope
-from kajitori.cluster.datadir.record import ETCD, BrokenRecord, ClusterRecord, UnfinishedRestore, read_record
+from kajitori.cluster.datadir.record import (
+    ETCD,
+    BrokenRecord,
+    ClusterRecord,
+    UnfinishedRestore,
+    read_record,
+    require_record,
+)
 from kajitori.cluster.datadir.restore_commit import MissingDraft, Move, commit, recover, remove_drafts
 from kajitori.cluster.datadir.volume_claims import known_claims, read_claims, write_claims
 from kajitori.cluster.datadir.volume_copies import describe_unusable
@@ -72,7 +76,6 @@ from kajitori.kit.durability import open_directory, rename, sync_file_system
 from kajitori.kit.errors import CommandError
 from kajitori.kit.mounts import is_mount
 from kajitori.storage.copying import verify_records
-from kajitori.storage.interface import StorageError
 from kajitori.storage.sqlite_file import RESTORED_SKIP, skip_revisions
 
 REVISIONS_PER_S = 10_000
@@ -92,13 +95,13 @@ _ONLY_KEYS = (
     "this backup has keys and settings but no objects, because the cluster's store is not in its data directory: "
     "restore an external etcd with `etcdctl snapshot restore`"
 )
-_WISHES = {None: Wish.UNSTATED, True: Wish.KEEP, False: Wish.REPLACE}
 
 
 @dataclass(frozen=True, slots=True)
 class _Volumes:
     """The plan for the backup's volumes."""
 
+    archive: Archive
     disk: Disk
     installed: set[str]
     kept: set[str]
@@ -132,11 +135,9 @@ def restore(
     in_place = data_dir.is_ours(layout)
     present = _stopped_server(layout) if in_place else None
     arguments = (str(archive), "--data-dir", str(root), *["--force"] * force)
-    command = Invocation(Request(_WISHES[keep_volumes], yes, only_volumes=False), arguments, volume_dir)
-    with _drafting(layout) as saved:
-        record = unpack_checked(
-            layout, archive, reached_revision(layout), place_for_packed(layout, present, volume_dir)
-        )
+    command = Invocation(keep_volumes, arguments, volume_dir)
+    with _drafting(layout) as saved, open_backup(layout, archive, present, volume_dir) as opened:
+        record = unpack_checked(layout, opened, reached_revision(layout))
         if not record.role.is_server:
             raise CommandError(f"{archive} has only the volumes of the worker {record.joined_as}: add --only-volumes")
         record = _merged(record, present)
@@ -145,8 +146,7 @@ def restore(
             progress(_ONLY_KEYS)
         if in_place and not keeps_keys and not force:
             _reject_other_ca(layout, archive)
-        cluster = _examine(layout, present, has_same_ca=keeps_keys) if in_place else Cluster.ABSENT
-        volumes = _plan_volumes(layout, saved, present, cluster, command)
+        volumes = _plan_volumes(layout, opened, present, command, restores_objects=True)
         if in_place:
             _confirm(layout, archive, record, volumes, yes=yes)
         others = _advice_for_others(layout, saved, keeps_keys=keeps_keys)
@@ -180,19 +180,17 @@ def restore_volumes(
         raise CommandError(f"the cluster in {root} is running: stop this machine with `kajitori down`, then retry")
     present = read_record(layout)
     arguments = (str(archive), "--data-dir", str(root), "--only-volumes")
-    command = Invocation(Request(_WISHES[keep_volumes], yes, only_volumes=True), arguments, volume_dir)
-    with _drafting(layout) as saved:
-        node = unpack_checked(layout, archive, 0, place_for_packed(layout, present, volume_dir)).name_of(1)
-        if not (saved.root / VOLUMES_MEMBER).exists():
-            raise CommandError(f"{archive} has no volumes: its machine had none, or it was made without --volumes")
+    command = Invocation(keep_volumes, arguments, volume_dir)
+    with _drafting(layout) as saved, open_backup(layout, archive, present, volume_dir) as opened:
+        node = unpack_checked(layout, opened, 0).name_of(1)
+        if not opened.volumes:
+            raise CommandError(f"{archive} has no volumes: its machine had none, or they were left out")
         if present and present.name_of(1) != node:
             raise CommandError(
                 f"{archive} has the volumes of {node}, not of {present.name_of(1)}: restore it there; if that machine "
                 "is lost, use `--claim NAMESPACE/NAME` instead of --only-volumes, on a running server"
             )
-        # This restore repairs no datastore, so the state of that says nothing about its purpose.
-        cluster = Cluster.INTACT if present else Cluster.ABSENT
-        volumes = _plan_volumes(layout, saved, present, cluster, command)
+        volumes = _plan_volumes(layout, opened, present, command, restores_objects=False)
         if present:
             reject_other_paths(layout, present, volumes.installed)
         aside = layout.volumes_before_restore(new_stamp())
@@ -213,7 +211,7 @@ def restore_volumes(
 def _install_only_volumes(
     layout: Layout, saved: Layout, present: ClusterRecord | None, volumes: _Volumes, aside: Path
 ) -> None:
-    set_aside, install = _volume_moves(layout, saved, aside, volumes)
+    set_aside, install = _volume_moves(layout, aside, volumes)
     restored = {target.name for _, target in install}
     install += prepare_marks(layout, saved, restored, volumes.kept)
     _record_claims(layout, saved, volumes, restored)
@@ -237,10 +235,10 @@ def _record_claims(layout: Layout, saved: Layout, volumes: _Volumes, restored: s
 
 
 def _plan_volumes(
-    layout: Layout, saved: Layout, present: ClusterRecord | None, cluster: Cluster, command: Invocation
+    layout: Layout, archive: Archive, present: ClusterRecord | None, command: Invocation, *, restores_objects: bool
 ) -> _Volumes:
     """Decide about the backup's volumes, without changing anything. Raises CommandError if the owner must choose."""
-    names = saved_names(saved)
+    saved, names = Layout(layout.restore_draft), set(archive.volumes)
     if present is None:
         disk = choose_disk(layout, saved, names, command.volume_dir)
         other = find_other_disk(layout, saved, disk.present)
@@ -249,32 +247,19 @@ def _plan_volumes(
         disk = Disk(layout.volumes)
         other = None
     copies = Copies(disk.present, other, describe_absent_copy(layout, saved, disk.present))
-    kept = choose_kept(saved, names, copies, cluster, command)
+    kept = choose_kept(saved, names, copies, command)
     installed = names - kept
     claims = saved_claims(saved) | read_claims(disk.present) | known_claims(layout)
     current = {name: claim for name, claim in select_current(saved, names, claims).items() if name in installed}
     # The claim's newer directory is a surviving copy like any other. But nothing replaces it, so no question stops the
     # restore: without the owner's wish for a rollback, the claim's pods wait.
-    is_rollback = decide(command.request, cluster, Survivor.IN_PLACE) is Step.INSTALL
+    is_rollback = command.keep_volumes is False
     rollbacks = select_rollbacks(disk.present, current) if is_rollback else {}
     later_claims: set[str] = set()
-    has_volumes = bool(installed) or command.request.wish is Wish.REPLACE
-    if is_rollback and has_volumes and not command.request.only_volumes:
+    if is_rollback and restores_objects:
         later_claims = select_later_claims(disk.present, {claims[name] for name in names & claims.keys()})
     abandoned = f"{copies.absent if installed else ''} {describe_rollbacks({*rollbacks.values(), *later_claims})}"
-    return _Volumes(disk, installed, kept, claims, current, rollbacks, later_claims, abandoned.strip())
-
-
-def _examine(layout: Layout, present: ClusterRecord | None, *, has_same_ca: bool) -> Cluster:
-    """Return the state of a used data directory. It is intact only after every page and record has been read."""
-    if present is None or not has_same_ca or not uses_sqlite(layout, present):  # etcd would have to run, with a quorum
-        return Cluster.UNVERIFIED
-    try:
-        reject_lost_state(layout, present)
-        is_intact = has_content(layout.store) and not verify_records(layout.store)
-    except (CommandError, StorageError, apsw.Error, ValueError, TypeError):  # a damaged row can have any content
-        return Cluster.UNVERIFIED
-    return Cluster.INTACT if is_intact else Cluster.UNVERIFIED
+    return _Volumes(archive, disk, installed, kept, claims, current, rollbacks, later_claims, abandoned.strip())
 
 
 @contextmanager
@@ -298,9 +283,9 @@ def _drafting(layout: Layout) -> Iterator[Layout]:
                 layout.root.rmdir()
 
 
-def _volume_moves(layout: Layout, saved: Layout, aside: Path, volumes: _Volumes) -> tuple[list[Move], list[Move]]:
+def _volume_moves(layout: Layout, aside: Path, volumes: _Volumes) -> tuple[list[Move], list[Move]]:
     """Unpack the volumes to install. Returns the moves of the present and the restored ones."""
-    unpacked = unpack_volumes(layout, saved.root / VOLUMES_MEMBER, volumes.kept) if volumes.installed else []
+    unpacked = unpack_volumes(layout, volumes.archive, volumes.installed) if volumes.installed else []
     install = [(path, layout.volumes / path.name) for path in unpacked]
     return [(path, aside / path.name) for _, path in install if os.path.lexists(path)], install
 
@@ -331,17 +316,22 @@ def _stopped_server(layout: Layout) -> ClusterRecord | None:
     return record
 
 
-def unpack_checked(layout: Layout, archive: Path, reached: int, packed_volumes: Path | None) -> ClusterRecord:
+def open_backup(
+    layout: Layout, archive: Path, present: ClusterRecord | None, volume_dir: str | None
+) -> AbstractContextManager[Archive]:
+    return open_archive(archive, read_reserve(layout), place_for_pipe(layout, present, volume_dir))
+
+
+def unpack_checked(layout: Layout, opened: Archive, reached: int) -> ClusterRecord:
     """Unpack the archive, verify it, and move its revision beyond `reached`. Returns its record."""
+    archive = opened.path
     progress(f"verifying {'standard input' if archive == STANDARD_STREAM else archive}")
     saved = Layout(layout.restore_draft)
     saved.root.mkdir(mode=0o700)
     with open_directory(saved.root) as disk:
-        unpack(saved, archive, packed_volumes)
+        opened.unpack(saved)
         sync_file_system(disk)
-    record = read_record(saved)
-    if record is None:
-        raise CommandError(f"{archive} is incomplete: it has no {saved.record.name}")
+    record = require_record(saved)
     if record.role.is_server and record.store in _OWN_STORES and not saved.store.exists():
         raise CommandError(f"{archive} is incomplete: it has no {saved.store.name}")
     if saved.store.exists():
@@ -381,7 +371,7 @@ def _confirm(layout: Layout, archive: Path, record: ClusterRecord, plan: _Volume
     replaced = "all objects" if record.store in _OWN_STORES else "the keys and settings"
     volumes = "Missing volumes are restored" if plan.installed else "Volumes are kept"
     if both := describe_both(plan.disk.present, Layout(layout.restore_draft), plan.installed):
-        volumes = f"{both} They are replaced too, unless you add --keep-volumes"
+        volumes = f"{both} They are replaced too"
     warning = f"This replaces {replaced} of the cluster in {layout.root} with those in {archive}. {volumes}."
     confirm(f"{warning} {plan.abandoned}".strip(), "Restore the backup?", yes=yes)
 
@@ -411,9 +401,9 @@ def _install(
     stamp = new_stamp()
     aside = layout.before_restore(stamp)
     volumes_aside = layout.volumes_before_restore(stamp)
-    set_aside, install = _volume_moves(layout, saved, volumes_aside, volumes)
+    set_aside, install = _volume_moves(layout, volumes_aside, volumes)
     restored = {target.name for _, target in install}
-    list_restored_volumes(layout, saved, record, restored, volumes.kept)
+    list_restored_volumes(layout, saved, record, restored)
     install += prepare_marks(layout, saved, restored, volumes.kept)
     with open_directory(saved.root) as disk:
         if in_place:

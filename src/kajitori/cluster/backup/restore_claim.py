@@ -3,7 +3,6 @@
 No data is replaced: the claim's former volume is retained.
 """
 
-import asyncio
 import re
 import uuid
 from collections.abc import Collection, Mapping
@@ -11,15 +10,15 @@ from pathlib import Path
 
 from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.api.objects import local_path
-from kajitori.cluster.backup.archive import STANDARD_STREAM, VOLUMES_MEMBER
+from kajitori.cluster.backup.archive import STANDARD_STREAM, Archive
 from kajitori.cluster.backup.claim_choice import choose_copy
-from kajitori.cluster.backup.claim_drafts import copy_to_draft, make_draft
+from kajitori.cluster.backup.claim_drafts import copy_to_draft
 from kajitori.cluster.backup.claim_rebinding import Target, read_target, rebind, reject_if_used
 from kajitori.cluster.backup.claim_rollbacks import saved_history
-from kajitori.cluster.backup.restore import unpack_checked
-from kajitori.cluster.backup.restore_copies import saved_claims, saved_names
-from kajitori.cluster.backup.restore_place import place_for_packed
+from kajitori.cluster.backup.restore import open_backup, unpack_checked
+from kajitori.cluster.backup.restore_copies import saved_claims
 from kajitori.cluster.backup.save import as_command_error
+from kajitori.cluster.backup.volumes import extract_to_draft
 from kajitori.cluster.credentials.administrator import ask
 from kajitori.cluster.datadir.claim_guard import describe_use
 from kajitori.cluster.datadir.claim_history import editing_history, read_history, with_choice
@@ -35,7 +34,7 @@ from kajitori.cluster.datadir.volume_inventory import is_same_place
 from kajitori.cluster.datadir.volume_mark import format_time
 from kajitori.cluster.datadir.volume_use import VolumeGuard
 from kajitori.controllers.volumes.local_path_volume import make_volume
-from kajitori.kit import durability, tar
+from kajitori.kit import durability
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.console import confirm, progress
 from kajitori.kit.errors import CommandError
@@ -68,7 +67,8 @@ def restore_claim(root: Path, source: Path, claim: str, *, from_volume: str = ""
             if source != STANDARD_STREAM and source.is_dir():
                 data = _take_directory(layout, source, target, yes=yes)
             else:
-                data = _extract(layout, record, source, target, from_volume, yes=yes)
+                with open_backup(layout, source, record, None) as archive:
+                    data = _extract(layout, archive, target, from_volume, yes=yes)
             # The claim may have changed meanwhile, or a pod may have started.
             target = ask(layout, lambda client: read_target(client, key))
             _check_target(layout, target, data.name, is_image=holds_image(data))
@@ -108,36 +108,20 @@ def _take_directory(layout: Layout, source: Path, target: Target, *, yes: bool) 
     return copy_to_draft(layout, source)
 
 
-def _extract(layout: Layout, record: ClusterRecord, archive: Path, target: Target, chosen: str, *, yes: bool) -> Path:
+def _extract(layout: Layout, archive: Archive, target: Target, chosen: str, *, yes: bool) -> Path:
     """Unpack the claim's volume from a backup, and return its directory."""
-    unpack_checked(layout, archive, 0, place_for_packed(layout, record, None))
+    unpack_checked(layout, archive, 0)
     saved = Layout(layout.restore_draft)
     claims = saved_claims(saved)
-    name = _select_volume(archive, saved_names(saved), claims, saved_history(saved), target.claim, chosen)
-    packed = saved.root / VOLUMES_MEMBER
-    member, is_image = _find_member(packed, name)
-    _check_target(layout, target, name, is_image=is_image)
+    name = _select_volume(archive.path, archive.volumes, claims, saved_history(saved), target.claim, chosen)
+    archive.require_room([name], layout.volumes if layout.volumes.is_dir() else layout.root)
+    _check_target(layout, target, name, is_image=archive.volumes[name].is_image)
     made = format_time(saved.record.stat().st_mtime)
     _confirm(layout, target, f"{name} in the backup (made at {made})", claims.get(name), yes=yes)
-    progress(f"unpacking {name}")
-    draft = make_draft(layout)
-    with packed.open("rb", buffering=0) as file, durability.syncing_file_system(draft):
-        asyncio.run(tar.unpack(file.fileno(), draft, [member]))
-    if (draft / name).is_symlink():
-        raise CommandError(f"{archive} has only a link for volume {name}: name the link's target instead")
-    return draft / name
-
-
-def _find_member(packed: Path, name: str) -> tuple[str, bool]:
-    """Return a volume's path in the packed volumes, and whether it holds a disk image."""
-    member = name
-    missing = {f"{name}/{file}".encode() for file in (local_path.IMAGE_FILE, local_path.SIZE_FILE)}
-    with packed.open("rb", buffering=0) as file:
-        for path in tar.paths_in(file.fileno()):
-            missing.discard(path.removeprefix(b"./"))
-            if path.startswith(b"./"):  # as in earlier releases
-                member = f"./{name}"
-    return member, not missing
+    (directory,) = extract_to_draft(layout, archive, [name])
+    if directory.is_symlink():
+        raise CommandError(f"{archive.path} has only a link for volume {name}: name the link's target instead")
+    return directory
 
 
 def _select_volume(
@@ -146,7 +130,7 @@ def _select_volume(
     """Return the one volume among `names` that the owner has `chosen`, or else that belongs to the claim."""
     volumes = sorted(name for name in names if name.startswith(_PREFIX))
     if not volumes:
-        raise CommandError(f"{archive} has no volumes: its machine had none, or it was made without --volumes")
+        raise CommandError(f"{archive} has no volumes: its machine had none, or they were left out")
     key = str(key_of(claim))
     if chosen:
         matches = [name for name in volumes if name == chosen]

@@ -1,4 +1,5 @@
-"""Finds the copies of a backup's volumes for `restore_plan`, words its questions, and prepares the marks of the result.
+"""Applies the owner's choice to the volumes that both the machine and a backup have, and prepares the marks of the
+result. A restore never chooses between two copies by itself.
 
 All functions run before the restore is committed, and raise OSError or CommandError. `saved` is the unpacked backup.
 """
@@ -10,8 +11,7 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from pathlib import Path
 
-from kajitori.cluster.backup.archive import CLAIMS_FIELD, MARK_FIELD, VOLUMES_MEMBER
-from kajitori.cluster.backup.restore_plan import Cluster, Request, Step, Survivor, decide
+from kajitori.cluster.backup.archive_format import CLAIMS_FIELD, MARK_FIELD
 from kajitori.cluster.backup.volume_data import stored_volumes
 from kajitori.cluster.datadir.data_dir import volume_directories
 from kajitori.cluster.datadir.layout import VOLUME_MARK, VOLUMES_ON_DISK, Layout
@@ -31,7 +31,6 @@ from kajitori.cluster.datadir.volume_mark import (
     write_expected,
     write_mark,
 )
-from kajitori.kit import tar
 from kajitori.kit.durability import sync_path
 from kajitori.kit.errors import CommandError
 
@@ -40,7 +39,8 @@ from kajitori.kit.errors import CommandError
 class Invocation:
     """The command as its owner typed it."""
 
-    request: Request
+    keep_volumes: bool | None
+    """False for --replace-volumes, and None without either option."""
     arguments: tuple[str, ...]
     """Those other than --volume-dir and the choice of volumes."""
     volume_dir: str | None
@@ -55,14 +55,6 @@ def saved_claims(saved: Layout) -> dict[str, str]:
     objects = stored_volumes(saved.store, require_record(saved)) or ()
     of_objects = {Path(each.path).name: each.claim for each in objects if each.claim}
     return of_objects | decode_claims(json.loads(saved.record.read_bytes()).get(CLAIMS_FIELD))
-
-
-def saved_names(saved: Layout) -> set[str]:
-    """Return the names of the backup's volumes, without unpacking them."""
-    if not (packed := saved.root / VOLUMES_MEMBER).exists():
-        return set()
-    with packed.open("rb") as file:
-        return {os.fsdecode(path.removeprefix(b"./").partition(b"/")[0]) for path in tar.paths_in(file.fileno())} - {""}
 
 
 def present_in(directory: Path, names: Collection[str]) -> set[str]:
@@ -103,14 +95,11 @@ class Copies:
     absent: str
     """The result of `describe_absent_copy`."""
 
-    def find_survivor(self, name: str) -> Survivor:
-        is_in_place = os.path.lexists(self.present / name)
-        is_on_other = self.other is not None and os.path.lexists(self.other / name)
-        if self.other is not None and is_on_other and (not is_in_place or _is_newer(self.other, self.present)):
-            return Survivor.ON_OTHER_DISK
-        if is_in_place:
-            return Survivor.IN_PLACE
-        return Survivor.ON_ABSENT_DISK if self.absent else Survivor.NOWHERE
+    def is_on_other_disk(self, name: str) -> bool:
+        """Whether the machine's latest copy of a volume is where pods would not find it."""
+        if self.other is None or not os.path.lexists(self.other / name):
+            return False
+        return not os.path.lexists(self.present / name) or _is_newer(self.other, self.present)
 
 
 def describe_absent_copy(layout: Layout, saved: Layout, present: Path) -> str:
@@ -130,23 +119,22 @@ def describe_absent_copy(layout: Layout, saved: Layout, present: Path) -> str:
     )
 
 
-def choose_kept(
-    saved: Layout, names: Collection[str], copies: Copies, cluster: Cluster, command: Invocation
-) -> set[str]:
+def choose_kept(saved: Layout, names: Collection[str], copies: Copies, command: Invocation) -> set[str]:
     """Return those of the backup's volumes that keep their data. Raises CommandError if the owner must choose."""
-    survivors = {name: copies.find_survivor(name) for name in names}
-    steps = {name: decide(command.request, cluster, survivor) for name, survivor in survivors.items()}
-    undecided = {survivors[name] for name, step in steps.items() if step is Step.ASK}
-    if copies.other is not None and Survivor.ON_OTHER_DISK in undecided:
+    if command.keep_volumes is False:
+        return set()
+    # Even --keep-volumes cannot keep data that pods would not find.
+    if copies.other is not None and any(map(copies.is_on_other_disk, names)):
         raise _undecided(describe_both(copies.other, saved, names), command, str(copies.other.parent))
-    if Survivor.ON_ABSENT_DISK in undecided:
+    twice = present_in(copies.present, names)
+    if copies.absent and len(twice) < len(names):
         raise CommandError(
             f"{copies.absent} Mount their disk, and repeat this command; if they are lost, return to the backup's "
             f"data with `{command.repeat_with('--replace-volumes', command.volume_dir)}`"
         )
-    if undecided:
+    if twice and command.keep_volumes is None:
         raise _undecided(describe_both(copies.present, saved, names), command, command.volume_dir)
-    return {name for name, step in steps.items() if step is Step.KEEP}
+    return twice
 
 
 def _is_newer(directory: Path, than: Path) -> bool:

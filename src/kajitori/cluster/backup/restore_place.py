@@ -5,7 +5,7 @@ All functions run before the restore is committed, and raise OSError, StorageErr
 
 import os
 import shlex
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -14,10 +14,10 @@ from kajitori.cluster.backup.restore_copies import present_in, saved_mark
 from kajitori.cluster.backup.volume_data import read_inventory, relocate_volumes, stored_volumes
 from kajitori.cluster.backup.volume_move import move_volumes, reject_moved
 from kajitori.cluster.datadir.data_dir import volume_directories, volumes_in
-from kajitori.cluster.datadir.layout import PACKED_ON_DISK, VOLUMES_ON_DISK, Layout
+from kajitori.cluster.datadir.layout import VOLUMES_ON_DISK, Layout
 from kajitori.cluster.datadir.record import ClusterRecord, require_record
 from kajitori.cluster.datadir.restore_commit import remove_drafts
-from kajitori.cluster.datadir.volume_copies import CopyState, copy_state, describe_read_only
+from kajitori.cluster.datadir.volume_copies import describe_read_only, is_current_copy
 from kajitori.cluster.datadir.volume_disk import (
     check_directory,
     check_volume_dir,
@@ -25,8 +25,8 @@ from kajitori.cluster.datadir.volume_disk import (
     owner_file,
 )
 from kajitori.cluster.datadir.volume_inventory import (
-    is_same_place,
-    link_command,
+    Volume,
+    choice_command,
     reject_misplaced,
     take_inventory,
     write_volume_list,
@@ -47,22 +47,15 @@ class Disk:
     is_recognized: bool = False
 
 
-def place_for_packed(layout: Layout, present: ClusterRecord | None, volume_dir: str | None) -> Path | None:
-    """Check `--volume-dir`, and return a file on the volumes' own disk for their archive, which may not fit in the data
-    directory. None without such a disk. `present` is the record of the cluster that is being replaced."""
+def place_for_pipe(layout: Layout, present: ClusterRecord | None, volume_dir: str | None) -> Path:
+    """Check `--volume-dir`, and return the directory for a backup that arrives through a pipe. That is on the volumes'
+    own disk, because it may not fit in the data directory. `present` is the record of the cluster being replaced."""
     if present is not None and volume_dir not in (None, present.volume_dir):
         raise CommandError("--volume-dir: this machine has a cluster: move its volumes with `kajitori up --volume-dir`")
-    if present is None and volume_dir is not None:
-        if not volume_dir:
-            return None
-        check_directory(layout, Path(volume_dir))
-        if not os.access(volume_dir, os.W_OK):
-            return None
-        packed = Path(volume_dir, PACKED_ON_DISK)
-        packed.unlink(missing_ok=True)  # that of a killed restore
-        return packed
-    has_own_disk = layout.volumes.is_symlink() and layout.volumes.is_dir() and not describe_read_only(layout)
-    return layout.packed_volumes_draft.resolve() if has_own_disk else None
+    place = layout.volumes
+    if present is None and volume_dir:
+        check_directory(layout, place := Path(volume_dir))
+    return place if os.access(place, os.W_OK) and not describe_read_only(layout) else layout.root
 
 
 def choose_disk(layout: Layout, saved: Layout, names: Collection[str], volume_dir: str | None) -> Disk:
@@ -82,7 +75,7 @@ def choose_disk(layout: Layout, saved: Layout, names: Collection[str], volume_di
     place = Path(volume_dir, VOLUMES_ON_DISK)
     is_recognized = _is_of_backup(place, saved, names)
     check_volume_dir(layout, volume_dir, is_recognized=is_recognized)
-    has_current_copy = bool(volume_directories(layout)) and copy_state(layout) is CopyState.CURRENT
+    has_current_copy = bool(volume_directories(layout)) and is_current_copy(layout)
     if has_current_copy or not volumes_in(place):
         return Disk(layout.volumes, volume_dir, is_recognized)  # what the data directory has moves there
     reject_moved(layout, place)
@@ -136,15 +129,11 @@ def read_if_present(path: Path) -> bytes | None:
     return path.read_bytes() if path.is_file() else None
 
 
-def list_restored_volumes(
-    layout: Layout, saved: Layout, record: ClusterRecord, restored: Collection[str], kept: Collection[str]
-) -> None:
+def list_restored_volumes(layout: Layout, saved: Layout, record: ClusterRecord, restored: Collection[str]) -> None:
     """Adapt the objects of the unpacked backup `saved` to this data directory, and add the list of their volumes."""
-    # A kept volume that also exists at its object's path is rejected below, as a second copy.
-    at_own_path = {
-        Path(each.path).name for each in stored_volumes(saved.store, record) or () if os.path.lexists(each.path)
-    }
-    relocate_volumes(layout, record, saved.store, {*restored, *set(kept) - at_own_path})
+    of_backup = take_inventory(layout, stored_volumes(saved.store, record) or ())
+    moved = {*restored, *(each.name for each in _select_relocated(layout, of_backup))}
+    relocate_volumes(layout, record, saved.store, moved)
     objects = stored_volumes(saved.store, record)
     if objects is None:
         reject_other_paths(layout, record, restored)
@@ -154,12 +143,25 @@ def list_restored_volumes(
         write_volume_list(saved, objects)
 
 
+def _select_relocated(layout: Layout, of_backup: Sequence[Volume]) -> Iterator[Volume]:
+    """Yield the volumes that get a path in this data directory, although the restore brings no data for them."""
+    present = {each.name: each for each in take_inventory(layout) if each.declared}
+    for volume in of_backup:
+        if volume.name in present:
+            is_here = not present[volume.name].is_elsewhere  # its pods keep the directory that they have used
+        elif volume.is_misplaced:
+            is_here = not volume.is_present  # a second copy at its own path is rejected, and the owner chooses
+        else:
+            is_here = not layout.record.exists() or volume.is_foreign  # its pods wait until it gets a copy
+        if is_here:
+            yield volume
+
+
 def reject_other_paths(layout: Layout, record: ClusterRecord, restored: Collection[str]) -> None:
     """For a restore that cannot change the objects: their paths must already lead into the data directory."""
-    volumes = read_inventory(layout, record)
-    for volume in volumes:
-        if volume.name in restored and not is_same_place(volume.directory.parent, layout.volumes):
+    for volume in read_inventory(layout, record):
+        if volume.name in restored and volume.is_elsewhere and not volume.is_foreign:
             raise CommandError(
                 f"the volume of {volume.title} would be restored in {layout.volumes}, but pods use "
-                f"{volume.directory.parent}: first run `{link_command(volume, volumes)}`"
+                f"{volume.directory.parent}: first run `{choice_command(layout, layout.volumes)}`"
             )

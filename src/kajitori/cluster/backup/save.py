@@ -1,132 +1,214 @@
-"""`kajitori backup` saves a cluster's objects, keys, settings and record in one file; on a worker, its volumes.
+"""`kajitori backup` saves a cluster's objects, keys, settings and record, and this machine's volumes, in one archive.
 
-Images and logs are not included, and the data of volumes only on request. The file gets its name only when it is
-verified and on disk.
+Images and logs are not included. A file gets its name only when it is verified and on disk.
 """
 
 import fcntl
 import json
+import math
 import os
 import shutil
 import socket
-import tarfile
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from dataclasses import asdict
 from pathlib import Path
 from typing import BinaryIO
 
 import apsw
 
-from kajitori.cluster.backup.archive import CLAIMS_FIELD, HISTORY_FIELD, MARK_FIELD, VOLUMES_MEMBER, verify_archive
+from kajitori.cluster.backup.archive import verify_archive
+from kajitori.cluster.backup.archive_format import CLAIMS_FIELD, HISTORY_FIELD, MARK_FIELD, VOLUMES_FIELD
+from kajitori.cluster.backup.archive_writer import ArchiveWriter
 from kajitori.cluster.backup.coverage import report_saved
 from kajitori.cluster.backup.omissions import omitted_by_backup, read_contents
+from kajitori.cluster.backup.save_volumes import VolumePlan, plan_volumes, save_volumes
 from kajitori.cluster.backup.volume_data import read_inventory
-from kajitori.cluster.backup.volumes import pack_volumes
 from kajitori.cluster.datadir.claim_history import encode_history, pruned, read_history
 from kajitori.cluster.datadir.datastore_check import reject_lost_state
+from kajitori.cluster.datadir.disk_reserve import read_reserve
 from kajitori.cluster.datadir.failure import ANOTHER_DATA_DIR, about_file
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.lost_state import has_content
 from kajitori.cluster.datadir.record import ETCD, ClusterRecord, encode_record, require_record
 from kajitori.cluster.datadir.volume_claims import known_claims
-from kajitori.cluster.datadir.volume_inventory import Volume
 from kajitori.cluster.datadir.volume_mark import encode_mark, read_expected
 from kajitori.kit import durability
 from kajitori.kit.console import progress, warn
 from kajitori.kit.errors import CommandError
+from kajitori.kit.waiting import waiting_for
 from kajitori.storage.copying import verify_records
 from kajitori.storage.interface import StorageError
 from kajitori.storage.sqlite_file import open_reader, unavailable
 
-_COMPRESSION = 1
-"""The level of gzip: objects are JSON, which even the lowest level reduces to a tenth."""
+_ELSEWHERE = "write the backup to another disk"
 
 
-def back_up(root: Path, archive: Path, *, volumes: bool = False) -> int:
-    """Save a running or stopped cluster without downtime. Returns the archive's size in bytes. Raises CommandError."""
+class TooLarge(Exception):
+    """An archive has outgrown its limit."""
+
+
+def back_up(root: Path, archive: Path, *, volumes: bool = True) -> int:
+    """Save a running or stopped cluster. Returns the archive's size in bytes. Raises CommandError, also if the archive
+    was written but lacks a volume."""
     layout = Layout(root)
-    record = require_record(layout)
-    if saved := write_backup(layout, record, archive, volumes=volumes):
-        report_saved(layout, record, saved)
+    if archive.exists():
+        raise CommandError(f"{archive} already exists: choose another name, or remove it")
+    with as_command_error(archive, _ELSEWHERE), preparing_backup(layout, archive.parent, volumes=volumes) as backup:
+        backup.write_file(archive, _ELSEWHERE)
+    _conclude(backup, str(archive))
     return archive.stat().st_size
 
 
-def stream_backup(root: Path, output: BinaryIO, *, volumes: bool = False) -> int:
-    """Like `back_up`. Nothing is sent before the whole archive is verified."""
+def stream_backup(root: Path, output: BinaryIO, *, volumes: bool = True) -> int:
+    """Like `back_up`. After an error, the stream lacks its end, so no reader takes it for a backup."""
     layout = Layout(root)
-    record = require_record(layout)
+    sent_bytes = 0
+
+    def send(data: bytes) -> None:
+        nonlocal sent_bytes
+        try:
+            if directory is not None:
+                backup.reserve.require(directory, len(data), "the rest of the backup")
+            output.write(data)
+            output.flush()
+        except OSError as error:
+            raise CommandError(
+                f"the backup was not sent completely ({error.strerror or error}): check its target"
+            ) from error
+        sent_bytes += len(data)
+
     with as_command_error(layout.backups, "write the backup to a file on another disk"):
+        require_record(layout)
         layout.backups.mkdir(mode=0o700, exist_ok=True)
-        with _scratch_directory(layout.backups) as scratch:
-            archive = scratch / "backup.tar.gz"
-            saved = write_backup(layout, record, archive, volumes=volumes)
-            size_bytes = archive.stat().st_size
-            try:
-                with archive.open("rb") as file:
-                    shutil.copyfileobj(file, output)
-                output.flush()
-            except OSError as error:
-                raise CommandError(
-                    f"the backup was not sent completely ({error.strerror}): check its target"
-                ) from error
-    if saved:
-        report_saved(layout, record, saved)
-    return size_bytes
+        with preparing_backup(layout, layout.backups, volumes=volumes) as backup:
+            if (directory := _directory_of(output)) is not None:
+                backup.reserve.require(directory, backup.size_bytes, "the backup")
+            backup.write(send)
+    _conclude(backup, "the backup")
+    return sent_bytes
 
 
-def write_backup(
-    layout: Layout, record: ClusterRecord, archive: Path, *, volumes: bool, is_scheduled: bool = False
-) -> list[Volume]:
-    """Returns the saved volumes. Raises CommandError."""
-    is_server = record.role.is_server
-    if not is_server and not volumes:
+def _directory_of(output: BinaryIO) -> Path | None:
+    """Return the directory of the file to which a shell has redirected the output; None for a pipe."""
+    with suppress(OSError):
+        if (file := Path(f"/proc/self/fd/{output.fileno()}").resolve()).is_file():
+            return file.parent
+    return None
+
+
+def _conclude(backup: "Backup", name: str) -> None:
+    if backup.record.store not in ("sqlite", ETCD):
+        warn(f"the objects are in {backup.record.store}, not in this backup: save them with `etcdctl snapshot save`")
+    for line in backup.omissions:
+        progress(f"not in the backup: {line}")
+    backup.report_saved()
+    if failures := backup.volumes.describe_failures():
+        raise CommandError("\n  ".join((f"{name} was written, but it lacks these volumes:", *failures)))
+
+
+@contextmanager
+def preparing_backup(layout: Layout, directory: Path, *, volumes: bool) -> Iterator["Backup"]:
+    """Copy the datastore into a temporary subdirectory, and measure the volumes. Raises what `as_command_error`
+    translates."""
+    record = require_record(layout)
+    if not record.role.is_server and not volumes:
         raise CommandError(
-            f"this machine is the worker {record.joined_as}: add --volumes to save its volumes, or run this on a server"
+            f"this machine is the worker {record.joined_as}, which has only volumes to save: omit --no-volumes, or run "
+            "this on a server"
         )
     if record.store == "memory":
         raise CommandError(f"the cluster in {layout.root} keeps its objects in memory, which cannot be backed up")
-    if archive.exists():
-        raise CommandError(f"{archive} already exists: choose another name, or remove it")
-    with as_command_error(archive, "write the backup elsewhere"), _scratch_directory(archive.parent) as scratch:
+    with _scratch_directory(directory) as scratch:
         reject_lost_state(layout, record)
         _require_settings(layout, record)
-        draft = scratch / f"{archive.name[:50]}.draft"
+        if record.role.is_server and record.store in ("sqlite", ETCD):
+            read_reserve(layout).require(directory, datastore_bytes(layout), "a copy of the datastore")
+            _copy_store(layout, record, Layout(scratch).store)
+        yield Backup(layout, record, scratch, has_volumes=volumes)
+
+
+def datastore_bytes(layout: Layout) -> int:
+    """Return the most that a copy of the datastore takes."""
+    files = (layout.store, Path(f"{layout.store}-wal"), layout.etcd.data / "member" / "snap" / "db")
+    return sum(file.stat().st_size for file in files if file.exists())
+
+
+class Backup:
+    """A backup that is ready to be written. Afterwards, `volumes` says which volumes it has."""
+
+    def __init__(self, layout: Layout, record: ClusterRecord, scratch: Path, *, has_volumes: bool) -> None:
+        self._layout, self.record, self._scratch = layout, record, scratch
+        self.reserve = read_reserve(layout)
+        store = Layout(scratch).store
+        keys = (layout.pki, layout.settings) if record.role.is_server else ()
+        self._files = list(filter(Path.exists, (*keys, store)))
+        self.objects_bytes = store.stat().st_size if store.exists() else 0
+        inventory = read_inventory(layout, record, store)
+        self.omissions = list(
+            omitted_by_backup(layout, record, read_contents(store), inventory, has_volumes=has_volumes)
+        )
+        self.volumes = plan_volumes(layout, inventory) if has_volumes else VolumePlan()
+
+    @property
+    def size_bytes(self) -> int:
+        """If nothing can be compressed."""
+        return self.objects_bytes + self.volumes.size_bytes
+
+    def write(self, send: Callable[[bytes], object]) -> None:
+        """`send` takes the archive's bytes, and must not raise OSError."""
+        archive = ArchiveWriter(send)
+        for path in self._files:
+            archive.add_path(path)
+        if self.volumes.included:
+            progress(f"saving {len(self.volumes.included)} volume(s)")
+            save_volumes(self._layout, self.volumes, archive, self._scratch)
+        archive.add_bytes(self._layout.record.name, self._encode_record())
+        archive.finish()
+
+    def write_file(self, path: Path, alternative: str, limit_bytes: float = math.inf) -> None:
+        """Write, flush and verify the archive. `alternative` is the advice for a full disk. Raises TooLarge."""
+        self.reserve.require(path.parent, self.size_bytes, "the backup")
+        draft = self._scratch / f"{path.name[:50]}.draft"
         draft.touch(mode=0o600)
-        copies = Layout(scratch)
-        if is_server and record.store in ("sqlite", ETCD):
-            _copy_store(layout, record, copies.store)
-        inventory = read_inventory(layout, record, copies.store)
-        omitted = list(omitted_by_backup(layout, record, read_contents(copies.store), inventory, has_volumes=volumes))
-        saved = pack_volumes(layout, inventory, scratch / VOLUMES_MEMBER, skips_busy=is_scheduled) if volumes else []
-        copies.record.touch(mode=0o600)
-        copies.record.write_bytes(_encode_with_volumes(layout, record, saved))
-        keys = (layout.pki, layout.settings) if is_server else ()
-        with tarfile.open(draft, "w:gz", compresslevel=_COMPRESSION, dereference=True) as file:
-            # The record comes last, so that an incomplete archive is recognised.
-            for path in filter(Path.exists, (*keys, copies.store, scratch / VOLUMES_MEMBER, copies.record)):
-                file.add(path, path.name)
-        durability.sync_path(draft)
-        verify_archive(draft)
-        durability.rename(draft, archive)
-    if record.store not in ("sqlite", ETCD):
-        warn(f"the objects are in {record.store}, not in this backup: save them with `etcdctl snapshot save`")
-    for line in () if is_scheduled else omitted:
-        progress(f"not in the backup: {line}")
-    return saved
 
+        def append(data: bytes) -> None:
+            if file.tell() + len(data) > limit_bytes:
+                raise TooLarge
+            with as_command_error(path, alternative):
+                self.reserve.require(path.parent, len(data), "the rest of the backup")
+                file.write(data)
 
-def _encode_with_volumes(layout: Layout, record: ClusterRecord, saved: list[Volume]) -> bytes:
-    """Return the record with the mark of the volumes, and the claims of the saved ones with their history."""
-    document = json.loads(encode_record(layout, record))
-    if expected := read_expected(layout):
-        document[MARK_FIELD] = encode_mark(expected)
-    claims = known_claims(layout)
-    claims |= {each.name: each.declared.claim for each in saved if each.declared and each.declared.claim}
-    if saved:
-        document[CLAIMS_FIELD] = {each.name: claims[each.name] for each in saved if each.name in claims}
-        document[HISTORY_FIELD] = encode_history(pruned(read_history(layout.volumes), {each.name for each in saved}))
-    return json.dumps(document, indent=2).encode()
+        try:
+            with draft.open("wb") as file:
+                self.write(append)
+            with waiting_for(f"{path} to be flushed and verified"):
+                durability.sync_path(draft)
+                verify_archive(draft)
+            durability.rename(draft, path)
+        finally:
+            draft.unlink(missing_ok=True)
+
+    def report_saved(self) -> None:
+        if self.volumes.included:
+            report_saved(self._layout, self.record, [each.volume for each in self.volumes.included])
+
+    def _encode_record(self) -> bytes:
+        """Return the record with the mark of the volumes, and the saved ones with their claims and history."""
+        layout, included = self._layout, self.volumes.included
+        document = json.loads(encode_record(layout, self.record))
+        if expected := read_expected(layout):
+            document[MARK_FIELD] = encode_mark(expected)
+        if included:
+            volumes = [each.volume for each in included]
+            claims = known_claims(layout)
+            claims |= {each.name: each.declared.claim for each in volumes if each.declared and each.declared.claim}
+            names = {each.name for each in volumes}
+            document[VOLUMES_FIELD] = {each.volume.name: asdict(each.saved) for each in included}
+            document[CLAIMS_FIELD] = {name: claims[name] for name in sorted(names & claims.keys())}
+            document[HISTORY_FIELD] = encode_history(pruned(read_history(layout.volumes), names))
+        return json.dumps(document, indent=2).encode()
 
 
 def _require_settings(layout: Layout, record: ClusterRecord) -> None:

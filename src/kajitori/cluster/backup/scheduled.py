@@ -4,15 +4,14 @@ The supervisor runs `python -m kajitori.cluster.backup.scheduled DATA_DIR`, so t
 """
 
 import hashlib
-import os
+import math
 import shutil
 import sys
 import time
+from collections.abc import Collection, Iterable
 from pathlib import Path
 
-from kajitori.cluster.backup.coverage import report_saved
-from kajitori.cluster.backup.save import as_command_error, write_backup
-from kajitori.cluster.backup.volumes import volumes_size_bytes
+from kajitori.cluster.backup.save import Backup, TooLarge, as_command_error, datastore_bytes, preparing_backup
 from kajitori.cluster.datadir.backup_ledger import Entry, Ledger, write_ledger
 from kajitori.cluster.datadir.backups import (
     check_backup_dir,
@@ -21,39 +20,134 @@ from kajitori.cluster.datadir.backups import (
     next_backup,
     require_backup_disk,
 )
+from kajitori.cluster.datadir.disk_reserve import read_reserve
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord, require_record
+from kajitori.kit.disk_space import MIB, describe_size
 from kajitori.kit.errors import CommandError
 
-RESERVE_BYTES = 64 << 20
-"""A backup leaves this much of the disk to the datastore."""
+DISK_SHARE = 1 / 5
+"""Without --backup-size, older backups are kept while all together take at most this share of their disk."""
+_OTHER_DIRECTORY = "choose another --backup-dir"
+_REMEDIES = "name another disk with --backup-dir, or back up volumes yourself and set --backup-volumes=false"
 
 
 def make_scheduled_backup(layout: Layout, now_s: float) -> None:
-    """No backup is deleted before the new one is verified and on disk. Raises CommandError."""
+    """The latest backup of the objects and of each volume is deleted only when a newer one is verified and on disk.
+    Raises CommandError. Volumes that could not be saved are noted in the ledger."""
     record = require_record(layout)
     require_backup_disk(layout, record)
     check_backup_dir(record)
-    with as_command_error(Path(record.backup_dir or layout.backups), "choose another --backup-dir"):
-        ledger = claim_directory(layout, record)
-        if not record.backup_dir:
-            ledger.directory.mkdir(mode=0o700, exist_ok=True)
-        _require_space(layout, ledger.directory, volumes_size_bytes(layout) if record.backup_volumes else 0)
-        number, archive = next_backup(ledger.directory, now_s)
-        saved = write_backup(layout, record, archive, volumes=record.backup_volumes, is_scheduled=True)
-        size_bytes = archive.stat().st_size
+    with as_command_error(Path(record.backup_dir or layout.backups), _OTHER_DIRECTORY):
+        generations = _Generations(layout, record)
+        number, archive = next_backup(generations.directory, now_s)
+        generations.make_room(2 * datastore_bytes(layout))
+        with preparing_backup(layout, generations.directory, volumes=record.backup_volumes) as backup:
+            _write_what_fits(backup, archive, generations)
         try:
-            if size_bytes > record.backup_size << 20:
-                raise CommandError(f"one backup needs {(size_bytes >> 20) + 1} MiB: raise --backup-size")
-            entry = Entry(number, size_bytes, _hash_file(archive))
-            ledger = Ledger(ledger.directory, (*ledger.entries, entry))
-            write_ledger(layout, ledger)
-        except (CommandError, OSError):
+            generations.add(number, archive, backup)
+        except OSError:
             archive.unlink()  # or each retry would leave one that nothing rotates
             raise
-        _delete_oldest(layout, record, ledger)
-    if saved:
-        report_saved(layout, record, saved)
+        generations.rotate({each.name for each in backup.volumes.failures})
+    backup.report_saved()
+
+
+def _write_what_fits(backup: Backup, archive: Path, generations: "_Generations") -> None:
+    volumes = backup.volumes
+    no_room = f"there is no room in {generations.directory}: free some space, {_REMEDIES}"
+    volumes.keep_within(generations.room_bytes() + generations.spare_bytes() - backup.objects_bytes, no_room)
+    generations.make_room(backup.size_bytes)
+    volumes.keep_within(generations.room_bytes() - backup.objects_bytes, no_room)
+
+    # Only an attempt shows how far the data can be compressed.
+    limit_bytes = generations.single_limit_bytes()
+    if volumes.included:
+        try:
+            backup.write_file(archive, _OTHER_DIRECTORY, limit_bytes)
+            return
+        except TooLarge:
+            too_large = f"a backup may take only {describe_size(limit_bytes)}: raise --backup-size, {_REMEDIES}"
+            volumes.keep_within(min(limit_bytes - backup.objects_bytes, volumes.size_bytes - 1), too_large)
+    try:
+        backup.write_file(archive, _OTHER_DIRECTORY, limit_bytes if backup.record.backup_size else math.inf)
+    except TooLarge:
+        raise CommandError(f"one backup needs more than {describe_size(limit_bytes)}: raise --backup-size") from None
+
+
+class _Generations:
+    """The scheduled backups that this server may delete, and their budget. Methods raise OSError."""
+
+    def __init__(self, layout: Layout, record: ClusterRecord) -> None:
+        self._layout, self._record = layout, record
+        self._ledger = claim_directory(layout, record)
+        self.directory = self._ledger.directory
+        if not record.backup_dir:
+            self.directory.mkdir(mode=0o700, exist_ok=True)
+        self._paths = {each.number: each.path for each in list_backups(layout, record)}
+        self._entries = [each for each in self._ledger.entries if each.number in self._paths]
+        """The oldest comes first."""
+
+    def room_bytes(self) -> int:
+        return read_reserve(self._layout).room_bytes(self.directory)
+
+    def spare_bytes(self) -> int:
+        """Return how much `make_room` can free."""
+        return sum(each.size_bytes for each in self._select_spare())
+
+    def single_limit_bytes(self) -> int:
+        """By default, half of the space that backups can have, so that the next one fits beside this one."""
+        available_bytes = self.room_bytes() + sum(each.size_bytes for each in self._entries)
+        return self._record.backup_size * MIB or max(available_bytes // 2, 0)
+
+    def _total_limit_bytes(self) -> float:
+        of_disk = math.inf if self._record.backup_size else shutil.disk_usage(self.directory).total * DISK_SHARE
+        return min(self.single_limit_bytes(), of_disk)
+
+    def _select_spare(self) -> list[Entry]:
+        """Return the backups that have nothing of which there is no later one."""
+        latest = self._select_latest({name for each in self._entries for name in each.volumes})
+        return [each for each in self._entries if each not in latest]
+
+    def _select_latest(self, volumes: Collection[str]) -> set[Entry]:
+        """Return the latest backup, and the latest one of each of these volumes."""
+        of_volumes = {name: each for each in self._entries for name in each.volumes if name in volumes}
+        return {*self._entries[-1:], *of_volumes.values()}
+
+    def make_room(self, size_bytes: int) -> None:
+        """Delete the oldest backups until this much can be written, if that is possible."""
+        if self.room_bytes() + self.spare_bytes() >= size_bytes:
+            for entry in self._select_spare():
+                if self.room_bytes() < size_bytes:
+                    self._delete([entry])
+
+    def add(self, number: int, archive: Path, backup: Backup) -> None:
+        saved = tuple(each.volume.name for each in backup.volumes.included)
+        self._paths[number] = archive
+        self._entries.append(Entry(number, archive.stat().st_size, _hash_file(archive), saved))
+        self._ledger = self._ledger._replace(omitted="; ".join(backup.volumes.describe_failures()))
+        self._save()
+
+    def rotate(self, unsaved: Collection[str]) -> None:
+        """Delete the backups beyond the number and the budget, but not the last one of a volume in `unsaved`."""
+        needed, limit_bytes = self._select_latest(unsaved), self._total_limit_bytes()
+        total_bytes = 0
+        excess = []
+        for count, entry in enumerate(reversed(self._entries), 1):
+            total_bytes += entry.size_bytes
+            if entry not in needed and (count > self._record.backup_retention or total_bytes > limit_bytes):
+                excess.append(entry)
+        self._delete(excess)
+
+    def _delete(self, entries: Iterable[Entry]) -> None:
+        for entry in entries:
+            if _hash_file(self._paths[entry.number]) == entry.sha256:  # otherwise, it is somebody else's file
+                self._paths[entry.number].unlink()
+            self._entries.remove(entry)
+        self._save()
+
+    def _save(self) -> None:
+        write_ledger(self._layout, Ledger(self.directory, tuple(self._entries), self._ledger.omitted))
 
 
 def _hash_file(path: Path) -> str:
@@ -61,29 +155,8 @@ def _hash_file(path: Path) -> str:
         return hashlib.file_digest(file, "sha256").hexdigest()
 
 
-def _require_space(layout: Layout, directory: Path, volumes_bytes: int) -> None:
-    """The data is copied first, and the archive may be as large again."""
-    files = (layout.store, Path(f"{layout.store}-wal"), layout.etcd.data / "member" / "snap" / "db")
-    needed = 2 * (volumes_bytes + sum(file.stat().st_size for file in files if file.exists())) + RESERVE_BYTES
-    if shutil.disk_usage(directory).free < needed:
-        raise CommandError(f"{directory} needs {needed >> 20} MiB of free space: free some, or set --backup-dir")
-
-
-def _delete_oldest(layout: Layout, record: ClusterRecord, ledger: Ledger) -> None:
-    entries = {entry.number: entry for entry in ledger.entries}
-    kept = []
-    total_bytes = 0
-    for count, backup in enumerate(reversed(list_backups(layout, record)), 1):
-        total_bytes += backup.size_bytes
-        if count <= record.backup_retention and total_bytes <= record.backup_size << 20:
-            kept.append(entries[backup.number])
-        elif _hash_file(backup.path) == entries[backup.number].sha256:
-            backup.path.unlink()
-    write_ledger(layout, Ledger(ledger.directory, tuple(kept)))
-
-
 def main() -> None:
-    os.nice(10)
+    # This process keeps the usual priority, because a slow last pass would prolong the pause of containers.
     try:
         make_scheduled_backup(Layout(Path(sys.argv[1])), time.time())
     except CommandError as error:

@@ -71,21 +71,21 @@ def read_objects(store: Path, plural: str) -> Iterator[tuple[str, Object]]:
         yield record.key.removeprefix(prefix), document
 
 
-def relocate_volumes(layout: Layout, record: ClusterRecord, store: Path, restored: Collection[str]) -> None:
-    """Point the PersistentVolumes in a backup's `store` at this data directory, if their data is `restored` there or
-    has yet to be created. Raises StorageError."""
+def relocate_volumes(layout: Layout, record: ClusterRecord, store: Path, names: Collection[str]) -> None:
+    """Point these PersistentVolumes in a backup's `store` at this data directory, and those whose directory has yet to
+    be created. Raises StorageError."""
     changes = []
     for name, volume in read_objects(store, PERSISTENT_VOLUME.plural):
         path = str(layout.volumes / name)
-        is_here = name in restored or local_path.NEW_ANNOTATION in annotations_of(volume)
+        is_here = name in names or local_path.NEW_ANNOTATION in annotations_of(volume)
         if not (is_here and is_own_volume(record, volume)):
             continue
         if not is_same_place(earlier := Path(local_path.path_of(volume)), Path(path)) and os.path.lexists(earlier):
-            progress(f"pods will use the restored {path}; {earlier} is unchanged")
+            progress(f"pods will use {path}; {earlier} is unchanged")
         before = orjson.dumps(volume)
         (volume["spec"].get(local_path.LOCAL) or volume["spec"][local_path.HOST_PATH])["path"] = path
         for source in map(Path, local_path.being_cloned(volume)):
-            if source.name in restored:
+            if source.name in names:
                 volume["metadata"]["annotations"][local_path.SOURCE_ANNOTATION] = str(layout.volumes / source.name)
         if orjson.dumps(volume) != before:
             changes.append(Put(_PREFIX.format(PERSISTENT_VOLUME.plural) + name, orjson.dumps(volume)))

@@ -7,7 +7,6 @@ an interrupted move can be repeated. All functions raise OSError or CommandError
 import asyncio
 import filecmp
 import math
-import shlex
 import shutil
 from collections.abc import Sequence
 from contextlib import suppress
@@ -16,28 +15,26 @@ from pathlib import Path
 from kajitori.cluster.backup.volumes import release_volumes
 from kajitori.cluster.datadir.claim_history import read_history, write_history
 from kajitori.cluster.datadir.data_dir import remove_entry, volume_directories, volumes_in
+from kajitori.cluster.datadir.disk_reserve import read_reserve
 from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.layout import VOLUME_MARK, VOLUMES_ON_DISK, Layout
 from kajitori.cluster.datadir.lost_state import new_stamp
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.datadir.volume_claims import known_claims, write_claims
 from kajitori.cluster.datadir.volume_copies import (
-    CopyState,
-    choice_command,
-    copy_state,
     describe_copy,
     describe_wrong_copy,
+    is_current_copy,
 )
 from kajitori.cluster.datadir.volume_disk import (
     check_volume_dir,
     linked_place,
     moved_to,
     note_move,
-    owner_file,
     take_ownership,
     was_used_by,
 )
-from kajitori.cluster.datadir.volume_inventory import describe_missing_disk, is_same_place
+from kajitori.cluster.datadir.volume_inventory import choice_command, describe_missing_disk, is_same_place
 from kajitori.cluster.datadir.volume_mark import Mark, next_mark, read_expected, read_mark, write_mark
 from kajitori.kit import durability
 from kajitori.kit.console import progress, warn
@@ -45,6 +42,7 @@ from kajitori.kit.errors import CommandError
 from kajitori.kit.mounts import current_mounts_under, remove_tree
 from kajitori.kit.tar import copy_tree
 from kajitori.kubelet.volumes.copy_check import verify_copy
+from kajitori.kubelet.volumes.copying.source import Source
 
 
 def move_volumes(layout: Layout, record: ClusterRecord, *, is_recognized: bool = False) -> None:
@@ -64,7 +62,7 @@ def move_volumes(layout: Layout, record: ClusterRecord, *, is_recognized: bool =
         _move_to_occupied(layout, entries, place)
     else:
         _move_to_free(layout, entries, place)
-    _switch(layout, place)
+    switch_to(layout, place)
     with suppress(OSError):  # adopted volumes may be read-only
         take_ownership(layout)
     if place and place.stat().st_dev == layout.root.stat().st_dev:
@@ -78,11 +76,11 @@ def _move_to_free(layout: Layout, entries: Sequence[Path], place: Path | None) -
         raise CommandError(f"nothing was moved, because {problem}")
     draft = place.with_name(f".{VOLUMES_ON_DISK}.draft") if place else layout.move_draft
     # The data directory accepts both the next mark and the original's, until pods use one of the two copies.
-    _copy(entries, draft, next_mark(read_mark(layout.volumes), keeps_branch=True) if entries else None)
+    _copy(layout, entries, draft, next_mark(read_mark(layout.volumes), keeps_branch=True) if entries else None)
     write_claims(draft, known_claims(layout))
     write_history(draft, read_history(layout.volumes) if entries else ())
     if place:
-        _set_aside(place, _aside_of(place), "the older volumes on that disk")
+        set_aside_older(place)
         durability.rename(draft, place)
 
 
@@ -94,7 +92,7 @@ def _move_to_occupied(layout: Layout, entries: Sequence[Path], place: Path) -> N
     if not entries:
         # There is only that copy, so it is adopted. The marks keep pods from using it if it is an older one.
         reject_moved(layout, place)
-    elif copy_state(layout) is not CopyState.CURRENT:
+    elif not is_current_copy(layout):
         # Ours is outdated. Theirs is adopted only if it is the one that pods used last.
         if not (expected and expected.accepts(theirs)):
             raise _undecided(layout, place)
@@ -119,34 +117,24 @@ def reject_moved(layout: Layout, place: Path) -> None:
     if read_expected(layout) is None and moved_to(place):
         raise CommandError(
             f"the volumes in {describe_copy(place)} were moved to {moved_to(place)}: name that disk with "
-            f"--volume-dir; if it is lost, continue with this older copy: run `{_shell('rm', owner_file(place))}`, "
+            f"--volume-dir; if it is lost, continue with this older copy: run `{choice_command(layout, place)}`, "
             "and repeat this command"
         )
 
 
 def _undecided(layout: Layout, place: Path) -> CommandError:
-    ours = [_shell("mv", "-T", place, _aside_of(place))]
-    if copy_state(layout) is not CopyState.CURRENT:
-        ours.append(choice_command(layout, layout.volumes))
-    theirs = (
-        [] if layout.volumes.is_symlink() else [_shell("mv", "-T", layout.volumes, layout.before_move(new_stamp()))]
-    )
-    theirs.append(_shell("ln", "-sfT", place, layout.volumes))
-    if read_expected(layout):
-        theirs.append(choice_command(layout, place))
+    ours = choice_command(layout, layout.volumes, "--volume-dir", place.parent)
     return CommandError(
         f"both {describe_copy(layout.volumes)} and {describe_copy(place)} have volumes. To keep the first, run "
-        f"`{' && '.join(ours)}`; to keep the second, run `{' && '.join(theirs)}`. Neither deletes data. Then repeat "
-        "this command"
+        f"`{ours}`; to keep the second, run `{choice_command(layout, place)}`. Neither deletes data. Then repeat this "
+        "command"
     )
 
 
-def _shell(*words: object) -> str:
-    return shlex.join(map(str, words))
-
-
-def _aside_of(place: Path) -> Path:
-    return place.with_name(f"{VOLUMES_ON_DISK}.before-move.{new_stamp()}")
+def set_aside_older(place: Path) -> None:
+    """Free the place of the volumes on another disk."""
+    aside = place.with_name(f"{VOLUMES_ON_DISK}.before-move.{new_stamp()}")
+    _set_aside(place, aside, "the former volumes on that disk")
 
 
 def _has_same_files(entries: Sequence[Path], place: Path) -> bool:
@@ -180,15 +168,16 @@ def _reject_unmovable(layout: Layout, entries: Sequence[Path]) -> None:
             raise CommandError(f"volume {entry} is a relative link, which a move would break: make it absolute")
 
 
-def _copy(entries: Sequence[Path], draft: Path, mark: Mark | None) -> None:
+def _copy(layout: Layout, entries: Sequence[Path], draft: Path, mark: Mark | None) -> None:
     """Fill the new directory `draft`. After a failure, it is deleted."""
     remove_entry(draft)
     try:
+        require_room(layout, entries, draft.parent)
         draft.mkdir(mode=0o700)
         with durability.syncing_file_system(draft):
             for number, entry in enumerate(entries, 1):
                 progress(f"copying volume {number} of {len(entries)} to {draft.parent}")
-                _copy_entry(entry, draft / entry.name)
+                copy_entry(entry, draft / entry.name)
         if mark:
             write_mark(draft, mark)
     except OSError as error:
@@ -197,7 +186,16 @@ def _copy(entries: Sequence[Path], draft: Path, mark: Mark | None) -> None:
         raise CommandError(f"the volumes were not moved: {reason}") from error
 
 
-def _copy_entry(entry: Path, copy: Path) -> None:
+def require_room(layout: Layout, entries: Sequence[Path], directory: Path) -> None:
+    """Raise NoSpace unless copies of these volumes fit on the disk of a directory."""
+    trees = (entry for entry in entries if entry.is_dir() and not entry.is_symlink())
+    usages = [asyncio.run(Source(tree, crosses_mounts=False).measure()) for tree in trees]
+    size_bytes, files = sum(each.disk_bytes for each in usages), sum(each.entries for each in usages)
+    read_reserve(layout).require(directory, size_bytes, "the copy of the volumes", files=files)
+
+
+def copy_entry(entry: Path, copy: Path) -> None:
+    """Copy and verify a volume that no pod uses."""
     if entry.is_symlink() or not entry.is_dir():
         shutil.copy2(entry, copy, follow_symlinks=False)
         return
@@ -212,7 +210,7 @@ def _draft_link(layout: Layout, place: Path) -> None:
     durability.sync_path(layout.root)
 
 
-def _switch(layout: Layout, place: Path | None) -> None:
+def switch_to(layout: Layout, place: Path | None) -> None:
     """Make `volumes` lead to the copy. No rename replaces a directory by a link, so `finish_move` covers the gap."""
     former = linked_place(layout)
     if place:

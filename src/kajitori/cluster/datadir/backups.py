@@ -94,7 +94,7 @@ def check_backup_dir(record: ClusterRecord) -> None:
     if not record.backup_dir:
         return
     if not record.role.is_server and not record.backup_volumes:
-        raise CommandError("--backup-dir: a worker has only volumes to back up: add --backup-volumes")
+        raise CommandError("--backup-dir: a worker has only volumes to back up: omit --backup-volumes=false")
     if not can_back_up(record):
         raise CommandError("--backup-dir: backups need Linux, and a datastore that is not in memory")
     if not Path(record.backup_dir).is_dir():
@@ -137,6 +137,16 @@ def list_unowned_backups(layout: Layout, record: ClusterRecord) -> list[Backup]:
     return sorted(found.difference(list_backups(layout, record)))
 
 
+def describe_purged_backups(layout: Layout) -> list[str]:
+    """Return a line for each place in the data directory with backups, or with data that a command has set aside."""
+    lines = []
+    if not layout.backups.is_symlink() and (archives := sorted(layout.backups.glob("[!.]*"))):
+        lines.append(f"{layout.backups} ({len(archives)} file(s), the last {archives[-1].name})")
+    lines += [f"{path} (replaced by a restore)" for path in sorted(layout.root.glob(layout.before_restore("*").name))]
+    lines += [f"{path} (volumes before a move)" for path in sorted(layout.root.glob(layout.before_move("*").name))]
+    return lines
+
+
 def last_backup(layout: Layout, record: ClusterRecord) -> Backup | None:
     """The server's own, or until it has one, the last in its directory."""
     ledger = _current_ledger(layout, record)
@@ -160,4 +170,20 @@ def is_backup_due(layout: Layout, record: ClusterRecord, now_s: float) -> bool:
         return False
     require_backup_disk(layout, record)
     last = max(list_backups(layout, record), default=None)
-    return last is None or abs(now_s - last.time_s) >= record.backup_interval * 3600
+    if last is None or abs(now_s - last.time_s) >= record.backup_interval * 3600:
+        return True
+    # An incomplete backup is repeated after a restart, which is how its owner changes the options.
+    return bool(omitted_by_last(layout, record)) and layout.backup_ledger.stat().st_mtime < start_time_s(layout, 0.0)
+
+
+def omitted_by_last(layout: Layout, record: ClusterRecord) -> str:
+    """Return the volumes that the latest backup lacks, with the reasons."""
+    ledger = _current_ledger(layout, record)
+    return ledger.omitted if ledger and record.backup_volumes else ""
+
+
+def start_time_s(layout: Layout, default_s: float) -> float:
+    """Return when the supervisor started."""
+    with suppress(OSError):
+        return layout.supervisor_pid.stat().st_mtime
+    return default_s

@@ -3,10 +3,9 @@
 All functions raise OSError.
 """
 
-import shlex
 import time
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from kajitori.cluster.datadir.claim_history import (
@@ -21,7 +20,7 @@ from kajitori.cluster.datadir.claim_rule import Binding, Directories, History, S
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.volume_copies import describe_unusable
 from kajitori.cluster.datadir.volume_format import holds_image
-from kajitori.cluster.datadir.volume_inventory import take_inventory
+from kajitori.cluster.datadir.volume_inventory import Volume, choice_command, take_inventory
 from kajitori.cluster.datadir.volume_mark import format_time
 from kajitori.kit.mounts import is_mount
 
@@ -67,6 +66,14 @@ def list_directories(layout: Layout) -> Directories:
     return Directories(
         {each.name for each in volumes if each.is_present}, {each.name for each in volumes if each.declared}
     )
+
+
+def select_lost(layout: Layout, volumes: Sequence[Volume]) -> list[Volume]:
+    """Return the volumes of bound claims whose directory is missing. The owner may delete that of a released one."""
+    lost = [each for each in volumes if each.is_lost and each.declared and each.declared.claim]
+    history = read_history(layout.volumes) if lost else []
+    released = {each.directory for each in history} - {each.directory for each in history if each.is_bound}
+    return [each for each in lost if each.name not in released]
 
 
 def find_waits(history: History, directories: Directories) -> list[Wait]:
@@ -121,5 +128,4 @@ def describe_use(history: History, claim: str, directory: str) -> str:
 
 def restore_command(layout: Layout, claim: str, directory: str) -> str:
     """Return the command that gives the data in one of this machine's directories to a claim."""
-    words = ("kajitori", "restore", layout.volumes / directory, "--claim", claim, "--data-dir", layout.root)
-    return shlex.join(map(str, words))
+    return choice_command(layout, layout.volumes / directory, "--claim", claim)

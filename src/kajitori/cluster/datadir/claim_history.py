@@ -77,7 +77,6 @@ def with_bindings(history: History, bindings: Iterable[Binding], volume_uids: Ma
     """
     current = {each.key: each for each in bindings}
     updated = []
-    deleted: dict[str, str] = {}
     returned: dict[str, str] = {}
     for each in history:
         has_other_volume = each.volume_uid not in ("", volume_uids.get(each.directory, each.volume_uid))
@@ -85,26 +84,20 @@ def with_bindings(history: History, bindings: Iterable[Binding], volume_uids: Ma
         if now is None or has_other_volume:
             updated.append(replace(each, is_bound=bool(now and now.is_bound), has_other_volume=has_other_volume))
             continue
-        if each.is_bound and now.is_retired:
-            deleted[each.claim] = each.directory
-        elif each.is_used and now.is_bound and not each.is_bound:
+        if each.is_used and now.is_bound and not each.is_bound:
             returned[each.claim] = each.directory
+        # A deletion retires only this binding. The claim's earlier directories were retired if it mounted this one.
         updated.append(replace(each, is_bound=now.is_bound, is_retired=now.is_retired, has_other_volume=False))
-    updated = [_follow_claim(each, deleted.get(each.claim), returned.get(each.claim)) for each in updated]
+    updated = [_follow_claim(each, returned.get(each.claim)) for each in updated]
     known_claims = {each.claim for each in history}
     for each in sorted(current.values(), key=lambda each: each.is_bound):  # a released volume is the older one
         updated.append(replace(each, is_used=each.is_used and each.claim not in known_claims))
     return updated
 
 
-def _follow_claim(binding: Binding, deleted: str | None, returned: str | None) -> Binding:
-    """Apply what has happened to another binding of its claim: on which directory it was deleted, or has returned."""
-    if returned not in (None, binding.directory):  # a later restore has overruled the choice
-        binding = replace(binding, is_chosen=False)
-    # Whoever deletes a claim gives up all of its data, but `restore --claim` releases a volume in favor of its choice.
-    if deleted is not None and not binding.is_bound and (binding.directory == deleted or not binding.is_chosen):
-        binding = replace(binding, is_retired=True)
-    return binding
+def _follow_claim(binding: Binding, returned: str | None) -> Binding:
+    """Cancel the owner's choice of a directory if a later restore has returned the claim to another one."""
+    return binding if returned in (None, binding.directory) else replace(binding, is_chosen=False)
 
 
 def with_bound(history: History, binding: Binding) -> list[Binding]:

@@ -4,6 +4,8 @@ import errno
 import re
 from pathlib import Path
 
+from kajitori.kit.disk_space import NoSpace
+
 LINE_CHARACTERS_MAX = 400
 ANOTHER_DATA_DIR = "choose another directory with --data-dir"
 
@@ -33,8 +35,11 @@ def last_words(log: Path) -> str:
 
 def about_file(error: OSError, fallback: Path, alternative: str = ANOTHER_DATA_DIR) -> str:
     """A message about a file that cannot be written: the file, the reason, the remedy and an alternative to it."""
-    remedy = _REMEDY.get(error.errno or 0, "fix that")
-    message = f"{error.filename or fallback} cannot be written ({error.strerror or error}): {remedy}"
+    if isinstance(error, NoSpace):
+        message = f"{error}: free some space"
+    else:
+        remedy = _REMEDY.get(error.errno or 0, "fix that")
+        message = f"{error.filename or fallback} cannot be written ({error.strerror or error}): {remedy}"
     return f"{message}, or {alternative}" if alternative else message
 
 

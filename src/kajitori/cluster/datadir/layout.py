@@ -15,8 +15,6 @@ VOLUME_CLAIMS = f"{VOLUME_MARK}.claims"
 """Beside the mark: the claim of each volume. Names that contain the mark's are not taken for volumes."""
 CLAIM_HISTORY = f"{VOLUME_MARK}.history"
 """Beside the mark: the directories that each claim has used, in their order."""
-PACKED_ON_DISK = f".{VOLUMES_ON_DISK}.restore.tar"
-"""In a new --volume-dir: the archive of the volumes that a restore is about to unpack there."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -234,11 +232,6 @@ class Layout:
         """The same for a backup's volumes, which may be on another file system."""
         return self.volumes / ".restore"
 
-    @property
-    def packed_volumes_draft(self) -> Path:
-        """The archive of those volumes, if they have their own disk: it may not fit in the data directory."""
-        return self.volumes / ".restore.tar"
-
     def volumes_before_restore(self, stamp: str) -> Path:
         """The volumes that one restore has replaced."""
         return self.volumes / f".before-restore.{stamp}"
@@ -288,6 +281,11 @@ class Layout:
         return self.root / "nodes" / "volumes.json"
 
     @property
+    def disk_reserve(self) -> Path:
+        """The nodes' eviction threshold, for the commands that write to their disk."""
+        return self.root / "nodes" / "disk-reserve.json"
+
+    @property
     def expected_mark(self) -> Path:
         """The mark of the copy of the volumes that pods used last."""
         return self.root / "nodes" / "volumes.generation"
@@ -300,6 +298,11 @@ class Layout:
     @property
     def pod_stop_lock(self) -> Path:
         return self.runtime / "pod-stop.lock"
+
+    @property
+    def paused_processes(self) -> Path:
+        """Lists the processes that the copy of a volume has stopped."""
+        return self.runtime / "paused"
 
     def kubelet_end(self, node: str) -> Path:
         """Has the pid of a node agent that has ended its kubelet, and serves only the network while the pods stop."""

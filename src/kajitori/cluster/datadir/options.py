@@ -153,12 +153,12 @@ class ClusterOptions:
         is_advanced=True,
     )
     backup_size: int = _option(
-        1024,
+        0,
         Scope.MACHINE,
-        "Size limit of all scheduled backups together, in MiB.",
+        "Size limit of all scheduled backups together, in MiB; 0 derives it from the size of their disk.",
         "number",
         metavar="MIB",
-        bounds=(1, 1 << 20),
+        bounds=(0, 1 << 30),
         is_advanced=True,
     )
     backup_dir: str = _option(
@@ -170,7 +170,7 @@ class ClusterOptions:
         is_advanced=True,
     )
     backup_volumes: bool = _option(
-        False, Scope.MACHINE, "Include this machine's volumes in scheduled backups.", "flag", is_advanced=True
+        True, Scope.MACHINE, "Include this machine's volumes in scheduled backups.", "flag", is_advanced=True
     )
     volume_dir: str = _option(
         "",

@@ -33,7 +33,7 @@ COPY = 4
 OTHER_FEATURES = 5
 """The cluster has another Kubernetes version, or a feature gate that earlier versions would ignore."""
 OWN_MACHINE = 7
-"""The machine has an option that earlier versions would ignore: they would use another network, or save no volumes."""
+"""The machine has an option that earlier versions would ignore: they would use another network."""
 NO_NETWORK_LOG = 9
 """The components of earlier versions would not start with `--disable network-log`."""
 FORMAT = NO_NETWORK_LOG
@@ -43,6 +43,10 @@ FIRST_RELEASE = "1.36"
 """The Kubernetes version of a cluster that names none."""
 _FIRST_GATES = ("GangScheduling", "GenericWorkload", "HPAConfigurableTolerance")
 """The feature gates that the releases before format 5 implemented."""
+
+_STORED_DEFAULTS = {"backup_volumes": False, "backup_size": 1024}
+"""These values were stored for owners who had chosen none. They count as a choice only if `_CHOSEN` names them."""
+_CHOSEN = "chosen"
 
 Moves = dict[str, list[list[str]]]
 """The steps of a restore (`restore_commit`)."""
@@ -267,6 +271,9 @@ def read_record(layout: Layout) -> ClusterRecord | None:
         )
     fields = dataclasses.fields(ClusterRecord)
     values = {field.name: document[field.name] for field in fields if field.name in document}
+    for name, value in _STORED_DEFAULTS.items():
+        if values.get(name) == value and name not in document.get(_CHOSEN, ()):
+            del values[name]
     values.setdefault("kubernetes_version", FIRST_RELEASE)
     values.setdefault("exports_former_context", True)
     values.setdefault("backup_interval", 0)  # a cluster of an earlier release
@@ -296,7 +303,7 @@ def _format(record: ClusterRecord, of_volumes: int) -> int:
         return NO_NETWORK_LOG
     if of_volumes == LOCAL_VOLUMES:
         return LOCAL_VOLUMES
-    if record.changed(("node_ip", "virtual_ip", "backup_volumes")):
+    if record.changed(("node_ip", "virtual_ip")):
         return OWN_MACHINE
     if of_volumes == OWN_NODES or record.changed(NODE_FIELDS) or "forwarding" in record.disable:
         return OWN_NODES
@@ -313,7 +320,12 @@ def encode_record(layout: Layout, record: ClusterRecord, restore: Moves | None =
     """The record's file, with the format that the data directory has now. Raises OSError."""
     volumes = volume_format(layout) if restore is None else MANAGED_VOLUMES
     state = {"format": _format(record, volumes)} | ({} if restore is None else {"restore": restore})
-    return json.dumps(dataclasses.asdict(record) | state, indent=2).encode()
+    # After a rollback, a size of 0 would make every scheduled backup fail.
+    backups = {
+        "backup_size": record.backup_size or _STORED_DEFAULTS["backup_size"],
+        _CHOSEN: record.changed(_STORED_DEFAULTS),
+    }
+    return json.dumps(dataclasses.asdict(record) | backups | state, indent=2).encode()
 
 
 def write_record(layout: Layout, record: ClusterRecord, *, restore: Moves | None = None) -> None:

@@ -13,7 +13,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from kajitori.cluster.datadir.failure import about_file
-from kajitori.cluster.datadir.layout import PACKED_ON_DISK, Layout
+from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running, lock_data_dir
 from kajitori.cluster.datadir.record import ClusterRecord, UnfinishedRestore, read_record, write_record
 from kajitori.cluster.datadir.volume_copies import describe_read_only
@@ -97,11 +97,7 @@ def remove_drafts(layout: Layout) -> None:
     """Delete what a restore has unpacked, unless it is committed and still needs that."""
     if (unfinished := _unfinished(layout)) is None or not unfinished.moves:
         if not describe_read_only(layout):
-            layout.packed_volumes_draft.unlink(missing_ok=True)
             remove_tree(layout.volumes_draft)
-        for link in layout.restore_draft.glob("*"):
-            if link.is_symlink() and link.readlink().name == PACKED_ON_DISK and link.exists():
-                link.readlink().unlink()
         remove_tree(layout.restore_draft)
 
 

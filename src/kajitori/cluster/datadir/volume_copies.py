@@ -1,54 +1,21 @@
-"""Decides whether pods may use the copy of the volumes that is in place, and words the fixes. All functions raise
-OSError."""
+"""Finds out whether the copy of the volumes in place is the one that pods used last, and words the fixes. All
+functions raise OSError."""
 
 import errno
 import os
-import shlex
-from enum import Enum, auto
 from pathlib import Path
 
 from kajitori.cluster.datadir.layout import VOLUME_MARK, Layout
-from kajitori.cluster.datadir.volume_inventory import describe_missing_disk, take_inventory
+from kajitori.cluster.datadir.volume_inventory import choice_command, describe_missing_disk, take_inventory
 from kajitori.cluster.datadir.volume_mark import Mark, read_expected, read_mark
 
 
-class CopyState(Enum):
-    """How the copy that is in place relates to the one that pods used last."""
-
-    CURRENT = auto()
-    """It is that copy or a later one, or the machine has no data to miss."""
-    BEING_MOVED = auto()
-    UNMARKED = auto()
-    COPIED_BEFORE_STOP = auto()
-    """It was copied while pods ran, or after a power failure. The marks cannot show which."""
-    FOREIGN = auto()
-    OLDER = auto()
-    DIVERGED = auto()
-
-
-_DIFFERENCES = {
-    CopyState.UNMARKED: "they are missing, or have no mark",
-    CopyState.FOREIGN: "they belong to another cluster or machine",
-    CopyState.OLDER: "they are older",
-    CopyState.DIVERGED: "they have another history",
-}
-
-
-def copy_state(layout: Layout) -> CopyState:
-    """Compare the mark of the copy in place with the one that the data directory expects."""
+def is_current_copy(layout: Layout) -> bool:
+    """Whether the copy in place is the one that pods used last, or the machine has no data to miss."""
     if is_move_unfinished(layout):
-        return CopyState.BEING_MOVED
+        return False
     expected = read_expected(layout)  # first, because a node that advances the marks writes it last
-    found = read_mark(layout.volumes)
-    if expected is None or expected.accepts(found) or not has_volume_data(layout):
-        return CopyState.CURRENT
-    if found is None:
-        return CopyState.UNMARKED
-    if found.id == expected.id:  # the right mark, in another file
-        return CopyState.COPIED_BEFORE_STOP
-    if found.cluster != expected.cluster:
-        return CopyState.FOREIGN
-    return CopyState.OLDER if expected.is_after(found) else CopyState.DIVERGED
+    return expected is None or expected.accepts(read_mark(layout.volumes)) or not has_volume_data(layout)
 
 
 def describe_unusable(layout: Layout) -> str:
@@ -58,25 +25,30 @@ def describe_unusable(layout: Layout) -> str:
 
 def describe_wrong_copy(layout: Layout) -> str:
     """Return the message about a copy that may lack the newest data; empty for the expected one."""
-    state = copy_state(layout)
-    if state is CopyState.CURRENT:
+    if is_current_copy(layout):
         return ""
-    if state is CopyState.BEING_MOVED:
+    if is_move_unfinished(layout):
         return "a move of the volumes was interrupted: `kajitori up` completes it"
     problem = f"the volumes in {layout.volumes.resolve()} are not the expected copy"
     choice = choice_command(layout, layout.volumes)
-    if state is CopyState.COPIED_BEFORE_STOP:
+    expected, found = read_expected(layout), read_mark(layout.volumes)
+    if expected and found and found.id == expected.id:  # the right mark, in another file
         return (
             f"{problem}: they were copied while they were in use, or after a power failure. If no pod has run since "
             f"the copy began, it lacks nothing: run `{choice}`. Otherwise, mount the disk with the original"
         )
-    found = read_mark(layout.volumes)
-    age = f" ({found.describe_age()})" if found else ""
     return (
-        f"{problem}: {_DIFFERENCES[state]}{age}. Mount the disk with the copy that was "
-        f"{_describe_age(read_expected(layout))}, or restore a backup; to continue without that copy's data, run "
-        f"`{choice}`"
+        f"{problem}: {_describe_difference(expected, found)}. Mount the disk with the copy that was "
+        f"{_describe_age(expected)}, or restore a backup; to continue without that copy's data, run `{choice}`"
     )
+
+
+def _describe_difference(expected: Mark | None, found: Mark | None) -> str:
+    if expected is None or found is None:
+        return "they are missing, or have no mark"
+    if found.cluster != expected.cluster:
+        return f"they belong to another cluster or machine ({found.describe_age()})"
+    return f"they {'are older' if expected.is_after(found) else 'have another history'} ({found.describe_age()})"
 
 
 def _describe_age(mark: Mark | None) -> str:
@@ -92,12 +64,6 @@ def is_move_unfinished(layout: Layout) -> bool:
     """Whether a move has freed the name `volumes` for its draft. A copy gets its mark when it is complete."""
     draft = layout.move_draft
     return not os.path.lexists(layout.volumes) and (draft.is_symlink() or (draft / VOLUME_MARK).exists())
-
-
-def choice_command(layout: Layout, directory: Path) -> str:
-    """Return the shell command that makes this copy the expected one. It writes only to the data directory."""
-    words = ("cp", directory / VOLUME_MARK) if read_mark(directory) else ("rm", "-f")
-    return shlex.join(map(str, (*words, layout.expected_mark)))
 
 
 def describe_copy(directory: Path) -> str:

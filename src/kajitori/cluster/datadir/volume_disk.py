@@ -15,7 +15,7 @@ from kajitori.cluster.datadir.data_dir import OF_VOLUMES, remove_entry
 from kajitori.cluster.datadir.layout import VOLUME_MARK, VOLUMES_ON_DISK, Layout
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.datadir.sandbox import PRIVATE_DIRECTORIES, this_sandbox
-from kajitori.cluster.datadir.volume_copies import CopyState, copy_state, is_move_unfinished
+from kajitori.cluster.datadir.volume_copies import is_current_copy, is_move_unfinished
 from kajitori.cluster.datadir.volume_inventory import Volume, describe_missing_disk, is_same_place, take_inventory
 from kajitori.cluster.datadir.volume_mark import Mark, read_expected, read_mark
 from kajitori.kit.console import warn
@@ -87,12 +87,7 @@ def _identity(layout: Layout) -> str:
 def take_ownership(layout: Layout) -> None:
     """A copy of the data directory has the same link. The one that has started last may purge the volumes."""
     place = linked_place(layout)
-    if (
-        place
-        and place.is_dir()
-        and _read_owner_file(place) != _identity(layout)
-        and copy_state(layout) is CopyState.CURRENT
-    ):
+    if place and place.is_dir() and _read_owner_file(place) != _identity(layout) and is_current_copy(layout):
         replace_file(owner_file(place), os.fsencode(_identity(layout)), durable=True)
 
 
@@ -142,7 +137,7 @@ def check_directory(layout: Layout, directory: Path) -> None:
 
 def _is_owner(layout: Layout) -> bool:
     place = linked_place(layout)
-    return place is not None and _owner_of(place) == _identity(layout) and copy_state(layout) is CopyState.CURRENT
+    return place is not None and _owner_of(place) == _identity(layout) and is_current_copy(layout)
 
 
 def purged_volumes(layout: Layout, volumes: list[Volume]) -> list[Volume]:

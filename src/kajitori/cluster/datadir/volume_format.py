@@ -8,7 +8,7 @@ import os
 from pathlib import Path
 
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.volume_copies import CopyState, copy_state
+from kajitori.cluster.datadir.volume_copies import is_current_copy
 from kajitori.cluster.datadir.volume_inventory import describe_missing_disk, take_inventory
 
 PLAIN_VOLUMES = 1
@@ -26,7 +26,7 @@ def volume_format(layout: Layout) -> int:
     """Return the lowest format that describes the volumes; the highest without their disk. Raises OSError."""
     volumes = take_inventory(layout)
     has_local = any(each.declared and each.declared.has_type_local for each in volumes)
-    if has_local or _has_marks(layout) or describe_missing_disk(layout) or copy_state(layout) is not CopyState.CURRENT:
+    if has_local or _has_marks(layout) or describe_missing_disk(layout) or not is_current_copy(layout):
         return LOCAL_VOLUMES
     if any(each.name.startswith("node-") and os.path.lexists(each.entry / "paths.json") for each in volumes):
         return OWN_NODES

@@ -12,6 +12,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
+from kajitori.cluster.datadir.data_dir import is_ours
 from kajitori.cluster.datadir.layout import VOLUME_MARK, Layout
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
@@ -74,6 +75,11 @@ class Volume:
         """Whether the data directory has a copy that pods would not use."""
         return self.is_elsewhere and os.path.lexists(self.entry)
 
+    @property
+    def is_foreign(self) -> bool:
+        """Whether its path leads into the data directory of another cluster."""
+        return self.is_elsewhere and is_ours(Layout(self.directory.parent.parent))
+
 
 def take_inventory(layout: Layout, objects: Iterable[VolumeObject] | None = None) -> list[Volume]:
     """Return all volumes that have an object or an entry, by name. Without `objects`, the nodes' list is used."""
@@ -116,41 +122,39 @@ def describe_missing_disk(layout: Layout) -> str:
     )
 
 
-def describe_misplaced(volumes: Sequence[Volume]) -> str:
-    """Return the message about a moved or copied data directory, with its fixes; empty if no volume is misplaced."""
-    first = next((each for each in volumes if each.is_misplaced), None)
-    if first is None:
+def describe_elsewhere(volumes: Sequence[Volume]) -> str:
+    """Return the message about volumes whose path leads out of the data directory, with its fixes; empty if pods may
+    use them all."""
+    affected = [each for each in volumes if each.is_misplaced] or [each for each in volumes if each.is_foreign]
+    if not affected:
         return ""
-    there, here = first.directory.parent, first.entry.parent
-    affected = [each for each in volumes if each.directory.parent == there and each.is_misplaced]
-    subject, link = f"volumes ({list_titles(affected)})", link_command(first, volumes)
-    twice = [str(each.entry) for each in affected if each.is_present]
-    if not twice:
+    first = affected[0]
+    there, here, layout = first.directory.parent, first.entry.parent, Layout(first.entry.parent.parent)
+    affected = [each for each in affected if each.directory.parent == there]
+    subject = f"volumes ({list_titles(affected)})"
+    if not first.is_misplaced:
+        claim = first.declared.claim if first.declared and first.declared.claim else "NAMESPACE/NAME"
+        return (
+            f"{subject} are in {there}, which belongs to another cluster, so their pods wait. To give a claim a copy, "
+            f"run `{choice_command(layout, first.directory, '--claim', claim)}`. If that cluster is no longer in use, "
+            f"you can instead stop this one, and take over its volumes: `{choice_command(layout, there)}`"
+        )
+    if not any(each.is_present for each in affected):
         return (
             f"{subject} are in {here}, but pods use {there}, because the data directory was moved or copied. If a disk "
-            f"with newer data belongs there, mount it; otherwise run `{link}`"
+            f"with newer data belongs there, mount it; otherwise run `{choice_command(layout, here)}`"
         )
-    aside = str(here / ".unused")
-    discard = f"mkdir -p {shlex.quote(aside)} && {shlex.join(('mv', *twice, aside))}"
     return (
-        f"{subject} exist twice, because the data directory was copied. Pods use those in {there}, so those in {here} "
-        f"lack everything that was written since. Either continue in {there}, which you must then keep: `{discard}`; "
-        f"or stop the cluster, and switch to {here}: `{link}`"
+        f"{subject} exist twice, because the data directory was copied. Their paths lead to {there}, so those in "
+        f"{here} lack everything that was written since. Stop the cluster, and either continue in {there}, which you "
+        f"must then keep: `{choice_command(layout, there)}`; or switch to {here}: `{choice_command(layout, here)}`. "
+        "Neither deletes data, but the original cluster must then stay stopped, because both would use the same files"
     )
 
 
-def link_command(volume: Volume, volumes: Iterable[Volume]) -> str:
-    """Return the shell command that makes the paths of `volume` and of its neighbours lead into the data directory.
-    It deletes nothing, and first brings over the neighbours that the data directory lacks."""
-    there, here = volume.directory.parent, volume.entry.parent
-    steps: list[tuple[object, ...]] = [("mkdir", "-p", there.parent)]
-    if os.path.lexists(there):
-        neighbours = (each for each in volumes if each.directory.parent == there and each.is_present)
-        lacking = [each.directory for each in neighbours if not os.path.lexists(each.entry)]
-        steps = [("mkdir", "-p", here), ("cp", "-a", *lacking, here)] if lacking else []
-        steps.append(("mv", "-T", there, f"{there}.old"))
-    steps.append(("ln", "-sT", here, there))
-    return " && ".join(shlex.join(map(str, step)) for step in steps)
+def choice_command(layout: Layout, directory: Path, *options: object) -> str:
+    """Return the command with which the owner chooses the data in a directory. There is no other way to choose."""
+    return shlex.join(map(str, ("kajitori", "restore", directory, *options, "--data-dir", layout.root)))
 
 
 def list_titles(volumes: Sequence[Volume]) -> str:
@@ -159,14 +163,15 @@ def list_titles(volumes: Sequence[Volume]) -> str:
 
 def reject_misplaced(volumes: Sequence[Volume]) -> None:
     """Raises CommandError: only the owner knows which copy of a volume has the data that counts."""
-    if problem := describe_misplaced(volumes):
-        raise CommandError(problem)
+    if any(each.is_misplaced for each in volumes):
+        raise CommandError(describe_elsewhere(volumes))
 
 
 def check_volume_path(layout: Layout, path: Path) -> None:
-    """Raises OSError if the path of a provisioned volume does not lead to its copy in the data directory."""
-    if Volume(layout.volumes / path.name, VolumeObject(str(path))).is_misplaced:
+    """Raises OSError if the path of a provisioned volume does not lead to this cluster's own copy."""
+    volume = Volume(layout.volumes / path.name, VolumeObject(str(path)))
+    if volume.is_misplaced or volume.is_foreign:
         raise OSError(
             f"the volume's path {path} does not lead to its copy in {layout.volumes}, because the data directory was "
-            "moved or copied: `kajitori status` on that machine prints the fix"
+            "moved or copied, or the volume is another cluster's: `kajitori status` on that machine prints the fix"
         )

@@ -1,7 +1,6 @@
 """The marks that tell the copies of a machine's volumes apart (decision 46).
 
-Each copy has a mark, and the data directory has the mark that it expects. Both files have the same form, so the owner
-chooses a copy with `cp`. All functions raise OSError.
+Each copy has a mark, and the data directory has the mark that it expects. All functions raise OSError.
 """
 
 import json
@@ -116,6 +115,15 @@ def read_expected(layout: Layout) -> Expected | None:
 def write_expected(layout: Layout, mark: Mark, *, keeps_branch: bool) -> None:
     """With a `MarkFile`, copies of that file are not accepted."""
     replace_file(layout.expected_mark, json.dumps(asdict(mark) | {"keeps_branch": keeps_branch}).encode(), durable=True)
+
+
+def accept_copy(layout: Layout) -> None:
+    """Make the copy in place the expected one. This writes only to the data directory, and begins a new branch."""
+    with locking_marks(layout):
+        if found := read_mark(layout.volumes):
+            replace_file(layout.expected_mark, encode_mark(found).encode(), durable=True)
+        else:
+            layout.expected_mark.unlink(missing_ok=True)
 
 
 def encode_mark(mark: Mark) -> str:

@@ -13,7 +13,7 @@ from kajitori.cluster.datadir.claim_rule import Binding, History
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord, update_format
 from kajitori.cluster.datadir.volume_claims import known_claims, write_claims
-from kajitori.cluster.datadir.volume_copies import CopyState, copy_state
+from kajitori.cluster.datadir.volume_copies import is_current_copy
 from kajitori.cluster.datadir.volume_inventory import VolumeObject, is_same_place, write_volume_list
 
 
@@ -44,7 +44,7 @@ def record_volumes(layout: Layout, record: ClusterRecord, volumes: Sequence[Obje
     """Update the lists and the format from all PersistentVolumes of the cluster. Raises OSError."""
     write_volume_list(layout, own_volumes(record, volumes))
     update_format(layout)
-    if copy_state(layout) is CopyState.CURRENT:  # any other copy stays as it is
+    if is_current_copy(layout):  # any other copy stays as it is
         write_claims(layout.volumes, known_claims(layout))
     record_history(layout, record, volumes)
 

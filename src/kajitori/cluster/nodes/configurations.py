@@ -25,7 +25,13 @@ from kajitori.cluster.host.component_ports import (
     SCHEDULER_PORT,
 )
 from kajitori.cluster.host.doctor import CNI_FOLDERS, cni_folder
-from kajitori.cluster.nodes.daemons import STANDARD_CNI_BIN, STANDARD_CNI_CONFIG, containerd_config, ingress_directory
+from kajitori.cluster.nodes.daemons import (
+    STANDARD_CNI_BIN,
+    STANDARD_CNI_CONFIG,
+    containerd_config,
+    ingress_directory,
+    machine_containers,
+)
 from kajitori.cluster.nodes.proxy_settings import read_settings
 from kajitori.cluster.nodes.registries import read_registries
 from kajitori.cluster.sandbox.mounts import reach_host
@@ -83,6 +89,7 @@ def kubelet_config(layout: Layout, record: ClusterRecord, node: str) -> KubeletC
         admit_volume=partial(admit_volume, layout),
         record_volumes=partial(record_volumes, layout, record),
         shares_machine=partial(_shares_machine, layout, record),
+        machine_containers=machine_containers(layout),
         node_of_init="" if is_first else record.name_of(1),
         registry_auth=Path(record.registry_auth) if record.registry_auth else None,
     )

@@ -1,10 +1,12 @@
 """Locates a node's containerd and Envoy, which outlive its agent, without importing the kubelet or the Ingress."""
 
+from collections.abc import Iterator
 from pathlib import Path
 
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.sandbox import has_cgroups, this_sandbox
-from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
+from kajitori.kubelet.runtime.containerd_config import ContainerdConfig, tasks_directory
+from kajitori.kubelet.runtime.pause import Containers
 from kajitori.network.envoy.process.pid_record import read_record
 
 STANDARD_CNI_CONFIG, STANDARD_CNI_BIN = Path("/etc/cni/net.d"), Path("/opt/cni/bin")
@@ -26,6 +28,16 @@ def containerd_config(layout: Layout, node: str, *, has_pod_network: bool = True
         cni_bin_dir=paths.cni / "bin" if has_pod_network else programs,
         has_cgroups=has_cgroups(),
     )
+
+
+def machine_containers(layout: Layout) -> Containers:
+    """The containers of all of this machine's nodes, which share its volumes."""
+
+    def list_bundles() -> Iterator[Path]:
+        for node in layout.node_folders():
+            yield from tasks_directory(containerd_config(layout, node)).glob("*")
+
+    return Containers(layout.paused_processes, list_bundles)
 
 
 def ingress_directory(layout: Layout, node: str) -> Path:

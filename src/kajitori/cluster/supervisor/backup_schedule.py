@@ -18,7 +18,8 @@ CHECK_INTERVAL_S = 60.0
 RETRY_S = 900.0
 """The delay doubles with each failure up to `RETRY_MAX_S`, because every attempt may copy the whole datastore."""
 RETRY_MAX_S = 4 * 3600.0
-LIMIT_S = 3600.0
+LIMIT_S = 24 * 3600.0
+"""Large volumes take hours. `status` reports a backup as overdue long before this."""
 
 logger = logging.getLogger("kajitori.supervisor")
 

@@ -16,6 +16,20 @@ def use_utf8() -> None:
                 stream.reconfigure(encoding="utf-8", errors=stream.errors)
 
 
+def write_to_terminal(text: str) -> bool:
+    """Write to the terminal that is the standard input, wherever the outputs go. Returns whether that worked.
+
+    A command in a sandbox has no controlling terminal, so it cannot open /dev/tty.
+    """
+    try:
+        target = os.open("CONOUT$", os.O_WRONLY) if sys.platform == "win32" else os.dup(sys.stdin.fileno())
+        with os.fdopen(target, "w", encoding="utf-8", errors="replace") as terminal:
+            terminal.write(text)
+    except OSError:
+        return False
+    return True
+
+
 def has_desktop() -> bool:
     """Without one, `webbrowser` would start a text browser in the terminal."""
     return sys.platform in ("darwin", "win32") or any(map(os.environ.get, _DESKTOP))

@@ -14,6 +14,7 @@ from kajitori.api.meta import Object, uid_of
 from kajitori.api.objects.pods import BEST_EFFORT, is_critical, pod_requests, qos_class
 from kajitori.api.values.quantity import from_value, value
 from kajitori.api.well_known import TAINT_MEMORY_PRESSURE
+from kajitori.kit.disk_space import THRESHOLD_BYTES, THRESHOLD_PERCENT
 
 
 class Signal(StrEnum):
@@ -83,12 +84,13 @@ class Threshold:
         return room.available < self.quantity(room.capacity) + beyond
 
 
+_DISK_AMOUNT, _DISK_SHARE = f"{THRESHOLD_BYTES >> 30}Gi", f"{THRESHOLD_PERCENT}%"
 DEFAULT_MARKS = (
     Threshold(Signal.MEMORY, ("100Mi",)),
-    Threshold(Signal.DISK, ("1Gi", "5%")),
-    Threshold(Signal.INODES, ("5%",)),
-    Threshold(Signal.IMAGE_DISK, ("1Gi", "5%")),
-    Threshold(Signal.IMAGE_INODES, ("5%",)),
+    Threshold(Signal.DISK, (_DISK_AMOUNT, _DISK_SHARE)),
+    Threshold(Signal.INODES, (_DISK_SHARE,)),
+    Threshold(Signal.IMAGE_DISK, (_DISK_AMOUNT, _DISK_SHARE)),
+    Threshold(Signal.IMAGE_INODES, (_DISK_SHARE,)),
 )
 """The thresholds for disks are lower than upstream's 10 % and 15 %, because the disk of a laptop or a CI machine is
 often fuller than that for reasons that have nothing to do with the cluster."""

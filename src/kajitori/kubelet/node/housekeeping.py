@@ -122,7 +122,7 @@ class Housekeeping:
         """Returns whether the node's pressure has changed."""
         before = self.pressure
         duties = (self._rotate_logs, self._hold_to_limits, self._collect_images, self._relieve, self._adjust_reserve)
-        for duty in duties:
+        for duty in (self._resume_containers, *duties):
             await self._alone(duty)
         if self.pressure.disk:
             self.disk_pressure.set()
@@ -135,6 +135,9 @@ class Housekeeping:
             await duty()
         except (RuntimeFailure, OSError) as error:
             logger.warning("housekeeping: %s", error)
+
+    async def _resume_containers(self) -> None:
+        self._config.containers.resume_abandoned()
 
     async def _rotate_logs(self) -> None:
         for worker in list(self._workers()):

@@ -47,9 +47,9 @@ class LocalPathCleanup:
         path, name = local_path.path_of(volume), name_of(volume)
         if self._is_being_copied(path):
             return COPIED_POLL_S
-        if is_removable(path, name) and local_path.removes_data(volume):
-            await asyncio.to_thread(self._check_path, Path(path))  # or the data would stay on a disk that is missing
         if is_removable(path, name) and self._owns_volumes_in(Path(path).parent):
+            if local_path.removes_data(volume):  # or the data would stay on a disk that is missing
+                await asyncio.to_thread(self._check_path, Path(path))
             await asyncio.to_thread(remove_tree, draft_of(volume, self._claims_dir))
             if local_path.removes_data(volume):
                 await asyncio.to_thread(_remove, Path(path), data_of(volume, self._claims_dir))

@@ -5,6 +5,7 @@ import asyncio
 import logging
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from contextlib import asynccontextmanager, nullcontext, suppress
+from functools import partial
 from pathlib import Path
 
 from kajitori.api.kinds.core import PERSISTENT_VOLUME
@@ -14,15 +15,16 @@ from kajitori.api.objects.pod_claims import claims_of
 from kajitori.api.values.quantity import value
 from kajitori.client.events import WARNING, EventRecorder
 from kajitori.client.interface import Client
-from kajitori.kit.mounts import is_mount, remove_tree, unmount_under
+from kajitori.kit.mounts import remove_tree, unmount_under
 from kajitori.kit.tar import copy_tree
 from kajitori.kit.threads import in_own_thread
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.pods.worker import PodWorker
 from kajitori.kubelet.volumes.copy_check import verify_copy
-from kajitori.kubelet.volumes.disk_image import check_image, create_image, locked, mount_image, unmount_image
+from kajitori.kubelet.volumes.copying.directory import CopySpace, copy_to_directory, flushed
+from kajitori.kubelet.volumes.copying.source import Source, Usage
+from kajitori.kubelet.volumes.disk_image import check_image, create_image, mount_image, unmount_image
 from kajitori.kubelet.volumes.local_directory import create_directory, draft_of
-from kajitori.kubelet.volumes.tree_copy import CopySpace, flushed, frozen, mark_changes, thaw, unchanged
 
 logger = logging.getLogger(__name__)
 
@@ -45,7 +47,7 @@ class LocalPathCreation:
         self._events = events
         self._config = config
         self._workers = workers
-        self._space = CopySpace()
+        self._space = CopySpace(config.disk_reserve)
         self._copies = asyncio.Semaphore(COPIES_MAX)
 
     @property
@@ -53,11 +55,9 @@ class LocalPathCreation:
         return self._config.root_dir / "local-path"
 
     async def recover(self) -> None:
-        """Release the volumes that a killed agent has left mounted or frozen. Call this before anything else."""
+        """Release the volumes that a killed agent has left mounted. Call this before anything else."""
         for mount_point in sorted(self._mounts.glob("*")):
             try:
-                if is_mount(mount_point):
-                    await thaw(mount_point)
                 await asyncio.to_thread(_release, mount_point)
             except OSError as error:
                 logger.warning("cannot release %s: %s", mount_point, error)
@@ -107,8 +107,8 @@ class LocalPathCreation:
             if local_path.is_sized(volume):
                 await self._fill_image(volume, draft)
             elif local_path.SOURCE_ANNOTATION in annotations_of(volume):
-                async with self._source(volume, draft) as origin:
-                    await copy_tree(origin, draft)
+                async with self._source(volume, draft) as (source, usage):
+                    await self._copy(volume, source, usage, draft, draft)
 
     async def _fill_image(self, volume: Object, draft: Path) -> None:
         await create_image(draft, value(volume["spec"]["capacity"]["storage"]))
@@ -116,28 +116,38 @@ class LocalPathCreation:
         async with self._mounted(draft, name) as target, flushed(target):
             await asyncio.to_thread(_open_to_all, target)
         if local_path.SOURCE_ANNOTATION in annotations_of(volume):
-            async with self._source(volume, draft) as origin:
-                since_s = await mark_changes(origin)
+            async with self._source(volume, draft) as (source, usage):
                 async with self._mounted(draft, name) as target, flushed(target):
-                    await copy_tree(origin, target)
+                    since_s = await self._copy(volume, source, usage, target, draft)
                 # A new mount reads from the image, not from the cache of the writes.
                 async with self._mounted(draft, name) as target:
-                    await in_own_thread(lambda: verify_copy(origin, target, since_s))
+                    await in_own_thread(lambda: verify_copy(source.directory, target, since_s))
         await check_image(draft)
 
+    async def _copy(self, volume: Object, source: Source, usage: Usage, target: Path, draft: Path) -> float:
+        """Copy the files. Returns a time: those that have not changed since then are equal in the copy."""
+        if annotations_of(volume).get(local_path.SNAPSHOT_ANNOTATION, local_path.CONSISTENT) != local_path.CONSISTENT:
+            since_s = await source.mark_changes()
+            await copy_tree(source.directory, target, crosses_mounts=True)
+            return since_s
+        open_temporary = partial(self._config.disk_reserve.temporary_file, [draft.parent])
+        return await copy_to_directory(source, usage, target, self._config.containers, open_temporary)
+
     @asynccontextmanager
-    async def _source(self, volume: Object, draft: Path) -> AsyncIterator[Path]:
-        """The directory with the files to copy, once it is this volume's turn and there is space."""
+    async def _source(self, volume: Object, draft: Path) -> AsyncIterator[tuple[Source, Usage]]:
+        """Yield the files to copy, once it is this volume's turn and there is space."""
         notes = annotations_of(volume)
-        source = await asyncio.to_thread(Path(notes[local_path.SOURCE_ANNOTATION]).resolve)
+        directory = await asyncio.to_thread(Path(notes[local_path.SOURCE_ANNOTATION]).resolve)
         is_sized = local_path.SIZED_SOURCE_ANNOTATION in notes
-        async with (
-            self._copies,
-            self._mounted(source, f"{name_of(volume)}.source") if is_sized else nullcontext(source) as origin,
-            self._space.reserved(origin, draft),
-            _steady(volume, source, origin),
-        ):
-            yield origin
+        mounted = self._mounted(directory, f"{name_of(volume)}.source") if is_sized else nullcontext(directory)
+        try:
+            async with self._copies, mounted as files:
+                source = Source(files)
+                usage = await source.measure()
+                async with self._space.promised(usage, draft):
+                    yield source, usage
+        except OSError as error:
+            raise OSError(f"cannot copy volume {directory.name}: {error}") from error
 
     @asynccontextmanager
     async def _mounted(self, directory: Path, name: str) -> AsyncIterator[Path]:
@@ -162,19 +172,6 @@ def _release(mount_point: Path) -> None:
     unmount_under(mount_point)
     with suppress(FileNotFoundError):
         mount_point.rmdir()
-
-
-@asynccontextmanager
-async def _steady(volume: Object, directory: Path, files: Path) -> AsyncIterator[None]:
-    """Makes a copy of `files` show one point in time, if the new volume requires that. `directory` is the source's."""
-    if annotations_of(volume).get(local_path.SNAPSHOT_ANNOTATION) != local_path.CONSISTENT:
-        yield
-    elif files == directory:
-        async with unchanged(files):
-            yield
-    else:
-        async with locked(directory), frozen(files):
-            yield
 
 
 def _claim_names(pod: Object) -> set[str]:

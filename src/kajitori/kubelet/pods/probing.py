@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Callable
+from functools import partial
 
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.kubelet.pods.action_results import RecordEvent
@@ -108,6 +109,7 @@ class PodProbes:
             lambda: record.id in self._state.stops or is_ending(self._state),
             record_probe,
             adopted=known.adopted,
+            was_paused=partial(self._context.config.containers.await_overlapping_pause, self._context.clock),
         )
         return asyncio.get_running_loop().create_task(
             prober.run(started=known.started, ready=known.ready), name=f"probes of {record.name}"

@@ -13,6 +13,7 @@ from pathlib import Path
 
 from kajitori.api.objects.local_path import IMAGE_FILE, SIZE_FILE
 from kajitori.kit import durability
+from kajitori.kit.disk_space import Reserve
 from kajitori.kit.files import replace_file
 from kajitori.kit.mounts import is_mount
 from kajitori.kit.system.locks import try_lock
@@ -20,7 +21,6 @@ from kajitori.kit.threads import in_own_thread
 from kajitori.kit.user_namespace import in_user_namespace
 from kajitori.kubelet.command import run
 from kajitori.kubelet.volumes.problems import ExpansionFailed, ExpansionInfeasible
-from kajitori.kubelet.volumes.tree_copy import require_space
 
 logger = logging.getLogger(__name__)
 
@@ -29,7 +29,7 @@ _CAP_SYS_RESOURCE = 24
 _METADATA_SHARE = 1 / 8192
 """An upper estimate of what an expansion writes, as a share of the new size: bitmaps and group descriptors."""
 _LOCK_POLL_S = 0.05
-"""A snapshot holds the lock for long. Waiting in threads could use up the pool that all pods share."""
+"""An expansion holds the lock for long. Waiting in threads could use up the pool that all pods share."""
 _REPAIRED = 1
 """The exit status of e2fsck after it has corrected errors."""
 
@@ -106,7 +106,7 @@ async def _grow_mounted(directory: Path, size_bytes: int, device: str, lock: int
     """The kernel expands the file system through its journal."""
     image = directory / IMAGE_FILE
     os.truncate(image, max(size_bytes, image.stat().st_size))
-    require_space(directory, int(size_bytes * _METADATA_SHARE), "metadata")
+    Reserve().require(directory, int(size_bytes * _METADATA_SHARE), "the new metadata")
     await in_own_thread(lambda: durability.sync_path(image))
     await _run("losetup", "--set-capacity", device)
     await _run("resize2fs", device, f"{size_bytes // 1024}K", lock=lock)
@@ -117,7 +117,7 @@ async def _grow_mounted(directory: Path, size_bytes: int, device: str, lock: int
 async def _grow_copy(directory: Path, size_bytes: int, lock: int) -> None:
     """resize2fs damages an unmounted file system if it is interrupted, so it gets a copy, which replaces the image."""
     image, draft = directory / IMAGE_FILE, directory / _DRAFT_FILE
-    require_space(directory, image.stat().st_blocks * 512 + int(size_bytes * _METADATA_SHARE), "a copy")
+    Reserve().require(directory, image.stat().st_blocks * 512 + int(size_bytes * _METADATA_SHARE), "a copy")
     logger.info("volume %s: expanding a copy of its image", directory.name)
     try:
         await _run("cp", "--reflink=auto", "--preserve=mode", str(image), str(draft), lock=lock)
