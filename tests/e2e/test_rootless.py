@@ -156,7 +156,7 @@ def test_two_clusters_of_an_ordinary_user_run_side_by_side_and_leave_nothing(use
     dev.run("kubeconfig", "--merge")
     assert "node-2" in user.run("kubectl", "--context=dev", "get", "nodes").stdout
     dev.kubectl("exec", "web", "--", "sh", "-c", "umask 077; echo kept > /data/file")
-    dev.run("backup", "--volumes", "dev.tar.gz")
+    dev.run("backup", "dev.tar.gz")
     dev.run("down", "--purge", "--yes")
     assert "dev" not in user.run("kubectl", "config", "get-contexts", "-o", "name").stdout
 
@@ -293,7 +293,7 @@ def test_nodes_have_their_own_names_files_ports_and_registries(user: OrdinaryUse
     done = user.run("kajitori", "node", "exec", "--name=dev", "edge", "--", "sh", "-ec", script, check=False)
     assert (done.stdout.split(), done.returncode) == (["edge", "kept", "1"], 7), done.stderr
 
-    dev.run("backup", "--volumes", "dev.tar.gz")
+    dev.run("backup", "dev.tar.gz")
     dev.run("down", "--purge", "--yes")
     assert (user.home / "source/file").exists()
     dev.run("restore", "dev.tar.gz")

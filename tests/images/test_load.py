@@ -19,6 +19,7 @@ from kajitori.cluster.datadir.record import ClusterRecord, write_record
 from kajitori.images import load, node_images
 from kajitori.images.archive_input import SKIPPED_BYTES_MIN, plain_tar, write_missing
 from kajitori.images.oci import Layer, write_archive
+from kajitori.kit.disk_space import MIB, SpaceLimit
 from kajitori.kit.errors import CommandError
 from kajitori.kubelet.runtime.ctr import ctr_command, program_version
 from tests.support.multi_platform import multi_platform_archive
@@ -67,6 +68,21 @@ def test_a_pipe_reaches_every_node(
         monkeypatch.setattr("sys.stdin", source)
         load.load_images(tmp_path, [Path(name.format(source.fileno()))])
     assert capsys.readouterr().err == "node-1: loaded web:1\nnode-2: loaded web:1\n"
+
+
+def test_an_image_whose_unpacked_layers_have_no_room_is_rejected_before_the_import(tmp_path, monkeypatch, capsys):
+    layer = gzip.compress(bytes(5 * MIB))
+    with tarfile.open(archive := tmp_path / "image.tar", "w") as file:
+        (member := tarfile.TarInfo("layer")).size = len(layer)
+        file.addfile(member, io.BytesIO(layer))
+    monkeypatch.setattr(SpaceLimit, "room_bytes", lambda *_: 4 * MIB)
+    monkeypatch.setattr(load, "_check", Mock())
+    monkeypatch.setattr(load, "_import", imported := Mock())
+    with pytest.raises(
+        CommandError, match=r"image\.tar needs 6 MiB .* only 4 MiB are free above the eviction threshold"
+    ):
+        load.load_images(tmp_path, [archive])
+    assert not imported.called
 
 
 def test_an_empty_pipe_is_an_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -27,7 +27,7 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord, require_record, write_record
 from kajitori.cluster.datadir.restore_commit import recover
 from kajitori.controllers.volumes.local_path_volume import make_volume, snapshot_volume
-from kajitori.kit.disk_space import Reserve
+from kajitori.kit.disk_space import SpaceLimit
 from kajitori.kit.mounts import current_mounts_under, remove_tree, unmount
 from kajitori.kubelet.node.local_path_creation import LocalPathCreation
 from kajitori.kubelet.runtime.pause import Containers
@@ -214,7 +214,7 @@ class Snapshot:
         config = SimpleNamespace(
             claims_dir=None, check_volume_path=str, node_name="n1", root_dir=self.machine.memory / "kubelet"
         )
-        config.disk_reserve, config.containers = Reserve(), Containers(self.machine.memory / "paused", tuple)
+        config.space_limit, config.containers = SpaceLimit(), Containers(self.machine.memory / "paused", tuple)
         return LocalPathCreation(self.api, SimpleNamespace(event=lambda *_: None), config, {})
 
     def operate(self):

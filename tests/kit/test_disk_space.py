@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from kajitori.kit.disk_space import MIB, NoSpace, Reserve
+from kajitori.kit.disk_space import MIB, NoSpace, SpaceLimit
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.volumes.copying.directory import CopySpace
 from kajitori.kubelet.volumes.copying.source import Usage
@@ -28,28 +28,28 @@ def use_disk(monkeypatch, total_mib, free_mib, inodes=1000, free_inodes=1000):
 def test_the_room_ends_above_the_nodes_threshold(tmp_path, monkeypatch, total_mib, hard, soft, reserved_mib):
     use_disk(monkeypatch, total_mib, reserved_mib + 20)
     node = {"node_name": "n", "node_ips": (), "root_dir": tmp_path, "containerd": None}
-    reserve = KubeletConfig(**node, eviction_hard=hard, eviction_soft=soft).disk_reserve
-    reserve.require(tmp_path, 20 * MIB, "a copy")
+    space = KubeletConfig(**node, eviction_hard=hard, eviction_soft=soft).space_limit
+    space.require(tmp_path, 20 * MIB, "a copy")
     with pytest.raises(NoSpace, match=f"^a copy needs 21 MiB in {tmp_path}, but only 20 MiB are free"):
-        reserve.require(tmp_path, 20 * MIB + 1, "a copy")
+        space.require(tmp_path, 20 * MIB + 1, "a copy")
 
 
 def test_another_disk_has_only_the_default_threshold(tmp_path, monkeypatch):
     use_disk(monkeypatch, 1600, 120)
-    assert Reserve("/proc", node_percent=50.0).room_bytes(tmp_path) == 20 * MIB
+    assert SpaceLimit("/proc", node_percent=50.0).room_bytes(tmp_path) == 20 * MIB
 
 
 def test_inodes_count_where_their_number_is_fixed(tmp_path, monkeypatch):
     use_disk(monkeypatch, 1600, 1600, 0, 0)
-    Reserve().require(tmp_path, 0, "a copy", files=11)
+    SpaceLimit().require(tmp_path, 0, "a copy", files=11)
     use_disk(monkeypatch, 1600, 1600, 1000, 60)
     with pytest.raises(NoSpace, match=r"needs 11 inodes .* only 10"):
-        Reserve().require(tmp_path, 0, "a copy", files=11)
+        SpaceLimit().require(tmp_path, 0, "a copy", files=11)
 
 
 async def test_copies_in_progress_count(tmp_path, monkeypatch):
     use_disk(monkeypatch, 1600, 120)
-    space, usage = CopySpace(Reserve()), Usage(10 * MIB, 1)
+    space, usage = CopySpace(SpaceLimit()), Usage(10 * MIB, 1)
     for _ in range(2):
         async with space.promised(usage, tmp_path), space.promised(usage, tmp_path):
             with pytest.raises(OSError, match=r"^no space left on the node: the copy needs 30 MiB"):

@@ -11,11 +11,14 @@ import tarfile
 import tempfile
 import zlib
 from collections.abc import Callable, Collection
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import IO, Any
 
 from kajitori.cluster.datadir.failure import about_file
+from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.space_limit import read_space_limit
+from kajitori.kit.disk_space import MIB
 from kajitori.kit.distribution import install_command
 from kajitori.kit.errors import CommandError
 from kajitori.kit.waiting import TRANSFER_S
@@ -24,8 +27,10 @@ STANDARD_INPUT = Path("-")
 SKIPPED_BYTES_MIN = 1 << 20
 """Smaller blobs, such as manifests, are always sent."""
 _ZSTD = b"\x28\xb5\x2f\xfd"
+_ZSTD_RATIO = 3
+_GZIP = b"\x1f\x8b"
 _DECOMPRESSORS: dict[bytes, Callable[[IO[bytes]], Any]] = {
-    b"\x1f\x8b": gzip.open,
+    _GZIP: gzip.open,
     b"BZh": bz2.open,
     b"\xfd7zXZ\x00": lzma.open,
 }
@@ -46,14 +51,16 @@ def plain_tar(archive: Path, directory: Path, stack: ExitStack) -> Path:
         if source.isatty():
             raise CommandError(f"{shown(archive)} is a terminal: use `docker save IMAGE | kajitori image load -`")
         if not source.seekable():
-            source = _copied(source, temporary())
+            source = _copied(source, temporary(), directory)
         head = os.pread(source.fileno(), 8, 0)
         if not head:
             raise CommandError(f"{shown(archive)} is empty: check the command that was to write the archive")
         if head.startswith(_ZSTD):
+            unpacked_bytes = _ZSTD_RATIO * os.fstat(source.fileno()).st_size
+            read_space_limit(Layout(directory)).require(directory, unpacked_bytes, shown(archive))
             source = _unzstd(archive, source, temporary())
         elif opener := next((opener for magic, opener in _DECOMPRESSORS.items() if head.startswith(magic)), None):
-            source = _copied(opener(source), temporary())
+            source = _copied(opener(source), temporary(), directory)
     except (EOFError, gzip.BadGzipFile, lzma.LZMAError, zlib.error) as error:
         raise CommandError(f"{shown(archive)} cannot be decompressed ({error}): save the image again") from error
     except OSError as error:
@@ -61,8 +68,11 @@ def plain_tar(archive: Path, directory: Path, stack: ExitStack) -> Path:
     return Path(f"/proc/self/fd/{source.fileno()}")
 
 
-def _copied(source: IO[bytes], copy: IO[bytes]) -> IO[bytes]:
-    shutil.copyfileobj(source, copy)
+def _copied(source: IO[bytes], copy: IO[bytes], data_dir: Path) -> IO[bytes]:
+    space = read_space_limit(Layout(data_dir))
+    while piece := source.read(MIB):
+        space.require(data_dir, len(piece), "the rest of the archive")
+        copy.write(piece)
     copy.flush()
     copy.seek(0)
     return copy
@@ -77,6 +87,20 @@ def _unzstd(archive: Path, source: IO[bytes], copy: IO[bytes]) -> IO[bytes]:
     if done.returncode:
         raise EOFError(done.stderr.strip())
     return copy
+
+
+def loaded_bytes(archive: Path) -> int:
+    """Estimate the space that a node needs for an archive: it keeps each layer, and also unpacks it."""
+    size_bytes = archive.stat().st_size
+    with suppress(tarfile.TarError), archive.open("rb") as file, tarfile.open(fileobj=file, mode="r:") as members:
+        for member in members:
+            head = os.pread(file.fileno(), len(_ZSTD), member.offset_data) if member.size > len(_ZSTD) else b""
+            if head.startswith(_GZIP):  # its last bytes have the unpacked size, modulo 4 GiB
+                end = os.pread(file.fileno(), 4, member.offset_data + member.size - 4)
+                size_bytes += max(int.from_bytes(end, "little"), member.size)
+            else:
+                size_bytes += member.size * (_ZSTD_RATIO if head == _ZSTD else 1)
+    return size_bytes
 
 
 def write_missing(archive: Path, present: Collection[str], output: IO[bytes]) -> int:

@@ -15,8 +15,9 @@ from pathlib import Path
 from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import require_record
+from kajitori.cluster.datadir.space_limit import read_space_limit
 from kajitori.images.archive_contents import UNREADABLE, ArchiveContents
-from kajitori.images.archive_input import plain_tar, shown, write_missing
+from kajitori.images.archive_input import loaded_bytes, plain_tar, shown, write_missing
 from kajitori.images.engines import name_in_pods, names_image, save_image
 from kajitori.images.image_users import listed, nodes_having, pods_and_nodes, pods_with_old_image
 from kajitori.images.node_images import NodeImages, local_nodes
@@ -115,7 +116,11 @@ def _import_missing(directory: Path, node: NodeImages, archive: Path, source: Pa
     """Returns the digests of the images by name."""
     with tempfile.NamedTemporaryFile(dir=directory) as partial:
         is_partial = write_missing(source, node.blobs(), partial.file) > 0
-        result = _import(node, Path(partial.name) if is_partial else source)
+        missing = Path(partial.name) if is_partial else source
+        # The nodes of a machine share its disk, and may be loading at the same time.
+        needed_bytes = loaded_bytes(missing) * min(len(Layout(directory).node_folders()) or 1, LOADS_AT_ONCE)
+        read_space_limit(Layout(directory)).require(node.directory, needed_bytes, shown(archive))
+        result = _import(node, missing)
     if result.returncode and is_partial:
         result = _import(node, source)  # garbage collection may have removed a layer meanwhile
     if result.returncode:

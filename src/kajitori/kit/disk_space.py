@@ -18,7 +18,7 @@ class NoSpace(OSError):
 
 
 @dataclass(frozen=True, slots=True)
-class Reserve:
+class SpaceLimit:
     """The default threshold holds on every disk. The fields are a higher one that an owner has set for `node_disk`."""
 
     node_disk: str = ""

@@ -10,7 +10,7 @@ from kajitori.api.meta import Object
 from kajitori.api.objects.pods import CRITICAL_PRIORITY
 from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.api.values.quantity import value
-from kajitori.kit.disk_space import Reserve
+from kajitori.kit.disk_space import SpaceLimit
 from kajitori.kit.version import served_version
 from kajitori.kubelet.runtime.cgroup_names import slice_of
 from kajitori.kubelet.runtime.containerd_config import CDI_DIR, ContainerdConfig, tasks_directory
@@ -204,11 +204,11 @@ class KubeletConfig:
         return self.machine_containers or own
 
     @property
-    def disk_reserve(self) -> Reserve:
+    def space_limit(self) -> SpaceLimit:
         """The free space below which this node evicts pods."""
         configured = (self.eviction_hard or {}, self.eviction_soft)
         amounts = [each[signal] for each in configured for signal in _DISK_SIGNALS if signal in each]
-        return Reserve(
+        return SpaceLimit(
             str(self.root_dir),
             max((value(each) for each in amounts if not each.endswith("%")), default=0),
             max((float(each.removesuffix("%")) for each in amounts if each.endswith("%")), default=0.0),

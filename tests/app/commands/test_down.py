@@ -59,6 +59,17 @@ def test_purge_removes_the_folder(layout: Layout) -> None:
     assert not layout.root.exists()
 
 
+@pytest.mark.parametrize("keep_volumes", [True, False])
+def test_purge_asks_before_it_deletes_backups(layout: Layout, monkeypatch, keep_volumes: bool) -> None:
+    layout.backups.mkdir()
+    (backup := layout.backups / "000001-20270101T000000Z.tar.gz").touch()
+    (replaced := layout.before_restore("20270101-000000-ab12")).mkdir()
+    asked = stub(monkeypatch, down_command, "confirm", effect=CommandError("canceled"))
+    with pytest.raises(CommandError, match="canceled"):
+        down(layout.root, purge=True, keep_volumes=keep_volumes)
+    assert backup.exists() and all(name in asked.call_args.args[0] for name in (backup.name, replaced.name))
+
+
 def test_purge_keeps_foreign_files(layout: Layout, capsys: pytest.CaptureFixture[str]) -> None:
     (layout.root / "notes.txt").write_text("mine")
     assert kajitori("down", "--purge", "--data-dir", layout.root) == 0

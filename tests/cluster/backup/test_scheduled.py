@@ -22,7 +22,7 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import read_record, write_record
 from kajitori.cluster.supervisor.backup_schedule import back_up_if_due, schedule_backups
 from kajitori.kit.clock import SystemClock, VirtualClock
-from kajitori.kit.disk_space import Reserve
+from kajitori.kit.disk_space import SpaceLimit
 from kajitori.kit.errors import CommandError
 from tests.support.cluster.used_directory import NOW_S, RECORD, serve, used_directory
 
@@ -169,7 +169,7 @@ def test_the_size_is_bounded_and_a_failure_deletes_nothing(layout, monkeypatch):
     with pytest.raises(CommandError, match=r"key\.yaml is missing"):
         make_scheduled_backup(layout, NOW_S)
     write_record(layout, RECORD)
-    monkeypatch.setattr(Reserve, "room_bytes", lambda *_: 0)
+    monkeypatch.setattr(SpaceLimit, "room_bytes", lambda *_: 0)
     with pytest.raises(CommandError, match="free above the eviction threshold"):
         make_scheduled_backup(layout, NOW_S)
     assert kept(layout) == [2, 3]

@@ -13,7 +13,7 @@ from kajitori.cluster.backup.scheduled import make_scheduled_backup
 from kajitori.cluster.datadir.backup_ledger import read_ledger
 from kajitori.cluster.datadir.backups import is_backup_due
 from kajitori.cluster.datadir.record import read_record, write_record
-from kajitori.kit.disk_space import MIB, Reserve
+from kajitori.kit.disk_space import MIB, SpaceLimit
 from tests.support.cluster.used_directory import NOW_S, used_directory
 from tests.support.cluster.volumes import RECORD, add_volume
 
@@ -36,7 +36,7 @@ def use_disk(layout, monkeypatch, *, total_mib, room_mib):
     def room_bytes(*_):
         return room_mib * MIB - sum(path.stat().st_size for path in layout.backups.rglob("*") if path.is_file())
 
-    monkeypatch.setattr(Reserve, "room_bytes", room_bytes)
+    monkeypatch.setattr(SpaceLimit, "room_bytes", room_bytes)
     monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(total=total_mib * MIB))
 
 

@@ -173,6 +173,14 @@ def test_only_the_option_replaces_a_volume(layout, archive, command, yes):
     assert rows(layout).read_text() == "first"
 
 
+@pytest.mark.parametrize("keep", [None, False])
+def test_the_backup_of_another_server_brings_only_the_objects(layout, archive, capsys, keep):
+    write_record(layout, replace(RECORD, joined_as="second"))
+    shutil.rmtree(layout.volumes)
+    restore(layout.root, archive, keep_volumes=keep)
+    assert "not restored: the volumes of node-1" in capsys.readouterr().err and not volumes_in(layout.volumes)
+
+
 def test_the_format_follows_a_restore_at_once(layout, archive):
     add_volume(layout, "b", "local")
     back_up(layout.root, later := archive.with_name("later"))

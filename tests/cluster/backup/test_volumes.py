@@ -15,12 +15,12 @@ from kajitori.cluster.backup import save_volumes, volumes
 from kajitori.cluster.backup.archive import open_archive
 from kajitori.cluster.backup.restore import _moves_whole, restore
 from kajitori.cluster.backup.save import back_up, stream_backup
-from kajitori.cluster.datadir.disk_reserve import write_reserve
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import write_record
+from kajitori.cluster.datadir.space_limit import write_space_limit
 from kajitori.cluster.datadir.volume_inventory import take_inventory
 from kajitori.kit import tar
-from kajitori.kit.disk_space import MIB, Reserve
+from kajitori.kit.disk_space import MIB, SpaceLimit
 from kajitori.kit.errors import CommandError
 from kajitori.kit.mounts import place_of
 from tests.support.cluster.used_directory import used_directory
@@ -71,7 +71,7 @@ def test_a_volume_can_be_extracted_with_tar_alone(layout, tmp_path):
 def test_nothing_is_written_past_the_eviction_threshold_but_a_pipe_needs_no_room(layout, tmp_path, monkeypatch):
     (layout.volumes / "pvc-a/large").write_bytes(Random(1).randbytes(3 * MIB))
     monkeypatch.setattr("kajitori.kubelet.volumes.copying.source._MARGIN_S", -1)  # nothing is being written
-    monkeypatch.setattr(Reserve, "room_bytes", lambda *_: 2 * MIB)
+    monkeypatch.setattr(SpaceLimit, "room_bytes", lambda *_: 2 * MIB)
     needs = r"needs 4 MiB in .*, but only 2 MiB are free above the eviction threshold"
     with pytest.raises(CommandError, match=needs):
         back_up(layout.root, tmp_path / "archive")
@@ -89,7 +89,7 @@ def test_nothing_is_written_past_the_eviction_threshold_but_a_pipe_needs_no_room
 
 
 def test_the_threshold_that_the_owner_has_set_for_the_nodes_holds(layout, tmp_path):
-    write_reserve(layout, Reserve(str(layout.root), node_percent=100.0))
+    write_space_limit(layout, SpaceLimit(str(layout.root), node_percent=100.0))
     with pytest.raises(CommandError, match="only 0 MiB are free above the eviction threshold"):
         back_up(layout.root, tmp_path / "archive")
 
@@ -119,7 +119,7 @@ def write_first_format(layout, archive, entries):
 def test_a_backup_of_the_first_format_has_its_volumes(layout, tmp_path, name):
     image = write_files(tmp_path / "image", {IMAGE_FILE: "x" * 5000, SIZE_FILE: "1"})
     archive = write_first_format(layout, tmp_path / "archive", {name: layout.volumes / "pvc-a", "pvc-b": image})
-    with open_archive(archive, Reserve(), tmp_path) as opened:
+    with open_archive(archive, SpaceLimit(), tmp_path) as opened:
         opened.unpack(Layout(write_files(tmp_path / "saved", {"other": ""})))
         assert {name: each.is_image for name, each in opened.volumes.items()} == {"pvc-a": False, "pvc-b": True}
     assert restored_rows(archive, tmp_path / "new") == {"pvc-a": "first"}

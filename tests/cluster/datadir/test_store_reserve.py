@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from kajitori.cluster.datadir import data_dir, store_reserve
+from kajitori.cluster.datadir import data_dir
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.datadir.store_reserve import fill_reserve, needs_reserve, reserve_of
@@ -18,8 +18,8 @@ SQLITE, ETCD = ClusterRecord(), ClusterRecord(store="etcd")
 
 @pytest.fixture
 def disk(monkeypatch):
-    disk = SimpleNamespace(total=1000 * MIB, free=500 * MIB)
-    monkeypatch.setattr(store_reserve, "shutil", SimpleNamespace(disk_usage=lambda _: disk))
+    disk = SimpleNamespace(f_frsize=MIB, f_blocks=800, f_bavail=500)
+    monkeypatch.setattr("os.statvfs", lambda _: disk)
     return disk
 
 
@@ -40,7 +40,7 @@ def test_only_a_datastore_on_a_disk_with_pods_has_a_reserve(record, expected):
 
 @pytest.mark.parametrize(("free_mib", "held_mib"), [(500, 32), (55, 4), (50, 0), (0, 0)])
 def test_the_reserve_never_takes_the_disk_past_the_eviction_threshold(tmp_path, disk, free_mib, held_mib):
-    disk.free = free_mib * MIB
+    disk.f_bavail = free_mib
     fill_reserve(Layout(tmp_path), SQLITE)
     assert reserve_of(Layout(tmp_path), SQLITE).held_bytes() == held_mib * MIB
 

@@ -24,7 +24,7 @@ from kajitori.controllers.run import ControllerManager
 from kajitori.controllers.settings import Settings
 from kajitori.kit import tar
 from kajitori.kit.clock import VirtualClock
-from kajitori.kit.disk_space import Reserve
+from kajitori.kit.disk_space import SpaceLimit
 from kajitori.kubelet.node import local_path_creation
 from kajitori.kubelet.node.local_path_cleanup import LocalPathCleanup
 from kajitori.kubelet.runtime.pause import Containers
@@ -50,7 +50,7 @@ class SnapshotCluster:
         self.client, self.clock, self.top = LocalClient(server), clock, top
         self.node = LocalClient(server, User("system:node:n1", ("system:nodes", "system:authenticated")))
         config = SimpleNamespace(claims_dir=None, check_volume_path=str, node_name="n1", root_dir=top)
-        config.disk_reserve, config.containers = Reserve(), top and Containers(top / "paused", tuple)
+        config.space_limit, config.containers = SpaceLimit(), top and Containers(top / "paused", tuple)
         events = EventRecorder(self.node, clock, "kubelet")
         self.duties = (
             local_path_creation.LocalPathCreation(self.node, events, config, {}),

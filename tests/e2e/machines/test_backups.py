@@ -22,7 +22,8 @@ pytestmark = [pytest.mark.e2e, pytest.mark.machines]
 exhaustive = pytest.mark.skipif(not os.environ.get("KAJITORI_ALL_MACHINES"), reason="run by ./run exhaustive")
 
 OLDER_RELEASES = ("6c8240e", "1cbc00f9", "d4ccf4ad", "37a138ee", "88fd1c5a", "11ff1c43", "3bfc2367", "822339fb")
-LAST_RELEASE = pytest.param("6af04260", marks=pytest.mark.core)
+OLDER_RELEASES += ("6af04260", "d55c4ec5")
+LAST_RELEASE = pytest.param("d729586a", marks=pytest.mark.core)
 LISTING = "find . -exec stat -c '%n %u %g %a' {} + | LC_ALL=C sort; cat own/* | sha256sum"
 
 
@@ -53,14 +54,14 @@ def test_another_disk_that_is_full_or_missing(owner: Owner) -> None:
 
     owner.write("unsaved")
     owner.sh(fill)
-    assert "the disk is full" in owner.fails("backup --volumes /mnt/ssd/backup")
+    assert "above the eviction threshold" in owner.fails("backup /mnt/ssd/backup")
     assert "full: " in owner.fails("status")
-    owner.succeeds("backup --volumes /mnt/full", DOWN)
-    assert re.search("/mnt/ssd.*the disk is full", owner.fails("restore --yes /mnt/moved"))
+    owner.succeeds("backup /mnt/full", DOWN)
+    assert re.search("/mnt/ssd.*above the eviction threshold", owner.fails("restore --replace-volumes /mnt/moved"))
 
     owner.sh("rm /mnt/ssd/filler; umount /mnt/ssd")
     missing = "the disk of the volumes is missing"
-    assert missing in owner.fails("restore --yes /mnt/moved")
+    assert missing in owner.fails("restore --replace-volumes /mnt/moved")
     assert missing in owner.succeeds(UP)
     parameters = {"enforceSize": "true", "volumeType": "local"}
     owner.create(
@@ -69,7 +70,7 @@ def test_another_disk_that_is_full_or_missing(owner: Owner) -> None:
     owner.install("sized", storageClassName="sized")
     for name in ("app", "sized"):
         eventually(lambda name=name: missing in owner.kubectl("events", "--for", f"pod/{name}"), "the event", WAIT_S)
-    assert missing in owner.fails("backup --volumes /mnt/never")
+    assert missing in owner.fails("backup /mnt/never")
     assert missing in owner.fails("status")
     assert owner.sh("ls -A /mnt/ssd") == ""
     owner.sh(mount)
@@ -81,11 +82,11 @@ def test_another_disk_that_is_full_or_missing(owner: Owner) -> None:
     owner.install("copy", dataSource={"apiGroup": group, "kind": "VolumeSnapshot", "name": "one"})
     assert owner.last_row("copy") == "limited"
     owner.sh("touch /mnt/ssd/photo")
-    owner.succeeds(DOWN, "backup --volumes /mnt/all", "down --purge --yes")
+    owner.succeeds(DOWN, "backup /mnt/all", "down --purge --yes")
     assert owner.sh("ls -A /mnt/ssd").split() == ["lost+found", "photo"]
     owner.succeeds("restore --volume-dir /mnt/ssd /mnt/all")
     owner.sh("echo mistake | tee -a $(dirname /mnt/ssd/kajitori-volumes/*/large)/rows")
-    owner.succeeds("restore --only-volumes --yes /mnt/full", UP, f"image load {busybox_archive()}")
+    owner.succeeds("restore --only-volumes --replace-volumes /mnt/full", UP, f"image load {busybox_archive()}")
     assert list(map(owner.last_row, ("app", "sized", "copy"))) == ["unsaved", "limited", "limited"]
 
 
@@ -119,7 +120,7 @@ def test_a_hidden_copy_a_read_only_disk_and_a_lost_system_disk(owner: Owner) -> 
     owner.succeeds(DOWN, f"{UP} --volume-dir /mnt/new")
     assert owner.last_row() == "mounted"
 
-    owner.succeeds("backup --volumes /mnt/backup")
+    owner.succeeds("backup /mnt/backup")
     owner.write("unsaved")
     owner.succeeds(DOWN)
     owner.sh(f"rm -r {owner.data_dir}/*")
@@ -167,12 +168,12 @@ def test_rejecting_admission_and_a_copied_directory(owner: Owner) -> None:
     owner.succeeds(DOWN)
     owner.sh("cp -a /var/lib/kajitori /mnt/larger")
     owner.data_dir = "/mnt/larger"
-    assert "exist twice" in owner.fails("backup --volumes /mnt/never")
+    assert "exist twice" in owner.fails("backup /mnt/never")
     owner.sh(owner.fails(UP).split("`")[-2])
     owner.succeeds(UP)
     owner.prove_backup("copied")
     assert "1 of 1 claims have a backup" in owner.succeeds("status")
-    assert owner.sh("tail -n 1 /var/lib/kajitori/volumes.old/pvc-*/rows") == "frozen\n"
+    assert owner.sh("tail -n 1 /var/lib/kajitori/volumes.before-move.*/pvc-*/rows") == "frozen\n"
 
 
 @pytest.mark.parametrize("commit", [*(pytest.param(each, marks=exhaustive) for each in OLDER_RELEASES), LAST_RELEASE])
@@ -205,7 +206,7 @@ def test_the_volumes_and_the_backup_of_a_release_open_whole(owner: Owner, commit
         owner.write("mistake")
     if has_backup:
         owner.kubectl("delete", "pod", "app")
-        owner.succeeds(DOWN, "restore --yes /mnt/backup", UP)
+        owner.succeeds(DOWN, "restore --replace-volumes /mnt/backup", UP)
         assert_whole()
 
 
@@ -225,8 +226,10 @@ def test_a_cluster_that_the_previous_release_has_copied_is_reported_and_can_roll
         release("backup", "--volumes", "/mnt/stale", "--data-dir", owner.data_dir)
         status = owner.fails("status")
         assert "exist twice" in status and "no backup of claim default/app" in status
-        owner.sh(owner.fails("restart").split("`")[1])
-        owner.succeeds("restart")
+        choice = owner.fails("restart").split("`")[1]
+        owner.succeeds(DOWN)
+        owner.sh(choice)
+        owner.succeeds(UP)
         assert owner.last_row() == "later"
         owner.prove_backup("last")
         owner.sh("mkdir /mnt/ssd")
@@ -260,5 +263,5 @@ def test_a_marked_disk_survives_an_upgrade_a_rollback_and_a_lost_system_disk(own
     owner.sh(f"rm -r {owner.data_dir}/*")
     owner.succeeds("restore --keep-volumes /mnt/backup", UP, load)
     assert owner.last_row() == "unsaved"
-    owner.succeeds(DOWN, "restore --yes /mnt/backup", UP)
+    owner.succeeds(DOWN, "restore --replace-volumes /mnt/backup", UP)
     assert owner.last_row() == "saved"

@@ -33,7 +33,7 @@ def test_a_database_returns_from_the_backup_and_then_from_the_disk(lab: Laborato
         server.kubectl("apply", "-f", str(NOTES / f"manifests/{name}.yaml"))
     query(server, "CREATE TABLE days (day text); INSERT INTO days VALUES ('monday'); CHECKPOINT")
     server.kubectl("uncordon", "node-1")
-    worker.succeeds(f"backup --volumes {worker.machine.disk}/var/lib/web-2.tar.gz")
+    worker.succeeds(f"backup {worker.machine.disk}/var/lib/web-2.tar.gz")
     query(server, "INSERT INTO days VALUES ('tuesday')")
     worker.machine.kill()
     eventually(lambda: "NotReady" in server.kubectl("get", "node", "web-2"), "a NotReady node", WAIT_S)

@@ -6,7 +6,7 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from kajitori.api.kinds.core import PERSISTENT_VOLUME
-from kajitori.kit.disk_space import Reserve
+from kajitori.kit.disk_space import SpaceLimit
 from kajitori.kubelet.node import local_path_creation
 from kajitori.kubelet.node.local_path_creation import LocalPathCreation
 from kajitori.kubelet.runtime.pause import Containers
@@ -26,7 +26,7 @@ class Node:
         self.root, self.events, self.client = root, RecordedEvents(), AsyncMock()
         self.users = [user("a", "data"), user("b", "data"), user("a", "other")]
         self.config = SimpleNamespace(root_dir=root, node_name="n", claims_dir=None, check_volume_path=str)
-        self.config.disk_reserve, self.config.containers = Reserve(), Containers(root / "paused", tuple)
+        self.config.space_limit, self.config.containers = SpaceLimit(), Containers(root / "paused", tuple)
         self.creation = LocalPathCreation(self.client, self.events, self.config, dict(enumerate(self.users)))
         write_files(root, {"plain/file": "data", "sized/image/file": "data"})
         self.mounted = {}

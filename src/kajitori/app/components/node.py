@@ -32,12 +32,12 @@ from kajitori.cluster.component_options import ComponentOptions
 from kajitori.cluster.credentials.access import access_of, client_of
 from kajitori.cluster.credentials.identities import DNS, INGRESS, PROXY
 from kajitori.cluster.datadir.cluster_network import cluster_network
-from kajitori.cluster.datadir.disk_reserve import write_reserve
 from kajitori.cluster.datadir.failure import leaves
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.node_options import taints_of
 from kajitori.cluster.datadir.record import ClusterRecord, require_record, update_format
 from kajitori.cluster.datadir.sandbox import this_sandbox
+from kajitori.cluster.datadir.space_limit import write_space_limit
 from kajitori.cluster.host.readiness import notify_ready
 from kajitori.cluster.host.stopped import Stoppable
 from kajitori.cluster.nodes.configurations import (
@@ -219,7 +219,7 @@ class _Node:
     def _kubelet(self, client: HttpClient, cache: Cache, mirrors: ComponentPods | None) -> Kubelet:
         settings = read_settings(kubelet_settings_file(self._layout, self._record), in_use=True)
         config = settings.applied(kubelet_config(self._layout, self._record, self._name))
-        write_reserve(self._layout, config.disk_reserve)
+        write_space_limit(self._layout, config.space_limit)
         config = replace(config, containerd=with_cgroup_driver(config.containerd, config.cgroup_driver))
         taints = (*config.taints, *taints_of(self._record.node_taint, self._name))
         config = replace(config, taints=tuple({(each["key"], each["effect"]): each for each in taints}.values()))

@@ -105,7 +105,7 @@ for _table in _STORED:
 def down(data_dir: Path, purge: bool, force: bool, keep_volumes: bool, grace_period: int | None, yes: bool) -> None:
     """Stop the cluster on this machine, or delete it with --purge.
 
-    --purge lists the PersistentVolumes that it deletes, and asks for confirmation on a terminal.
+    --purge lists the PersistentVolumes and backups that it deletes, and asks for confirmation on a terminal.
     """
     enter_sandbox(data_dir, start=True, stops=True)
     from kajitori.app.commands.down import down as run_down

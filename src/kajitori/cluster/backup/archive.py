@@ -29,7 +29,7 @@ from kajitori.cluster.backup.archive_format import (
 )
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.kit import tar
-from kajitori.kit.disk_space import Reserve
+from kajitori.kit.disk_space import SpaceLimit
 from kajitori.kit.errors import CommandError
 from kajitori.kit.waiting import waiting_for
 from kajitori.kubelet.volumes.copying.directory import remove_paths
@@ -44,10 +44,10 @@ _BOLT_MAGIC = (0xED0CDAED).to_bytes(4, "little")
 class Archive:
     """`file` can be read again. `volumes` is known after `unpack`."""
 
-    def __init__(self, path: Path, file: IO[bytes], reserve: Reserve) -> None:
+    def __init__(self, path: Path, file: IO[bytes], space: SpaceLimit) -> None:
         self.path = path
         self.volumes: dict[str, SavedVolume] = {}
-        self._file, self._reserve = file, reserve
+        self._file, self._space = file, space
         self._single_members: dict[str, str] = {}
         """The name of each volume in `SINGLE_VOLUMES_MEMBER`, if the archive has that."""
 
@@ -70,7 +70,7 @@ class Archive:
             target.mkdir(mode=0o700, exist_ok=True)
         elif member.isfile():
             target.parent.mkdir(mode=0o700, exist_ok=True)
-            self._reserve.require(target.parent, member.size, f"the backup's {member.name}")
+            self._space.require(target.parent, member.size, f"the backup's {member.name}")
             with _naming_full_disk(target.parent), open(target, "xb", opener=_private) as copy:
                 copy.writelines(_pieces_of(file, [member]))
             os.utime(target, (member.mtime, member.mtime))  # that of the record is the time of the backup
@@ -105,7 +105,7 @@ class Archive:
         """Raise NoSpace unless these volumes fit on the disk of a directory."""
         chosen = [self.volumes[name] for name in names]
         size_bytes, entries = sum(each.disk_bytes for each in chosen), sum(each.entries for each in chosen)
-        self._reserve.require(directory, size_bytes, "the data of the volumes", files=entries)
+        self._space.require(directory, size_bytes, "the data of the volumes", files=entries)
 
     def extract_volumes(self, names: Collection[str], directory: Path) -> None:
         """Create these volumes in a new directory."""
@@ -145,18 +145,18 @@ class Archive:
 
 
 @contextmanager
-def open_archive(path: Path, reserve: Reserve, spool_directory: Path) -> Iterator[Archive]:
+def open_archive(path: Path, space: SpaceLimit, spool_directory: Path) -> Iterator[Archive]:
     """Open a backup. One from a pipe is first stored in `spool_directory`, in a file without a name."""
     with nullcontext(sys.stdin.buffer) if path == STANDARD_STREAM else path.open("rb") as file:
         if path != STANDARD_STREAM and file.seekable():
-            yield Archive(path, file, reserve)
+            yield Archive(path, file, space)
             return
-        with reserve.temporary_file([spool_directory], 0, "the backup") as spool, _naming_full_disk(spool_directory):
+        with space.temporary_file([spool_directory], 0, "the backup") as spool, _naming_full_disk(spool_directory):
             with waiting_for("the backup to arrive"):
                 while piece := file.read(PIECE_BYTES):
-                    reserve.require(spool_directory, len(piece), "the rest of the backup")
+                    space.require(spool_directory, len(piece), "the rest of the backup")
                     spool.write(piece)
-            yield Archive(path, spool, reserve)
+            yield Archive(path, spool, space)
 
 
 def verify_archive(path: Path) -> None:

@@ -6,8 +6,8 @@ from pathlib import Path
 
 from kajitori.cluster.backup.save_volumes import source_of
 from kajitori.cluster.backup.volumes import make_draft
-from kajitori.cluster.datadir.disk_reserve import read_reserve
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.space_limit import read_space_limit
 from kajitori.cluster.nodes.daemons import machine_containers
 from kajitori.kit import durability
 from kajitori.kit.waiting import waiting_for
@@ -19,12 +19,12 @@ def copy_to_draft(layout: Layout, directory: Path) -> Path:
     """Return a verified copy of a volume's directory, which another claim's pods may be using."""
     copy = make_draft(layout) / directory.name
     copy.mkdir()
-    reserve = read_reserve(layout)
+    space = read_space_limit(layout)
     source = source_of(directory)
-    open_temporary = partial(reserve.temporary_file, [layout.volumes, layout.root])
+    open_temporary = partial(space.temporary_file, [layout.volumes, layout.root])
     with waiting_for(f"the copy of {directory}"), durability.syncing_file_system(copy):
         usage = asyncio.run(source.measure())
-        reserve.require(layout.volumes, usage.disk_bytes, f"the copy of {directory}", files=usage.entries)
+        space.require(layout.volumes, usage.disk_bytes, f"the copy of {directory}", files=usage.entries)
         since_s = asyncio.run(copy_to_directory(source, usage, copy, machine_containers(layout), open_temporary))
         verify_copy(directory, copy, since_s)
     return copy

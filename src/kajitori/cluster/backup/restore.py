@@ -48,7 +48,6 @@ from kajitori.cluster.backup.volumes import release_volumes, unpack_volumes
 from kajitori.cluster.datadir import data_dir
 from kajitori.cluster.datadir.backup_ledger import disown_backups
 from kajitori.cluster.datadir.datastore_check import reached_revision
-from kajitori.cluster.datadir.disk_reserve import read_reserve
 from kajitori.cluster.datadir.known_servers import read_servers
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running, lock_data_dir
@@ -64,6 +63,7 @@ from kajitori.cluster.datadir.record import (
     require_record,
 )
 from kajitori.cluster.datadir.restore_commit import MissingDraft, Move, commit, recover, remove_drafts
+from kajitori.cluster.datadir.space_limit import read_space_limit
 from kajitori.cluster.datadir.volume_claims import known_claims, read_claims, write_claims
 from kajitori.cluster.datadir.volume_copies import describe_unusable
 from kajitori.cluster.datadir.volume_disk import finish_move, with_linked_disk
@@ -146,6 +146,12 @@ def restore(
             progress(_ONLY_KEYS)
         if in_place and not keeps_keys and not force:
             _reject_other_ca(layout, archive)
+        if present and keeps_keys and (node := require_record(saved).name_of(1)) != present.name_of(1):
+            # The pods of another server use the volumes on that server.
+            if opened.volumes:
+                progress(f"not restored: the volumes of {node}: to return them too, run `restore --only-volumes` there")
+            opened.volumes.clear()
+            command = replace(command, keep_volumes=True)
         volumes = _plan_volumes(layout, opened, present, command, restores_objects=True)
         if in_place:
             _confirm(layout, archive, record, volumes, yes=yes)
@@ -319,7 +325,7 @@ def _stopped_server(layout: Layout) -> ClusterRecord | None:
 def open_backup(
     layout: Layout, archive: Path, present: ClusterRecord | None, volume_dir: str | None
 ) -> AbstractContextManager[Archive]:
-    return open_archive(archive, read_reserve(layout), place_for_pipe(layout, present, volume_dir))
+    return open_archive(archive, read_space_limit(layout), place_for_pipe(layout, present, volume_dir))
 
 
 def unpack_checked(layout: Layout, opened: Archive, reached: int) -> ClusterRecord:

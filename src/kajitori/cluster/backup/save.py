@@ -27,11 +27,11 @@ from kajitori.cluster.backup.save_volumes import VolumePlan, plan_volumes, save_
 from kajitori.cluster.backup.volume_data import read_inventory
 from kajitori.cluster.datadir.claim_history import encode_history, pruned, read_history
 from kajitori.cluster.datadir.datastore_check import reject_lost_state
-from kajitori.cluster.datadir.disk_reserve import read_reserve
 from kajitori.cluster.datadir.failure import ANOTHER_DATA_DIR, about_file
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.lost_state import has_content
 from kajitori.cluster.datadir.record import ETCD, ClusterRecord, encode_record, require_record
+from kajitori.cluster.datadir.space_limit import read_space_limit
 from kajitori.cluster.datadir.volume_claims import known_claims
 from kajitori.cluster.datadir.volume_mark import encode_mark, read_expected
 from kajitori.kit import durability
@@ -70,7 +70,7 @@ def stream_backup(root: Path, output: BinaryIO, *, volumes: bool = True) -> int:
         nonlocal sent_bytes
         try:
             if directory is not None:
-                backup.reserve.require(directory, len(data), "the rest of the backup")
+                backup.space.require(directory, len(data), "the rest of the backup")
             output.write(data)
             output.flush()
         except OSError as error:
@@ -84,7 +84,7 @@ def stream_backup(root: Path, output: BinaryIO, *, volumes: bool = True) -> int:
         layout.backups.mkdir(mode=0o700, exist_ok=True)
         with preparing_backup(layout, layout.backups, volumes=volumes) as backup:
             if (directory := _directory_of(output)) is not None:
-                backup.reserve.require(directory, backup.size_bytes, "the backup")
+                backup.space.require(directory, backup.size_bytes, "the backup")
             backup.write(send)
     _conclude(backup, "the backup")
     return sent_bytes
@@ -124,7 +124,7 @@ def preparing_backup(layout: Layout, directory: Path, *, volumes: bool) -> Itera
         reject_lost_state(layout, record)
         _require_settings(layout, record)
         if record.role.is_server and record.store in ("sqlite", ETCD):
-            read_reserve(layout).require(directory, datastore_bytes(layout), "a copy of the datastore")
+            read_space_limit(layout).require(directory, datastore_bytes(layout), "a copy of the datastore")
             _copy_store(layout, record, Layout(scratch).store)
         yield Backup(layout, record, scratch, has_volumes=volumes)
 
@@ -140,7 +140,7 @@ class Backup:
 
     def __init__(self, layout: Layout, record: ClusterRecord, scratch: Path, *, has_volumes: bool) -> None:
         self._layout, self.record, self._scratch = layout, record, scratch
-        self.reserve = read_reserve(layout)
+        self.space = read_space_limit(layout)
         store = Layout(scratch).store
         keys = (layout.pki, layout.settings) if record.role.is_server else ()
         self._files = list(filter(Path.exists, (*keys, store)))
@@ -169,7 +169,7 @@ class Backup:
 
     def write_file(self, path: Path, alternative: str, limit_bytes: float = math.inf) -> None:
         """Write, flush and verify the archive. `alternative` is the advice for a full disk. Raises TooLarge."""
-        self.reserve.require(path.parent, self.size_bytes, "the backup")
+        self.space.require(path.parent, self.size_bytes, "the backup")
         draft = self._scratch / f"{path.name[:50]}.draft"
         draft.touch(mode=0o600)
 
@@ -177,7 +177,7 @@ class Backup:
             if file.tell() + len(data) > limit_bytes:
                 raise TooLarge
             with as_command_error(path, alternative):
-                self.reserve.require(path.parent, len(data), "the rest of the backup")
+                self.space.require(path.parent, len(data), "the rest of the backup")
                 file.write(data)
 
         try:

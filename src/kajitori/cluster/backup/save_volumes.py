@@ -11,8 +11,8 @@ from kajitori.api.objects.local_path import IMAGE_FILE
 from kajitori.cluster.backup.archive_format import SavedVolume
 from kajitori.cluster.backup.archive_writer import ArchiveWriter, VolumeWriter
 from kajitori.cluster.datadir.claim_guard import select_lost
-from kajitori.cluster.datadir.disk_reserve import read_reserve
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.space_limit import read_space_limit
 from kajitori.cluster.datadir.volume_copies import describe_wrong_copy
 from kajitori.cluster.datadir.volume_format import holds_image
 from kajitori.cluster.datadir.volume_inventory import Volume, describe_elsewhere, describe_missing_disk
@@ -107,7 +107,7 @@ def save_volumes(layout: Layout, plan: VolumePlan, archive: ArchiveWriter, scrat
     """Write the included volumes, and move those that fail to the plan's failures. `scratch` is a directory for
     temporary files, if the machine's own disks are full."""
     containers = machine_containers(layout)
-    open_temporary = partial(read_reserve(layout).temporary_file, [layout.root, layout.volumes, scratch])
+    open_temporary = partial(read_space_limit(layout).temporary_file, [layout.root, layout.volumes, scratch])
     total = describe_size(sum(each.usage.disk_bytes for each in plan.included))
     for group in _group_by_containers(plan.included, containers.list_mounts()):
         copies = [Copy(each.source, each.usage, VolumeWriter(archive, each.volume.name)) for each in group]

@@ -20,9 +20,9 @@ from kajitori.cluster.datadir.backups import (
     next_backup,
     require_backup_disk,
 )
-from kajitori.cluster.datadir.disk_reserve import read_reserve
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord, require_record
+from kajitori.cluster.datadir.space_limit import read_space_limit
 from kajitori.kit.disk_space import MIB, describe_size
 from kajitori.kit.errors import CommandError
 
@@ -89,7 +89,7 @@ class _Generations:
         """The oldest comes first."""
 
     def room_bytes(self) -> int:
-        return read_reserve(self._layout).room_bytes(self.directory)
+        return read_space_limit(self._layout).room_bytes(self.directory)
 
     def spare_bytes(self) -> int:
         """Return how much `make_room` can free."""

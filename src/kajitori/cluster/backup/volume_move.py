@@ -15,11 +15,11 @@ from pathlib import Path
 from kajitori.cluster.backup.volumes import release_volumes
 from kajitori.cluster.datadir.claim_history import read_history, write_history
 from kajitori.cluster.datadir.data_dir import remove_entry, volume_directories, volumes_in
-from kajitori.cluster.datadir.disk_reserve import read_reserve
 from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.layout import VOLUME_MARK, VOLUMES_ON_DISK, Layout
 from kajitori.cluster.datadir.lost_state import new_stamp
 from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.cluster.datadir.space_limit import read_space_limit
 from kajitori.cluster.datadir.volume_claims import known_claims, write_claims
 from kajitori.cluster.datadir.volume_copies import (
     describe_copy,
@@ -191,7 +191,7 @@ def require_room(layout: Layout, entries: Sequence[Path], directory: Path) -> No
     trees = (entry for entry in entries if entry.is_dir() and not entry.is_symlink())
     usages = [asyncio.run(Source(tree, crosses_mounts=False).measure()) for tree in trees]
     size_bytes, files = sum(each.disk_bytes for each in usages), sum(each.entries for each in usages)
-    read_reserve(layout).require(directory, size_bytes, "the copy of the volumes", files=files)
+    read_space_limit(layout).require(directory, size_bytes, "the copy of the volumes", files=files)
 
 
 def copy_entry(entry: Path, copy: Path) -> None:

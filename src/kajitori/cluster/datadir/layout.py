@@ -281,9 +281,9 @@ class Layout:
         return self.root / "nodes" / "volumes.json"
 
     @property
-    def disk_reserve(self) -> Path:
+    def space_limit(self) -> Path:
         """The nodes' eviction threshold, for the commands that write to their disk."""
-        return self.root / "nodes" / "disk-reserve.json"
+        return self.root / "nodes" / "space-limit.json"
 
     @property
     def expected_mark(self) -> Path:

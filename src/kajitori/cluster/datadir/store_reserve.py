@@ -3,17 +3,14 @@
 The supervisor fills the reserve. `storage/sqlite_full_disk.py` and `cluster/etcd/full_disk.py` release it.
 """
 
-import shutil
-
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.cluster.datadir.space_limit import read_space_limit
 from kajitori.kit.disk_reserve import PIECE_BYTES, DiskReserve
 
 SQLITE_BYTES = 32 << 20
 ETCD_BYTES = 128 << 20
 """Half of it is for a segment of the write-ahead log."""
-FREE_BYTES_MIN, FREE_SHARE_MIN = 1 << 30, 0.05
-"""The kubelet's default threshold for evictions is the smaller of these two."""
 
 
 def reserve_of(layout: Layout, record: ClusterRecord) -> DiskReserve:
@@ -28,5 +25,4 @@ def needs_reserve(record: ClusterRecord) -> bool:
 def fill_reserve(layout: Layout, record: ClusterRecord) -> None:
     """Take the missing space, but never so much that pods would be evicted. Raises OSError."""
     layout.reserve.mkdir(exist_ok=True)
-    disk = shutil.disk_usage(layout.root)
-    reserve_of(layout, record).fill(disk.free - min(FREE_BYTES_MIN, FREE_SHARE_MIN * disk.total))
+    reserve_of(layout, record).fill(read_space_limit(layout).room_bytes(layout.root))

@@ -47,7 +47,7 @@ class LocalPathCreation:
         self._events = events
         self._config = config
         self._workers = workers
-        self._space = CopySpace(config.disk_reserve)
+        self._space = CopySpace(config.space_limit)
         self._copies = asyncio.Semaphore(COPIES_MAX)
 
     @property
@@ -130,7 +130,7 @@ class LocalPathCreation:
             since_s = await source.mark_changes()
             await copy_tree(source.directory, target, crosses_mounts=True)
             return since_s
-        open_temporary = partial(self._config.disk_reserve.temporary_file, [draft.parent])
+        open_temporary = partial(self._config.space_limit.temporary_file, [draft.parent])
         return await copy_to_directory(source, usage, target, self._config.containers, open_temporary)
 
     @asynccontextmanager

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from kajitori.api.objects.local_path import IMAGE_FILE, SIZE_FILE
 from kajitori.kit import durability
-from kajitori.kit.disk_space import Reserve
+from kajitori.kit.disk_space import SpaceLimit
 from kajitori.kit.files import replace_file
 from kajitori.kit.mounts import is_mount
 from kajitori.kit.system.locks import try_lock
@@ -106,7 +106,7 @@ async def _grow_mounted(directory: Path, size_bytes: int, device: str, lock: int
     """The kernel expands the file system through its journal."""
     image = directory / IMAGE_FILE
     os.truncate(image, max(size_bytes, image.stat().st_size))
-    Reserve().require(directory, int(size_bytes * _METADATA_SHARE), "the new metadata")
+    SpaceLimit().require(directory, int(size_bytes * _METADATA_SHARE), "the new metadata")
     await in_own_thread(lambda: durability.sync_path(image))
     await _run("losetup", "--set-capacity", device)
     await _run("resize2fs", device, f"{size_bytes // 1024}K", lock=lock)
@@ -117,7 +117,7 @@ async def _grow_mounted(directory: Path, size_bytes: int, device: str, lock: int
 async def _grow_copy(directory: Path, size_bytes: int, lock: int) -> None:
     """resize2fs damages an unmounted file system if it is interrupted, so it gets a copy, which replaces the image."""
     image, draft = directory / IMAGE_FILE, directory / _DRAFT_FILE
-    Reserve().require(directory, image.stat().st_blocks * 512 + int(size_bytes * _METADATA_SHARE), "a copy")
+    SpaceLimit().require(directory, image.stat().st_blocks * 512 + int(size_bytes * _METADATA_SHARE), "a copy")
     logger.info("volume %s: expanding a copy of its image", directory.name)
     try:
         await _run("cp", "--reflink=auto", "--preserve=mode", str(image), str(draft), lock=lock)

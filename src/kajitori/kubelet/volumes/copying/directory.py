@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.kit import tar
-from kajitori.kit.disk_space import NoSpace, Reserve
+from kajitori.kit.disk_space import NoSpace, SpaceLimit
 from kajitori.kit.durability import open_directory, sync_file_system
 from kajitori.kit.threads import in_own_thread
 from kajitori.kubelet.runtime.pause import Containers
@@ -70,15 +70,15 @@ def _opening_inside(top: Path, names: Iterable[bytes]) -> Iterator[int]:
 class CopySpace:
     """Promises disk space to the copies that a node makes at the same time."""
 
-    def __init__(self, reserve: Reserve) -> None:
-        self._reserve = reserve
+    def __init__(self, space: SpaceLimit) -> None:
+        self._space = space
         self._promised_bytes = 0
 
     @asynccontextmanager
     async def promised(self, usage: Usage, target: Path) -> AsyncIterator[None]:
         """Raises unless `target` has room for a copy, beside the copies in progress."""
         try:
-            self._reserve.require(target, self._promised_bytes + usage.disk_bytes, "the copy", files=usage.entries)
+            self._space.require(target, self._promised_bytes + usage.disk_bytes, "the copy", files=usage.entries)
         except NoSpace as error:
             raise OSError(f"no space left on the node: {error}: free disk space") from None
         self._promised_bytes += usage.disk_bytes

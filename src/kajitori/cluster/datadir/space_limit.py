@@ -5,19 +5,19 @@ from contextlib import suppress
 from dataclasses import asdict
 
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.kit.disk_space import Reserve
+from kajitori.kit.disk_space import SpaceLimit
 from kajitori.kit.files import replace_file
 
 
-def read_reserve(layout: Layout) -> Reserve:
+def read_space_limit(layout: Layout) -> SpaceLimit:
     """Return the default until a node has started."""
     try:
-        return Reserve(**json.loads(layout.disk_reserve.read_bytes()))
+        return SpaceLimit(**json.loads(layout.space_limit.read_bytes()))
     except (OSError, ValueError, TypeError):
-        return Reserve()
+        return SpaceLimit()
 
 
-def write_reserve(layout: Layout, reserve: Reserve) -> None:
-    if reserve != read_reserve(layout):
+def write_space_limit(layout: Layout, space: SpaceLimit) -> None:
+    if space != read_space_limit(layout):
         with suppress(OSError):  # a node must start on a full disk, because only it can free the space
-            replace_file(layout.disk_reserve, json.dumps(asdict(reserve)).encode())
+            replace_file(layout.space_limit, json.dumps(asdict(space)).encode())
