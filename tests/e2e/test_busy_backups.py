@@ -1,6 +1,6 @@
 """The example application keeps its data through plain backups, also while its database is under load.
 
-KAJITORI_BACKUPS sets the number of backups under load.
+KAJITORI_BACKUPS sets the number of backups under load, and KAJITORI_PROBE_TIMEOUT_S the timeout of the probes.
 """
 
 import json
@@ -75,7 +75,7 @@ def test_a_plain_backup_brings_a_deleted_namespace_back_with_its_note(demo: Name
 
 
 def test_postgresql_under_load_has_consistent_sums_and_no_probe_fails(demo: NamedCluster, tmp_path: Path) -> None:
-    # Without its repetition, each pause of a second would restart the database.
+    # One failure restarts the database. The timeout must allow for a busy machine; on an idle one, 1 s works too.
     probe = {
         "periodSeconds": 1,
         "timeoutSeconds": int(os.environ.get("KAJITORI_PROBE_TIMEOUT_S", "10")),

@@ -10,7 +10,7 @@ from dataclasses import replace
 from kajitori.cluster.backup.health import backup_status
 from kajitori.cluster.certificates.inventory import certificates_of
 from kajitori.cluster.datadir.backups import can_back_up
-from kajitori.cluster.datadir.claim_guard import find_waits, list_directories, select_lost
+from kajitori.cluster.datadir.claim_guard import find_waits, list_directories
 from kajitori.cluster.datadir.claim_history import read_history
 from kajitori.cluster.datadir.data_dir import full_disk
 from kajitori.cluster.datadir.layout import Layout
@@ -61,8 +61,7 @@ def volume_problem(layout: Layout) -> str:
     try:
         if describe_missing_disk(layout):
             return "the disk of its volumes is missing"
-        volumes = take_inventory(layout)
-        if any(each.is_misplaced or each.is_foreign for each in volumes):
+        if any(each.is_misplaced or each.is_foreign for each in take_inventory(layout)):
             return "its data directory was moved or copied away from its volumes"
         if not is_current_copy(layout):
             return "its volumes are not the expected copy"
@@ -70,8 +69,6 @@ def volume_problem(layout: Layout) -> str:
             return "the disk of its volumes is read-only"
         if find_waits(read_history(layout.volumes), list_directories(layout)):
             return "one of its claims is not bound to its newest data"
-        if select_lost(layout, volumes):
-            return "the directory of one of its claims is missing"
         is_full = layout.volumes.is_symlink() and full_disk(Layout(layout.volumes))
     except OSError:
         return "its volumes cannot be read"
