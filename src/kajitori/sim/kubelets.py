@@ -111,6 +111,10 @@ class SimulatedKubelets:
             f"{command[0]!r} under `exec` in a rule of the ConfigMap {NAMESPACE}/{NAME}"
         )
 
+    def network_log(self, pod: Object) -> Object | None:
+        """A simulated pod has no sockets."""
+        return None
+
     async def summary_of(self, node: str) -> Object:
         self._reach(node)
         model = self.demand.model

@@ -8,6 +8,11 @@ from kajitori.api.meta import Object, ObjectKey, annotations_of, status_of
 OF_FIRST_MACHINE = re.compile(r"node-[0-9]{1,3}")
 """The names that are reserved for the nodes of the first machine."""
 
+PLAYGROUND_IMAGE = "playground://"
+"""How the `imageID` begins in a container that a simulated node of the playground runs."""
+IMAGE_NOT_BUILT = "ImageNotBuilt"
+"""The reason of such a node's event for a missing tag of a repository that the learner builds."""
+
 MACHINE_IP = "kajitori.io/machine-ip"
 """The annotation of a Node with the address by which other machines reach its machine. One of the
 cluster's second family follows it after a comma."""

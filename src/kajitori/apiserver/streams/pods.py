@@ -43,11 +43,14 @@ _REJECTIONS: Mapping[int, type[StatusError]] = {400: BadRequest, 403: Forbidden,
 
 
 class SimulatedStreams(Protocol):
-    """Stands in for the kubelets of simulated nodes. Both methods raise StatusError."""
+    """Stands in for the kubelets of simulated nodes. The methods raise StatusError."""
 
     def log(self, pod: Object, container: str, query: Query) -> bytes | AsyncIterator[bytes]: ...
 
     def run(self, pod: Object, container: str, command: Sequence[str]) -> Result: ...
+
+    def network_log(self, pod: Object) -> Object | None:
+        """None for a pod without a record."""
 
 
 class PodStreams:
@@ -70,7 +73,9 @@ class PodStreams:
     async def _log(self, context: RequestContext) -> Response:
         only(context, "GET")
         if context.path.endswith(f"/log/{LOG_PART}"):
-            record = await read_failures(await self._pod(context), self._objects, self._kubelets)
+            pod = await self._pod(context)
+            record = simulated.network_log(pod) if (simulated := self._stand_in(pod)) else None
+            record = record or await read_failures(pod, self._objects, self._kubelets)
             return Response(200, orjson.dumps(record), "application/json")
         handshake = websocket_messages.agree(context)
         response = await self._log_text(context)

@@ -4,6 +4,7 @@ from base64 import b64decode, b64encode
 from contextlib import suppress
 from dataclasses import replace
 from email.utils import parsedate_to_datetime
+from http import HTTPStatus
 from http.cookies import CookieError, SimpleCookie
 
 from kajitori.api.kinds import networking
@@ -20,6 +21,7 @@ from kajitori.why.http_request import HttpRequest
 TIMEOUT_S = 60
 _COOKIES_MAX, _COOKIE_BYTES_MAX, _HOSTS_MAX = 50, 4096, 100
 _FORBIDDEN = ("host", "cookie", "origin", "content-length", "user-agent")
+_PHRASES = {each.value: each.phrase for each in HTTPStatus}
 _EMBEDDABLE = ("image/", "font/", "text/css", "text/javascript", "application/javascript")
 _TEXTS = {
     "outside": (
@@ -58,6 +60,7 @@ class Browser:
         allowed = (each for each in headers if each.partition(":")[0].lower() not in _FORBIDDEN)
         request = new_request(url, "Mozilla/5.0 (Kajitori playground)", allowed, None)
         request = replace(request, method=method, body=decode(b64decode(body)))
+        first = request
         for _ in range(REDIRECTS_MAX):
             response = await self._send_as(origin, request)
             if (following := redirection(request, response)) is None:
@@ -67,7 +70,10 @@ class Browser:
             response = self._fail(Fault.EMPTY, "redirects", request.url.host)
         return {
             "url": printable(request.url.url),
+            "method": request.method,
+            "redirected": request is not first,
             "status": response.status,
+            "statusText": _PHRASES.get(response.status, ""),
             "headers": [
                 [name.lower(), printable(text)] for name, text in response.headers if name.lower() != "set-cookie"
             ],

@@ -61,6 +61,15 @@ class ImageStore:
     def knows(self, reference: str) -> bool:
         return any(self.content(place, reference) for place in Place) or bool(self._table.entries(reference))
 
+    def has_other_tag(self, reference: str) -> bool:
+        """Whether the learner has built an image of the same repository."""
+        repository = full_name(reference).rpartition(":")[0]
+        return any(
+            name.rpartition(":")[0] == repository and self.content(Place(place), name) != PLACEHOLDER_CONTENT
+            for place, names in self.names.items()
+            for name in names
+        )
+
     def open(self, content: str, name: str) -> Image | None:
         """None without content, or if the table no longer has its base."""
         saved = json.loads(content or "null")

@@ -8,6 +8,8 @@ from ipaddress import ip_network
 
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, name_of, namespace_of, status_of, uid_of
+from kajitori.api.objects import listeners as sockets
+from kajitori.api.objects.network_failures import FailureType
 from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.api.resource import Resource
 from kajitori.api.services import load_balancer_addresses
@@ -16,6 +18,7 @@ from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock
 from kajitori.learn.containers import dns
+from kajitori.learn.containers.network_log import Address, NetworkLog
 from kajitori.learn.shell.filesystem import FILE, FileSystem, Volume
 from kajitori.learn.traffic.balancer import Balancer
 from kajitori.learn.traffic.responses import CONNECT, Destination, Fault, Listener, Request, Response, failed
@@ -69,7 +72,8 @@ class Loopback:
 
     async def __call__(self, request: Request) -> Response:
         if request.client != "127.0.0.1":
-            return failed(Fault.NO_CONNECTION, "the server listens only on 127.0.0.1: let it listen on 0.0.0.0")
+            reason = "the server listens only on 127.0.0.1: let it listen on 0.0.0.0"
+            return failed(Fault.NO_CONNECTION, reason, FailureType.REFUSED)
         return await self.listener(request)
 
 
@@ -142,6 +146,14 @@ class Fabric:
     def router(self, namespace: str, source: Object | None = None) -> Router:
         return Router(_CachedView(self._client, self.objects), namespace, source, has_host=True)
 
+    def listeners_at(self, address: str) -> list[sockets.Listener] | None:
+        """None if they are not known: while an engine starts, and for a placeholder that responds on every port."""
+        listeners = self.hosts.get(address, {})
+        if ANY_PORT in listeners or address in self.starting.values():
+            return None
+        hosts = {port: "127.0.0.1" if isinstance(e, Loopback) else ANY_ADDRESS[0] for port, e in listeners.items()}
+        return [sockets.Listener(protocol="TCP", host=hosts[port], port=port) for port in sorted(hosts)]
+
     async def find_listener(self, address: str, port: int) -> Listener | None:
         listeners = self.hosts.get(address, {})
         for has_started, place in list(self.starting.items()):
@@ -152,7 +164,7 @@ class Fabric:
     async def deliver(self, address: str, port: int, request: Request) -> Response:
         listener = await self.find_listener(address, port)
         if listener is None or request.hops > HOPS_MAX:
-            return failed(Fault.NO_CONNECTION, f"nothing listens at {address}:{port}")
+            return failed(Fault.NO_CONNECTION, f"nothing listens at {address}:{port}", FailureType.REFUSED)
         response = await listener(request)
         return replace(response, server=self._names.get(address, response.server))
 
@@ -219,9 +231,12 @@ class TerminalNetwork:
 
 
 class PodNetwork:
-    """Names are resolved as /etc/hosts and /etc/resolv.conf of `files` say."""
+    """Names are resolved as /etc/hosts and /etc/resolv.conf of `files` say. `log` gets the outcome of each attempt."""
 
-    def __init__(self, fabric: Fabric, pod: Object, address: str, files: FileSystem | None = None) -> None:
+    def __init__(
+        self, fabric: Fabric, pod: Object, address: str, files: FileSystem | None = None, log: NetworkLog | None = None
+    ) -> None:
+        self._log = log
         self.fabric, self.address = fabric, address
         self.listeners = fabric.hosts.get(address, {})
         self._pod, self._files = pod, files
@@ -241,7 +256,17 @@ class PodNetwork:
     async def resolve(self, host: str) -> tuple[str, ...]:
         if address := self._without_dns(host):
             return (address,)
-        return (self.search(host) or dns.Records(host)).addresses if await self.reaches_dns() else ()
+        return self._look_up(host) if await self.reaches_dns() else ()
+
+    def _look_up(self, host: str) -> tuple[str, ...]:
+        addresses = (self.search(host) or dns.Records(host)).addresses
+        if not self.is_outside(host):  # a real cluster might resolve it
+            self._note(Address(host), None if addresses else FailureType.UNRESOLVED)
+        return addresses
+
+    def _note(self, address: Address, failure: FailureType | None) -> None:
+        if self._log:
+            self._log.note(address, failure)
 
     def _lines(self, path: str) -> list[list[str]]:
         text = self._files.read(path) if self._files and self._files.kind(path) == FILE else ""
@@ -266,7 +291,9 @@ class PodNetwork:
         if self.dns_server != dns.SERVER:
             return False
         has_policies = any(self.fabric.objects.cached_list(networking.NETWORK_POLICY, namespace_of(self._pod)))
-        return not (has_policies and await self._router().denial(_DNS_POD, dns.SERVER, ("UDP", 53)))
+        is_denied = has_policies and await self._router().denial(_DNS_POD, dns.SERVER, ("UDP", 53))
+        self._note(Address(dns.SERVER, 53, "UDP"), FailureType.DENIED if is_denied else None)
+        return not is_denied
 
     def search(self, host: str) -> dns.Records | None:
         names = [host[:-1]] if host.endswith(".") else [*(f"{host}.{domain}" for domain in self.searches), host]
@@ -291,7 +318,7 @@ class PodNetwork:
         if not (self._without_dns(host) or await self.reaches_dns()):
             notes = [f"DNS servers outside the cluster ({host})"] * (self.dns_server != dns.SERVER)
             return Destination([failed(Fault.UNKNOWN_HOST, "the DNS server is not reachable")], notes=notes)
-        if not (address := self.address_of(host)):
+        if not (address := self._without_dns(host) or next(iter(self._look_up(host)), "")):
             is_outside = self.is_outside(host)
             return Destination([failed(Fault.UNKNOWN_HOST, "")], notes=[f"the Internet ({host})"] * is_outside)
         is_local = address in (*LOCALHOST, *ANY_ADDRESS)
@@ -305,4 +332,7 @@ class PodNetwork:
         found = await self._router().route(replace(request.url, host=address), request.headers.get("host", host))
         if ip_network(address).is_global and found.responses[0].fault is Fault.TIMEOUT:
             found = replace(found, notes=[f"the Internet ({address})"])
-        return await self.fabric.send(found, request, count)
+        found = await self.fabric.send(found, request, count)
+        for response in found.responses:
+            self._note(Address(address, port, "TCP"), response.failure)
+        return found

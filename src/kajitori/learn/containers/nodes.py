@@ -35,6 +35,7 @@ from kajitori.learn.containers.runtime import PlaygroundRuntime, Shared
 from kajitori.learn.containers.volumes import Disks
 from kajitori.learn.course.classroom import LABEL as LESSON
 from kajitori.learn.course.classroom import PLACEHOLDERS
+from kajitori.learn.shell.call import Machine
 from kajitori.learn.shell.engine import Engine
 from kajitori.learn.shell.filesystem import Mount
 from kajitori.learn.shell.other_clusters import NODE_NAME, needs_port_mapping, node_names
@@ -72,6 +73,7 @@ class ContainerNodes:
         self._host = Host(self._shared)
         self.programs = self._host.programs
         self.context_alias = ""
+        self.terminals: list[Machine] = []
         fabric.on_unmapped_port = self._explain_node_port
         self.shared_folders = disks.shared_folders
         self.hosts_file = Mount(fabric.hosts_file, "file")
@@ -238,6 +240,16 @@ class ContainerNodes:
             return False
         runtime = self._runtimes.get(node_name(pod))
         return runtime is None or any(map(runtime.has_lost, pod["status"]["containerStatuses"]))
+
+    def network_log(self, pod: Object) -> Object | None:
+        """The response to `pods/log/network`; None unless a running node has the pod's sandbox."""
+        node = self._objects.cached(NODE, node_name(pod))
+        runtime = self._runtimes.get(node_name(pod)) if node and not failure_of(node) else None
+        for box in runtime.boxes.values() if runtime else ():
+            if box.record.uid == uid_of(pod) and box.record.ready:
+                listening = self._shared.fabric.listeners_at(box.address)
+                return box.failures.report() | ({} if listening is None else {"listening": listening})
+        return None
 
     def running_on(self, node: str) -> Iterator[Container]:
         runtime = self._runtimes.get(node)

@@ -1,6 +1,7 @@
 """Says what is not simulated, in a pod's events and in the terminal, in the page's language."""
 
 from kajitori.api.meta import Object, name_of, uid_of
+from kajitori.api.objects.machines import IMAGE_NOT_BUILT
 from kajitori.client.events import NORMAL, WARNING, EventRecorder
 from kajitori.kit.cache import BoundedCache
 from kajitori.learn.shell.filesystem import printable
@@ -20,6 +21,11 @@ _TEXTS = {
     "tag": (
         f"the playground does not know the tag of {{0}}: it does not exist, or is not simulated. {_OFFER[0]}",
         f"{{0}}のタグは、存在しないか、プレイグラウンドではシミュレートされていません。{_OFFER[1]}",
+    ),
+    "unbuilt": (
+        "the image {0} has not been built: run `docker build -t {0} .`, or use a tag that `docker images` lists",
+        "イメージ{0}はビルドされていません。`docker build -t {0} .`を実行するか、"
+        "`docker images`に表示されるタグを使ってください",
     ),
     "unloaded": (
         "the image {0} is built, but the nodes do not have it: run `kind load docker-image {0}`, or, unless "
@@ -107,7 +113,8 @@ class Notices:
     def record(self, obj: Object, kind: str, *values: str) -> None:
         """Only as an event."""
         if self._is_new(f"event {uid_of(obj)}", text := self.text(kind, *values)):
-            self._events.event(obj, NORMAL if kind in ("scripted", "placeholder") else WARNING, REASON, text)
+            reason = IMAGE_NOT_BUILT if kind == "unbuilt" else REASON
+            self._events.event(obj, NORMAL if kind in ("scripted", "placeholder") else WARNING, reason, text)
 
     def report(self, pod: Object, kind: str, *values: str) -> None:
         """The terminal shows it once for all pods of an owner, and that of a placeholder once in all."""

@@ -13,6 +13,7 @@ from typing import NoReturn
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object, name_of
+from kajitori.api.objects.machines import PLAYGROUND_IMAGE
 from kajitori.api.objects.pods import containers_of, node_name
 from kajitori.api.values.quantity import milli, value
 from kajitori.apiserver.streams.kubelets import node_host
@@ -28,6 +29,7 @@ from kajitori.learn.containers.image_store import ImageStore, Place, full_name, 
 from kajitori.learn.containers.images import Image, Registry
 from kajitori.learn.containers.machine import ContainerMachine
 from kajitori.learn.containers.network import Fabric, PodNetwork
+from kajitori.learn.containers.network_log import NetworkLog
 from kajitori.learn.containers.notices import Notices
 from kajitori.learn.containers.volumes import VOLUME_MAX, Disks
 from kajitori.learn.shell.call import Failure
@@ -35,7 +37,6 @@ from kajitori.learn.shell.engine import Engine
 from kajitori.learn.shell.filesystem import FILE, FileSystem, Inode, Mount, User, Volume, encode
 from kajitori.learn.shell.pace import Pace
 from kajitori.learn.shell.streams import Input
-from kajitori.learn.traffic.application import PLAYGROUND_IMAGE
 
 STEP_S = 0.02
 """All containers that never wait take 50 steps per second together."""
@@ -62,6 +63,7 @@ class Sandbox:
     record: cri.SandboxRecord
     pod: Object
     address: str
+    failures: NetworkLog
 
 
 def _single_file(text: str) -> Mount:
@@ -140,7 +142,7 @@ class PlaygroundRuntime:
             labels=config.labels,
             annotations=config.annotations,
         )
-        self.boxes[record.id] = Sandbox(record, pod, address)
+        self.boxes[record.id] = Sandbox(record, pod, address, NetworkLog(self._clock))
         return record.id
 
     async def stop_sandbox(self, sandbox_id: str) -> None:
@@ -197,7 +199,7 @@ class PlaygroundRuntime:
             hostname=sandbox.hostname or name_of(self._node),
             files=files,
             programs=programs_of(image),
-            network=PodNetwork(shared.fabric, box.pod, box.address, files),
+            network=PodNetwork(shared.fabric, box.pod, box.address, files, box.failures),
             engine=shared.engine,
             engines=shared.engines,
             clock=self._clock,
@@ -340,7 +342,9 @@ class PlaygroundRuntime:
             return "always"
         if self._shared.images.content(Place.DOCKER, name):
             return "unloaded"
-        return "tag" if self._shared.registry.entries(name) else "image"
+        if self._shared.registry.entries(name):
+            return "tag"
+        return "unbuilt" if self._shared.images.has_other_tag(name) else "image"
 
     async def image(self, name: str) -> cri.ImageRecord | None:
         shared = self._shared

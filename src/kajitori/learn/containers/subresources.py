@@ -59,6 +59,9 @@ class PlaygroundKubelets(SimulatedKubelets):
         log = self._nodes.find(pod, container, previous=previous).log
         return render_log(log.read(options.tail_lines, follow=options.follow), options)
 
+    def network_log(self, pod: Object) -> Object | None:
+        return self._nodes.network_log(pod)
+
     async def summary_of(self, node: str) -> Object:
         summary = await super().summary_of(node)
         entries = {(pod["podRef"]["uid"], each["name"]): each for pod in summary["pods"] for each in pod["containers"]}

@@ -29,9 +29,8 @@ from kajitori.sim.node import failure_of
 
 MIRROR_PODS = "kajitori.io/mirror-pods"
 """The annotation of the namespace kube-system that turns the mirror pods on with "true"."""
-_APISERVER = "apiserver"
 _LOGGERS = {
-    _APISERVER: "kajitori.apiserver",
+    APISERVER: "kajitori.apiserver",
     CONTROLLER_MANAGER: "kajitori.controllers",
     SCHEDULER: "kajitori.scheduler",
 }
@@ -136,7 +135,8 @@ class ControlPlane:
     async def run(self, pods: ComponentPods) -> None:
         """Runs until cancelled."""
         async with asyncio.TaskGroup() as group:
-            group.create_task(self._components[_APISERVER].run_once(asyncio.Event().wait))
+            server = self._components[APISERVER]
+            group.create_task(server.wanted.run_while_set(lambda: server.run_once(asyncio.Event().wait)))
             group.create_task(self._reporting.run_while_set(pods.run))
             group.create_task(self._removing.run_while_set(lambda: self._remove(pods)))
 

@@ -70,6 +70,8 @@ class Containers(Protocol):
     """/etc/hosts of all terminals and the browser pane."""
     shared_folders: dict[str, Mount]
     """Those of `minikube mount`, by their paths on the nodes."""
+    terminals: list["Machine"]
+    """The machines of the open terminals."""
 
     def explain(self, namespace: str, kind: str, *values: str) -> None:
         """Shows a notice about a difference from other clusters: once, and not in the namespace of a lesson."""
@@ -116,6 +118,8 @@ class Context:
     previous_choices: dict[str, str] = field(default_factory=dict)
     """What `kubectx -` and `kubens -` return to."""
     language: str = "en"
+    is_exam: bool = False
+    """Whether a timed lesson is running, in which a failed request gets no note with its cause."""
     ask: Callable[[str, Object], Awaitable[Any]] = _no_page
     """Sends a request of `web/src/workbench/requests.ts` to the page. Raises Failure."""
 

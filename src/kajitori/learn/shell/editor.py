@@ -1,6 +1,9 @@
 """`vi FILE` and the other editors: all open the file in the page."""
 
+from itertools import count
+
 from kajitori.learn.shell.call import Call, Failure
+from kajitori.learn.shell.filesystem import FileSystem
 from kajitori.learn.shell.streams import Keyboard
 
 
@@ -14,7 +17,17 @@ async def run(call: Call) -> int:
         raise Failure(f"{call.name}: the input is not a terminal: use `kubectl exec -it`")
     files = call.machine.files
     path = call.path(call.arguments[0])
-    text = await ask("edit", {"name": call.arguments[0], "text": files.read(path) if files.kind(path) else ""})
-    if text is not None:
+    original = _read(files, path)
+    text = await ask("edit", {"name": call.arguments[0], "text": original})
+    if text is None:
+        return 0
+    if _read(files, path) in (original, text):
         files.write(path, str(text))
-    return 0
+        return 0
+    copy = next(each for number in count(1) if not files.kind(each := f"{path}.{number}"))
+    files.write(copy, str(text))
+    raise Failure(f"{call.name}: {path} was changed while you edited it: your text is saved as {copy}")
+
+
+def _read(files: FileSystem, path: str) -> str:
+    return files.read(path) if files.kind(path) else ""

@@ -66,7 +66,8 @@ async def send(
     if found.responses[0].fault is Fault.UNKNOWN_HOST and is_download(call, request):
         return [await download(call, request)]
     if machine.terminal and notes is not None:
-        notes += [*found.notes, *(each.reason for each in found.responses if each.reason)]
+        explained = (e for e in found.responses if e.fault is Fault.NOT_SIMULATED or not machine.terminal.is_exam)
+        notes += [*found.notes, *(each.reason for each in explained if each.reason)]
     elif not machine.terminal:
         for gap in (*found.notes, *(each.reason for each in found.responses if each.fault is Fault.NOT_SIMULATED)):
             machine.report_gap(gap)

@@ -43,14 +43,14 @@ class Exit(NamedTuple):
 
 class Shell:
     """One terminal, whose home directory is `files`. With `read_only`, every request that would change the cluster
-    fails. Closing or cancelling a generator ends its command, like Ctrl-C. Terminals of one cluster may share a
-    `cache`. Without an `engine`, Node.js interprets the lines."""
+    fails. Closing or cancelling a generator ends its command, like Ctrl-C. Terminals may share the volume of their
+    files, and those of one cluster a `cache`. Without an `engine`, Node.js interprets the lines."""
 
     def __init__(
         self,
         connection: Connection,
         clock: Clock,
-        files: MutableMapping[str, str] | None = None,
+        files: MutableMapping[str, str] | Volume | None = None,
         *,
         namespace: str = "default",
         read_only: bool = False,
@@ -60,11 +60,12 @@ class Shell:
         containers: Containers | None = None,
     ) -> None:
         connection = ReadOnly(connection) if read_only else connection
-        files = {} if files is None else files
+        home = files if isinstance(files, Volume) else Volume({} if files is None else files)
         cache = {} if cache is None else cache
         programs = {**programs, **containers.programs} if containers else programs
         client = WireClient(connection)
-        self.context = context = Context(connection, client, clock, files, namespace, programs, cache, containers)
+        context = Context(connection, client, clock, home.texts, namespace, programs, cache, containers)
+        self.context = context
         self.on_background: Callable[[Output], None] = lambda output: None
         """Gets what jobs print after their line has ended."""
         network = containers.terminal_network if containers else partial(RoutedNetwork, client, clock)
@@ -72,7 +73,7 @@ class Shell:
         root.texts.update({"etc/passwd": f"root:x:0:0:root:{HOME}:/bin/bash\n", "etc/group": "root:x:0:\n"})
         self._machine = Machine(
             hostname="terminal",
-            files=FileSystem({"/": Mount(root), HOME: Mount(Volume(files))}, clock.now),
+            files=FileSystem({"/": Mount(root), HOME: Mount(home)}, clock.now),
             programs=programs,
             network=network(lambda: context.namespace),
             engine=engine or NodeEngine(),
@@ -85,6 +86,7 @@ class Shell:
             self._machine.files.mounts["/etc/hosts"] = containers.hosts_file
             kubeconfig = Mount(Volume(KubeconfigFile(context)), "config", read_only=True)
             self._machine.files.mounts[KUBECONFIG_PATH] = kubeconfig
+            containers.terminals.append(self._machine)
         self._bash = Interpreter("bash", {"cwd": HOME, "exported": _ENVIRONMENT}, pid=2, is_interactive=True)
 
     def run(self, text: str, keyboard: Keyboard | None = None) -> AsyncGenerator[Output | Exit]:
@@ -116,6 +118,8 @@ class Shell:
 
     async def close(self) -> None:
         """Ends the background jobs."""
+        if containers := self.context.containers:
+            containers.terminals = [each for each in containers.terminals if each is not self._machine]
         await self._machine.halt()
 
     async def _events(self, command: Sequence[str], run: Run | None, stdin: Input) -> AsyncGenerator[Output | Exit]:

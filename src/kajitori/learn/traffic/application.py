@@ -4,6 +4,7 @@ from functools import partial
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, annotations_of, name_of, namespace_of, status_of
+from kajitori.api.objects.machines import PLAYGROUND_IMAGE
 from kajitori.api.objects.pods import node_name
 from kajitori.api.values.expansion import TooLarge, expand, references
 from kajitori.history.config_maps import config_map_users
@@ -16,8 +17,8 @@ DEPENDENCY = "kajitori.dev/simulated-dependency"
 """`HOST:PORT`, to which the server connects for each request."""
 OUTSIDE = "kajitori.dev/simulated-outside"
 """The addresses outside the cluster that accept that connection, separated by commas."""
-SCRIPTED_IMAGE, PLAYGROUND_IMAGE = "simulated://", "playground://"
-"""How the `imageID` begins in a pod that `sim` reports, and in one with the playground's containers."""
+SCRIPTED_IMAGE = "simulated://"
+"""How the `imageID` begins in a pod that `sim` reports."""
 
 
 def has_containers(pod: Object) -> bool:

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Literal, Protocol
 
+from kajitori.api.objects.network_failures import FailureType
 from kajitori.learn.traffic.sockets import Socket
 from kajitori.why.http_request import HttpRequest
 
@@ -38,6 +39,8 @@ class Response:
     """If set, this only stands for the response of a container in the playground."""
     server: str = ""
     """The pod or other container of the playground that has responded, as `KIND/NAME`."""
+    failure: FailureType | None = None
+    """How the client's node would record the fault, if it would."""
 
     def header(self, name: str) -> str:
         """For a name in lower case; empty if there is none."""
@@ -94,8 +97,8 @@ class Network(Protocol):
         """Has `count` responses. Raises WhyError, StatusError and Disconnected."""
 
 
-def failed(fault: Fault, reason: str) -> Response:
-    return Response(fault=fault, reason=reason)
+def failed(fault: Fault, reason: str, failure: FailureType | None = None) -> Response:
+    return Response(fault=fault, reason=reason, failure=failure)
 
 
 @dataclass(frozen=True, slots=True)

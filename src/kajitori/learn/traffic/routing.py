@@ -13,6 +13,7 @@ from kajitori.api.kinds import core, discovery, networking
 from kajitori.api.meta import Object, ObjectKey, annotations_of, labels_of, name_of, namespace_of, status_of, uid_of
 from kajitori.api.objects.components import is_component_pod
 from kajitori.api.objects.ingresses import class_names
+from kajitori.api.objects.network_failures import FailureType
 from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.api.values import regexes
 from kajitori.api.well_known import LABEL_SERVICE_NAME
@@ -229,7 +230,7 @@ class Router:
         if not is_proxied and (
             denial := await self.denial(host | {"status": {"podIPs": [{"ip": ip}]}}, ip, ("TCP", port))
         ):
-            return failed(Fault.TIMEOUT, denial)
+            return failed(Fault.TIMEOUT, denial, FailureType.DENIED)
         return Response(handover=Handover("", ip, port, is_proxied))
 
     def _only_node(self, entry: str) -> str:
@@ -254,7 +255,7 @@ class Router:
             services[key] = {"spec": service["spec"] | {"ports": []}}
         upstream = find_upstream(backend, services.get, domain=await view.cluster_domain())
         if isinstance(upstream, str):
-            return failed(Fault.NO_CONNECTION, upstream)
+            return failed(Fault.NO_CONNECTION, upstream, FailureType.UNSERVED)
         if upstream.external:
             return service, [(upstream.external, upstream.fixed_port)]
         upstream = replace(upstream, fixed_port=upstream.number) if is_headless else upstream
@@ -264,7 +265,7 @@ class Router:
         if ready := sorted({each for each in ready_addresses(upstream, own) if (":" in each[0]) == is_ipv6}):
             return service if upstream.key == key else services[upstream.key], ready
         fault = Fault.UNKNOWN_HOST if is_headless else Fault.NO_CONNECTION
-        return failed(fault, f"Service {upstream.key} has no ready endpoints")
+        return failed(fault, f"Service {upstream.key} has no ready endpoints", FailureType.UNSERVED)
 
     async def _pods_by_ip(self, namespace: str) -> dict[str, Object]:
         return {ip: pod for pod in await self._view.all(core.POD, namespace) for ip in _ips(pod)}
@@ -312,7 +313,7 @@ class Router:
         """The container that accepts the connection. Without `client`, it comes from the Ingress."""
         ip, port = endpoint
         if denial := await self._denial(client, pod, ip, ("TCP", port)):
-            return failed(Fault.TIMEOUT, denial)
+            return failed(Fault.TIMEOUT, denial, FailureType.DENIED)
         return {} if application.has_containers(pod) else application.server_at(pod, port)
 
     async def denial(self, pod: Object, ip: str, port: tuple[str, int]) -> str:

@@ -9,6 +9,7 @@ import orjson
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of, status_of
+from kajitori.api.objects.machines import IMAGE_NOT_BUILT
 from kajitori.api.objects.pods import node_name
 from kajitori.api.values.images import full_repository, parse_image
 from kajitori.why.check import Text, check, unrecognized
@@ -33,6 +34,8 @@ _ERRORS = {
     "unreachable": "dial tcp|no such host|timeout|connection refused|unreachable",
     "stalled": "context canceled|unexpected EOF",
 }
+_NOTICES = {"NotSimulated": "playground", IMAGE_NOT_BUILT: "unbuilt"}
+"""The cases by the reasons of the playground's events."""
 _FAILED = "container {container}: {image} cannot be pulled"
 
 
@@ -122,6 +125,11 @@ _FAILED = "container {container}: {image} cannot be pulled"
         "check the node's connection to the registry, or raise the runtime's timeout for pulls",
     ),
     playground=Text("", _FAILED + " in the playground", "correct its name, load it, or run a placeholder for it"),
+    unbuilt=Text(
+        "",
+        "container {container}: {image} has not been built, only other tags of it",
+        "build it with `docker build` and load it, or use a tag that `docker images` lists",
+    ),
     other=unrecognized(_FAILED, "see what it names, and the log of the node's container runtime"),
 )
 async def find(pod: Object, view: View) -> Observations:
@@ -133,10 +141,10 @@ async def find(pod: Object, view: View) -> Observations:
             secrets = container.event(events, "FailedToRetrieveImagePullSecret")
             error = quoted(pull) if pull else Evidence("status", container.waiting.get("message") or "")
             case, details, commands = await _cause(container, reason, error.text, view)
-            notices = (each for each in events if each.get("reason") == "NotSimulated")
+            notices = (each for each in events if each.get("reason") in _NOTICES)
             own = container.spec.get("image", "").rpartition("/")[2]
             if notice := next((each for each in notices if own in (each.get("message") or "")), None):
-                case, error, commands = "playground", quoted(notice), []
+                case, error, commands = _NOTICES[notice["reason"]], quoted(notice), []
             about = {"container": container.name, "image": container.spec.get("image", ""), **details}
             yield Fault(case, about, [error, quoted(secrets)], commands, reason=reason, signature=about["image"])
 

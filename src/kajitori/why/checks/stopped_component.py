@@ -10,7 +10,6 @@ from kajitori.api.errors import Forbidden, NotFound, StatusError
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, annotations_of, condition_is, condition_of, is_deleting, labels_of, name_of
 from kajitori.api.objects.components import (
-    APISERVER,
     CONTROLLER_MANAGER,
     OF_NODE,
     PROCESS,
@@ -51,6 +50,9 @@ _RECENT_S = 600.0
     *WORKLOADS,
     in_deletion=True,
     for_components=True,
+    apiserver=Text(
+        "ComponentStopped", "the API server is stopped, so kubectl, the scheduler and the controllers cannot work", _FIX
+    ),
     scheduler=Text("ComponentStopped", "the scheduler is stopped, so it assigns no pods to nodes", _FIX, "scheduling"),
     controller_manager=Text(
         "ComponentStopped",
@@ -78,7 +80,7 @@ _RECENT_S = 600.0
 )
 async def find(obj: Object, view: View) -> Observations:
     if is_a(obj, core.NODE):
-        for component in (each for each in stopped_on(obj) if each != APISERVER):  # that has just responded
+        for component in stopped_on(obj):
             yield await _stopped_on_node(component, obj, view)
     elif found := await (_of_pod(obj, view) if is_a(obj, core.POD) else _of_cluster(CONTROLLER_MANAGER, view)):
         yield found

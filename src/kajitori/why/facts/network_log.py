@@ -8,7 +8,7 @@ import orjson
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, controller_uid_of, labels_of, name_of, namespace_of, status_of, uid_of
-from kajitori.api.objects.machines import SIMULATED
+from kajitori.api.objects.machines import PLAYGROUND_IMAGE, SIMULATED
 from kajitori.api.objects.network_failures import LOG_PART, FailureType, NetworkFailure
 from kajitori.api.objects.pods import is_ready, is_terminal, node_name, phase
 from kajitori.api.objects.services import cluster_ips
@@ -119,7 +119,7 @@ async def record_of(pod: Object, view: View) -> Object:
 
 
 async def _read(pod: Object, view: View) -> Object:
-    if view.is_offline or not view.has_programs or not _own_ips(pod) or not await _may_record(node_name(pod), view):
+    if view.is_offline or not view.has_programs or not _own_ips(pod) or not await _may_record(pod, view):
         return {}
     view.spend("network logs", _READS_MAX)
     path = f"{core.POD.path(namespace_of(pod), name_of(pod), 'log')}/{LOG_PART}"
@@ -135,10 +135,12 @@ async def _read(pod: Object, view: View) -> Object:
     raise Unreadable(f"the network logs on {node_name(pod)} could not be read")
 
 
-async def _may_record(name: str, view: View) -> bool:
-    """Whether the node is a real one of Kajitori, or unknown to this user."""
+async def _may_record(pod: Object, view: View) -> bool:
+    """Whether the pod has containers in the playground or on a real node of Kajitori, or its node is unknown."""
+    if any(each.status.get("imageID", "").startswith(PLAYGROUND_IMAGE) for each in containers(pod)):
+        return True
     with suppress(Unreadable):
-        node = await view.get(core.NODE, name) or {}
+        node = await view.get(core.NODE, node_name(pod)) or {}
         return "kajitori" in str(status_of(node).get("nodeInfo")) and SIMULATED not in labels_of(node)
     return True
 

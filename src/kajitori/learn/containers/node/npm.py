@@ -16,14 +16,18 @@ from kajitori.learn.shell.utilities import options
 
 _OPTIONS = (
     "production omit= only= S,save D,save-dev no-save g,global y,yes s,silent q,quiet loglevel= f,force "
-    "no-audit no-fund no-optional ignore-scripts legacy-peer-deps frozen-lockfile"
+    "no-audit no-fund no-optional ignore-scripts legacy-peer-deps frozen-lockfile v,version"
 )
 """The shipped packages have no scripts, peers or optional parts, so most of these change nothing."""
+_VERSIONS = {"npm": "10.0.0-playground", "yarn": "1.22.0-playground"}
 _MANIFEST, _LOCK = "package.json", "package-lock.json"
 
 
 async def run(call: Call) -> int:
     flags = options(call.name, _OPTIONS, call.arguments)
+    if "version" in flags:
+        call.out(f"{_VERSIONS[call.name]}\n")
+        return 0
     match flags.words or ["install"] * (call.name == "yarn"):
         case ["ci"] if not call.machine.files.kind(call.path(_LOCK)):
             raise Failure(f"npm error The `npm ci` command can only install with an existing {_LOCK}")

@@ -13,6 +13,7 @@ from kajitori.api.values import regexes
 from kajitori.learn.containers.bases import version_of
 from kajitori.learn.containers.container import ENTRYPOINT
 from kajitori.learn.containers.machine import machine_of, not_simulated
+from kajitori.learn.containers.network import Loopback
 from kajitori.learn.containers.programs import servers
 from kajitori.learn.containers.programs.nginx_config import SIMULATED, ConfigError, Directive, Parser, describe
 from kajitori.learn.shell.call import TERM, Call, Failure
@@ -21,7 +22,8 @@ from kajitori.learn.shell.flags import Flags
 from kajitori.learn.shell.processes import SIGNALS
 from kajitori.learn.shell.requests import send, status_line
 from kajitori.learn.shell.utilities import options
-from kajitori.learn.traffic.responses import Fault, Request, Response
+from kajitori.learn.traffic.responses import Fault, Listener, Request, Response
+from kajitori.learn.traffic.routing import LOCALHOST
 from kajitori.why.explanation import WhyError
 from kajitori.why.http_request import HttpRequest
 
@@ -76,6 +78,13 @@ def _ports(server: Directive) -> set[int]:
             raise ConfigError(f'invalid parameter "{odd[0]}" in {each.place}')
         found.add(int(port))
     return found or {80}
+
+
+def _is_loopback_only(port: int, blocks: list[Directive]) -> bool:
+    """Whether every `listen` directive with this port names a loopback address."""
+    addresses = [each.words[0] for server in blocks for each in server.own("listen")]
+    hosts = [host for host, _, own in (each.rpartition(":") for each in addresses) if int(own) == port]
+    return bool(hosts) and all(each.strip("[]") in LOCALHOST for each in hosts)
 
 
 def _is_regex(location: Directive) -> bool:
@@ -174,7 +183,8 @@ class _Nginx:
         """Returns the problem, if there is one."""
         self._sockets.close()
         for port in sorted({port for server in self._servers() for port in _ports(server)}):
-            listener = partial(servers.accept, self._call, partial(self._respond, port), "http")
+            listener: Listener = partial(servers.accept, self._call, partial(self._respond, port), "http")
+            listener = Loopback(listener) if _is_loopback_only(port, self._servers()) else listener
             try:
                 self._sockets.enter_context(self._machine.listening(port, listener))
             except OSError:
