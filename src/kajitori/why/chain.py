@@ -27,6 +27,8 @@ class Hop:
     reason: str
     message: str
     fix: str = ""
+    port: int = 0
+    """The port at which a ready pod gets the request."""
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "message", hide_credentials(self.message))
@@ -69,7 +71,7 @@ class Chain:
         return f"reaches {self.hops[-1].subject}"
 
     def document(self) -> Object:
-        hops = [asdict(hop) for hop in self.hops]
+        hops = [{name: each for name, each in asdict(hop).items() if name != "port"} for hop in self.hops]
         details = {"hops": hops, "notes": self.notes, "causes": [each.document() for each in self.causes]}
         return {"subject": self.subject, "ok": self.ok, "summary": self.summary, **details}
 

@@ -129,9 +129,9 @@ def _served(reader: Reader, pod: Object, port: int) -> Hop:
     declared = sorted({each["containerPort"] for each in _ports(pod)})
     if declared and port not in declared:
         message = f"it is ready, but declares only port {', '.join(map(str, declared))}, not {port}"
-        return Hop("Pod", *key_of(pod), "unknown", "UndeclaredPort", message, "check the Service's targetPort")
+        return Hop("Pod", *key_of(pod), "unknown", "UndeclaredPort", message, "check the Service's targetPort", port)
     reader.note("no request was sent, so the application itself was not checked")
-    return Hop("Pod", *key_of(pod), "ok", "Ready", f"it is ready, at port {port} of {_ips(pod)[0]}")
+    return Hop("Pod", *key_of(pod), "ok", "Ready", f"it is ready, at port {port} of {_ips(pod)[0]}", port=port)
 
 
 async def _policy_hops(reader: Reader, serving: Sequence[tuple[Object, int]], client: str | None) -> list[Hop]:

@@ -38,10 +38,21 @@ async def explain_url(client: Client, url: str, namespace: str = "", view: View 
     Disconnected."""
     view = view or View(client)
     chain = await _follow_request(view, HttpRequest.of(url), namespace)
+    chain.hops = [await _check_socket(each, view) for each in chain.hops]
     if pods := [each for each in chain.hops if each.kind == "Pod" and each.state != "broken"]:
         at = chain.hops.index(pods[0])
         chain.hops[at:at] = await defer_to_plugins(view, [], [each.namespace for each in pods])
     return chain
+
+
+async def _check_socket(hop: Hop, view: View) -> Hop:
+    """Return the hop, or a broken one if its pod is known not to listen on the port."""
+    pod = await view.find(core.POD, hop.name, hop.namespace) if hop.port else None
+    sockets = await sockets_of(pod, view) if pod else None
+    if sockets is None or hop.port in sockets.reachable:
+        return hop
+    message = f"it listens only on: {sockets.evidence.text}"
+    return replace(hop, state="broken", reason="NotListening", message=message, fix="")
 
 
 async def _follow_request(view: View, request: HttpRequest, namespace: str) -> Chain:
@@ -191,11 +202,6 @@ async def _follow_exposure(view: View, request: HttpRequest, exposure: Exposure,
             chain.hops.insert(0, Hop("Service", *key_of(owner), "unknown", "SourceRanges", message))
     elif exposure.pod_port:
         chain.hops += await pod_hops(reader, owner, exposure.pod_port, _FROM_A_POD)
-        sockets = await sockets_of(owner, view)
-        if sockets and exposure.pod_port not in sockets.reachable:
-            chain.hops[-1] = Hop(
-                "Pod", *key_of(owner), "broken", "NotListening", f"it listens only on: {sockets.evidence.text}"
-            )
     else:
         chain.hops.append(Hop("Gateway", *key_of(owner), "unknown", "NotHTTP", "TCP and TLS routes are not followed"))
     return chain

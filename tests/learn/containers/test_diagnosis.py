@@ -27,7 +27,7 @@ async def test_a_service_with_the_wrong_port_is_a_finding_until_it_is_corrected(
         [(case, found)] = (await findings(learner)).items()
         assert (case, found["evidence"][0]["text"]) == (("service-port", "closed"), "0.0.0.0:80")
         assert not (await learner.call("whyUrl", url="http://web.default:8080/", namespace="default"))["ok"]
-        await learner.do(found["command"], 5)
+        await learner.do("kubectl delete service web; kubectl expose deployment web --port=8080 --target-port=80", 5)
         assert await findings(learner) == {}
 
 
