@@ -80,3 +80,19 @@ async def test_a_deployment_leads_through_controllers_scheduler_and_kubelet_to_t
 
         with pytest.raises(LookupError):
             await journey(cluster.client_of("stranger"), "default", revision_of(web))
+
+
+async def test_a_pod_that_an_earlier_write_has_left_pending_is_no_part_of_a_later_journey():
+    async with simulated_cluster(1, journal=True) as cluster:
+        client = cluster.client
+        await client.patch(core.NODE, "simulated-1", {"spec": {"unschedulable": True}})
+        await cluster.apply([workload("Deployment", "web", 1)])
+        await cluster.advance(5)
+        [earlier] = (await client.list(core.POD, "default")).items
+        scaled = await client.patch(apps.DEPLOYMENT, "web", {"spec": {"replicas": 2}}, "default")
+        await cluster.advance(1)
+        await client.patch(core.NODE, "simulated-1", {"spec": {"unschedulable": False}})
+        await cluster.advance(60)
+        steps = (await journey(client, "default", revision_of(scaled)))["steps"]
+        pods = {step["change"]["name"] for step in steps if step["stage"] in ("scheduler", "kubelet")}
+        assert len(pods) == 1 and name_of(earlier) not in pods

@@ -81,6 +81,9 @@ class _Trail:
         return not change["user"].startswith("system:serviceaccount:") or change["user"] == first["user"]
 
     def _belongs(self, change: Object) -> bool:
+        if change["resource"] == "pods" and change["actor"]["type"] in _STAGES:
+            # A sibling that this journey has not touched is still following an earlier write.
+            return change["uid"] in self._members
         owners = _state(change).get("metadata", {}).get("ownerReferences") or ()
         if change["uid"] in self._members or any(owner["uid"] in self._members for owner in owners):
             return True
