@@ -9,9 +9,11 @@ import apsw
 import numpy
 import pytest
 
-from kajitori.app.playground import contents, export
+from kajitori.app.playground import contents, export, withdrawal
 from kajitori.app.playground.downloads import Pin, cache_folder, fetched
+from kajitori.app.playground.teacher_files import read_teacher_files
 from kajitori.kit.errors import CommandError
+from tests.support.lessons import lesson_text
 
 PIN = Pin("example", "1.0", hashlib.sha256(b"right\n").hexdigest())
 SERVER_ONLY = ("aliases.", "api.protobuf.decoding", "apiserver.encryption.", "kit.", "kubelet.", "network.", "storage.")
@@ -71,8 +73,60 @@ def test_an_export_replaces_only_an_earlier_one(tmp_path, monkeypatch):
         monkeypatch.setattr(export, "site", lambda *_, files=files: files)
         export.export(tmp_path)
         (tmp_path / "CNAME").touch()
-    assert sorted(each.name for each in tmp_path.iterdir()) == [".hidden", "CNAME", "index.html", f"static-{'1' * 12}"]
+    assert sorted(each.name for each in tmp_path.iterdir()) == [
+        withdrawal.RECORD,
+        ".hidden",
+        "CNAME",
+        "index.html",
+        f"static-{'1' * 12}",
+    ]
     assert (tmp_path / "index.html").read_text() == "1"
+
+
+@pytest.fixture
+def course(tmp_path, programs, monkeypatch):
+    """A teacher's material, which is exported with two lessons and two files into a site without Pyodide."""
+
+    def site(lessons, images, home):
+        own = {f"static-{'0' * 12}/app.js": b"", export.IMAGES: b""}
+        return own | export._lessons(lessons) | read_teacher_files(home)
+
+    monkeypatch.setattr(export, "site", site)
+    texts = {f"lessons/{name}.yaml": lesson_text(name=name, summary=f"![a]({name}.svg)") for name in ("kept", "gone")}
+    texts |= dict.fromkeys(("lessons/kept.svg", "lessons/gone.svg", "files/#kept", "files/exam/gone"), "text")
+    for name, text in texts.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+    export.export(tmp_path / "site", [tmp_path / "lessons"], home=tmp_path / "files")
+    return tmp_path
+
+
+def material_in(folder):
+    return {each.relative_to(folder).as_posix() for each in folder.glob("[lf]*/**/*")}
+
+
+@pytest.mark.parametrize("has_record", [True, False])
+def test_another_export_withdraws_only_what_it_lacks_and_deletes_no_edit(course, has_record):
+    site = course / "site"
+    assert "./#kept" in (site / "files.txt").read_text().splitlines()
+    (site / "lessons/added.txt").write_text("by hand")
+    (site / "lessons/gone.svg").write_text("edited")
+    if not has_record:
+        (site / withdrawal.RECORD).unlink()
+    for name in ("lessons/gone.yaml", "files/exam/gone"):
+        (course / name).unlink()
+    whole = material_in(site)
+    export.export(site)
+    assert material_in(site) == whole
+    export.export(site, [course / "lessons"], home=course / "files")
+    assert whole - material_in(site) == {"lessons/gone.yaml", "lessons/gone.svg", "files/exam/gone", "files/exam"}
+    assert [each.read_text() for each in cache_folder().glob("withdrawn-*/lessons/gone.svg")] == ["edited"]
+
+
+def test_a_record_cannot_withdraw_a_file_outside_the_material(course):
+    (course / "site" / withdrawal.RECORD).write_text('{"lessons/../../files/#kept": ""}')
+    export.export(course / "site", [course / "lessons"])
+    assert (course / "files/#kept").exists()
 
 
 @pytest.mark.slow

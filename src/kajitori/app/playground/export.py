@@ -8,6 +8,7 @@
     images.yaml       a teacher's images
     files/            a teacher's files, which `files.txt` lists
     licenses.txt
+    .exported.json    the lessons and files that an export has written, which the next one may withdraw
     .nojekyll         keeps GitHub Pages from turning lessons in Markdown into HTML
 
 A plain file server compresses nothing and knows few media types, so the large files are gzip named `.bin`.
@@ -36,6 +37,7 @@ from kajitori.app.playground.contents import Files, of_npm_package, unzipped, us
 from kajitori.app.playground.downloads import APSW, NUMPY, PYODIDE, PYTHON, RE2JS, fetched
 from kajitori.app.playground.linking import SOURCES, linked_engines
 from kajitori.app.playground.teacher_files import FILE_INDEX, read_teacher_files
+from kajitori.app.playground.withdrawal import INDEXES, LESSON_INDEX, read_record, withdraw, write_record
 from kajitori.configuration.section import BadConfiguration
 from kajitori.dashboard.assets import STATIC
 from kajitori.kit.errors import CommandError
@@ -72,7 +74,6 @@ FRAME_POLICY = (
     "trusted-types default",
 )
 """For a pod's page, which may run its own code, and load nothing. `web/src/frame/guard.ts` has the rest."""
-LESSON_INDEX = "lessons/index.txt"
 _FOLDER = re.compile(r"(runtime|static|engines)-[0-9a-f]{12}")
 _LOADED_AT_START = re.compile(r"(?<!/shell)\.bin$")
 _LICENCE = re.compile(r"(^|/)[^/]*(LICEN[CS]E|NOTICE)[^/]*$")
@@ -86,10 +87,17 @@ def export(directory: Path, lessons: Sequence[Path] = (), images: Path | None = 
         for name, given in ((LESSON_INDEX, lessons), (IMAGES, images), (FILE_INDEX, home)):
             if not given and (directory / name).exists():
                 del files[name]
+        earlier = read_record(directory)
+        replaced = [folder for folder, index in INDEXES.items() if index in files]
+        withdrawn = [name for name in earlier if name.partition("/")[0] in replaced and name not in files]
+        # The record lists the old files and the new until the export is complete, so an interruption forgets none.
+        write_record(directory, earlier, files)
+        withdraw(directory, withdrawn, earlier)
         # A visitor gets the old page or the new one: it is written last, and the old one's files go after that.
         for name, content in files.items():
             (directory / name).parent.mkdir(parents=True, exist_ok=True)
             replace_file(directory / name, content, 0o644)
+        write_record(directory, {name: each for name, each in earlier.items() if name not in withdrawn}, files)
         current = {name.partition("/")[0] for name in files}
         for each in directory.iterdir():
             if _FOLDER.fullmatch(each.name) and each.name not in current:
