@@ -95,6 +95,37 @@ def test_a_page_has_its_styles_pictures_scripts_links_and_cookies(page, shop):
     shows(page, "404 from pod/shop", within=".browser-pane")
 
 
+FORM_SERVER = """
+let posts = 0;
+require("http").createServer((request, response) => {
+  if (request.url === "/moved") return response.writeHead(302, { location: "/" }).end();
+  response.setHeader("content-type", "text/html");
+  response.end(request.method === "POST" ? `<p>${++posts} ${require("fs").readFileSync("word.txt")}</p>` : `
+    <form method="post"><button>Send</button></form><output></output>
+    <script>fetch("/moved")
+      .then((r) => (document.querySelector("output").value = [r.redirected, r.statusText]))</script>`);
+}).listen(3000);
+"""
+
+
+def test_a_reload_sends_a_form_again_after_a_question_to_a_server_that_sees_the_editors_files(page, shop):
+    run(page, f"cat > form.js <<'END'{FORM_SERVER}END\necho old > word.txt; node form.js &")
+    until_responds(page, "localhost:3000")
+    run(page, "open localhost:3000")
+    run_scripts(page)
+    expect(content_of(page).locator("output")).to_have_text("true,OK")
+    content_of(page).get_by_text("Send").click()
+    expect(content_of(page).locator("p")).to_have_text("1 old")
+    press(page, "Editor", ".dock-bar")
+    page.get_by_label("File", exact=True).select_option("word.txt")
+    page.get_by_role("textbox", name="word.txt").fill("new")
+    press(page, "Browser", ".dock-bar")
+    press(page, "Reload", ".browser-pane")
+    press(page, "Send it again", "dialog")
+    expect(content_of(page).locator("p")).to_have_text("2 new")
+    run(page, "kill %1")
+
+
 def test_a_page_reaches_neither_the_network_nor_the_storage_nor_the_api(page, shop, site, bystander):
     url = f"localhost:{shop.rpartition(':')[2]}/confined/{bystander}"
     for name in ("Link", "Form", "Drawn"):

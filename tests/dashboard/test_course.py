@@ -30,6 +30,7 @@ def shared_page(browser, cluster, tmp_path_factory):
         page.evaluate("localStorage.removeItem('kajitori:/:lesson')")
         page.reload()
         press(page, "Clean up", ".course")
+        press(page, "Delete the objects", "dialog")
         expect(page.get_by_role("button", name="Clean up")).to_have_count(0)
 
 
@@ -66,6 +67,7 @@ def test_the_outcome_leaves_the_requests_in_view_on_a_low_screen(page):
         panel = Panel(page)
         panel.show("Services")
         page.get_by_role("button", name=re.compile("Start (again|the lesson)")).click()
+        panel.agree_to_start()
         shows(page, "Unknown host", within=".traffic")
         panel.run_solution()
         panel.until_done()
@@ -105,6 +107,7 @@ def test_the_slider_sets_the_load_and_a_deleted_lesson_offers_a_new_start(page, 
 def test_a_teachers_text_stays_text(page):
     visit(page, "/?lesson=a")
     Panel(page).press("Start the lesson")
+    Panel(page).agree_to_start()
     shows(page, MARKUP, "[a](javascript:alert(1))", within=".task")
     expect(page.locator("[data-markup], .task a")).to_have_count(0)
     expect(page.locator(".task .prose")).to_have_attribute("lang", "ja")

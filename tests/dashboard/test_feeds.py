@@ -82,10 +82,18 @@ def pod(restarts):
 
 async def test_a_log_drops_its_oldest_lines_for_a_slow_tab_and_cuts_endless_ones():
     lines = [b"T %d\n" % number for number in range(log_feed.LINES_MAX + 9)]
-    cluster = Scripted([pod(0)], [[*lines, b"T ", *[b"x" * 5000] * 100]])
+    cluster = Scripted([pod(0)], [[*lines, b"T ", *[b"x" * 5000] * 100], lines[:1]])
     [update] = await taken(cluster, log_feed.LogFeed, {"namespace": "shop", "pod": "web"}, 0)
     assert (update["dropped"], len(update["lines"]), update["lines"][0][3]) == (10, log_feed.LINES_MAX, "10")
-    assert len(update["lines"][-1][3]) == log_feed.LINE_BYTES_MAX - 2
+    assert update["lines"][-1][3] == "x" * (log_feed.LINE_BYTES_MAX - 2) + "…"
+
+
+@pytest.mark.parametrize(("earlier", "is_cut"), [([], False), ([b"T earlier\n"], True)])
+async def test_a_log_says_whether_it_has_earlier_lines(earlier, is_cut):
+    lines = [b"T %d\n" % number for number in range(log_feed.LINES_MAX)]
+    cluster = Scripted([pod(0)], [lines, [*earlier, *lines[:9]]])
+    [update] = await taken(cluster, log_feed.LogFeed, {"namespace": "shop", "pod": "web"}, 0)
+    assert (len(update["lines"]), update.get("cut", False)) == (log_feed.LINES_MAX, is_cut)
 
 
 FOLLOWED = {"namespace": "shop", "pod": "web", "follow": True}

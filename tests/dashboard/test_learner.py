@@ -24,7 +24,8 @@ def config_map(name):
 @pytest.fixture(scope="module")
 def page(browser, copy_playground):
     added = {
-        "files.txt": "第1章/a b.yaml\n",
+        "files.txt": "第1章/a b.yaml\n./#1.txt\n",
+        "files/#1.txt": "listed\n",
         "files/第1章/a b.yaml": config_map("shipped"),
         "lessons/index.txt": "a.yaml\n",
         "lessons/a.yaml": lesson_text(title="Illustrated", summary=SUMMARY),
@@ -66,6 +67,7 @@ def other_site():
 
 def test_a_teachers_files_are_there_and_tab_completes(page, terminal):
     assert terminal.run("kubectl apply -f 第1章") == "configmap/shipped created\n"
+    assert terminal.run("cat '#1.txt'") == "listed\n"
     for typed, completed in (("k get cm sh", "k get cm shipped "), ("k get no s", "k get no simulated-")):
         terminal.prompt.fill(typed)
         terminal.prompt.press("Tab")

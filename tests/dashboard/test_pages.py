@@ -15,6 +15,7 @@ from tests.support.dashboard import (
     accessibility_faults,
     config_map,
     deployment,
+    faults_in_every_look,
     follow,
     press,
     shows,
@@ -45,7 +46,8 @@ VIEWS = {
     "/resources/nodes/-/simulated-1": ("Allocatable", "Requested by pods", "Taints", "shop · "),
     "/history?namespace=shop&resource=statefulsets.apps&status=1": ("Created StatefulSet db", "status.replicas"),
     "/history/moment?namespace=shop": ("cart:3.0",),
-    "/history/configmaps?namespace=shop": ("envFrom",),
+    "/history/moment": ("Choose a namespace", "shop"),
+    "/history/configmaps": ("in all namespaces", "shop", "envFrom"),
     "/why?namespace=shop": ("ImagePullBackOff", "3 Insufficient cpu", "lower the pod's CPU request"),
     "/why/url?url=http://shop.localhost/pay": ("Does not arrive", "Ingress", "Service", "payments"),
     "/why/connection?from=shop/db-1&to=shop/db-0&port=5432": ("Does not arrive", "db-from-web"),
@@ -56,16 +58,13 @@ VIEWS = {
 def test_a_view_has_its_content_and_is_accessible_in_both_themes_and_languages(page, url):
     visit(page, url)
     shows(page, *VIEWS[url])
-    assert accessibility_faults(page) == []
+    assert faults_in_every_look(page) == []
     assert not JAPANESE.search(page.locator("main").inner_text())
-    press(page, "Dark theme", "header")
     press(page, "日本語", "header")
     try:
         shows(page, JAPANESE)
-        assert accessibility_faults(page, "color-contrast", "link-in-text-block", "html-lang-valid") == []
     finally:
         press(page, "English", "header")
-        press(page, "Light theme", "header")
 
 
 def test_the_first_page_is_small_and_the_code_leaves_the_url(page):
@@ -165,9 +164,9 @@ def test_a_tab_changes_its_own_context(browser, cluster, tmp_path):
         page.get_by_label("Context").select_option("absent")
         shows(page, "there is no cluster named 'absent'")
         page.get_by_label("Context").select_option("bob")
-        follow(page, "Node")
         shows(page, 'User "bob" cannot')
-        assert page.url.endswith("/resources/nodes?context=bob")
+        follow(page, "History")
+        assert page.url.endswith("/history?context=bob")
         page.goto("/resources/nodes")
         shows(page, "simulated-1")
     with dashboard(path, "--context=bob") as served:
@@ -194,6 +193,82 @@ def test_a_workload_is_scaled_restarted_rolled_back_and_deleted(page, cluster, s
     assert cluster.all("deployment", space) == []
 
 
+def test_a_confirmed_action_finishes_after_its_dialog_has_closed(page, cluster, space):
+    cluster.apply(deployment("app"), space)
+    visit(page, f"/resources/deployments.apps/{space}/app")
+    held = []
+    page.route("**/kubectl", lambda route: held.append(route), times=1)
+    press(page, "Scale", ".page-header")
+    page.get_by_label("Replicas").fill("3")
+    with page.expect_request("**/kubectl"):
+        page.keyboard.press("Enter")
+    page.keyboard.press("Escape")
+    shows(page, "--replicas=3", "Running…", within=".actions")
+    held[0].continue_()
+    shows(page, "Done", "deployment.apps/app scaled", within=".actions")
+    assert cluster.get("deployment", "app", space)["spec"]["replicas"] == 3
+    assert faults_in_every_look(page) == []
+    press(page, "Close", ".actions")
+
+
+def test_done_and_the_journey_belong_to_the_command_that_ran(page, cluster, space):
+    cluster.apply(deployment("app"), space)
+    visit(page, f"/resources/deployments.apps/{space}/app")
+    press(page, "Scale", ".page-header")
+    press(page, "Scale", "dialog")
+    shows(page, "Done", "No change of this object was recorded", within="dialog")
+    page.get_by_label("Replicas").fill("1")
+    expect(page.locator("dialog [role=status]")).to_be_empty()
+    press(page, "Scale", "dialog")
+    follow(page, "Follow this write step by step")
+    shows(page, "Scaled Deployment app", within=".with-list .stack")
+
+
+def test_a_manifest_names_its_own_namespace_when_all_are_shown(page, cluster, space):
+    visit(page, "/resources/configmaps")
+    press(page, "Create", ".page-header")
+    page.get_by_label("YAML editor").get_by_text("namespace").click()
+    page.keyboard.press("End")
+    page.keyboard.press("Control+Backspace")
+    page.keyboard.insert_text(space)
+    press(page, "Create", "dialog")
+    shows(page, "Done", within="dialog")
+    page.keyboard.press("Escape")
+    assert cluster.get("configmap", "example", space)["data"] == {"key": "value"}
+
+
+def test_a_port_is_forwarded_on_one_address_and_a_failure_has_its_reason(page):
+    visit(page, "/resources/pods/shop/db-0")
+    press(page, "Forward a port", ".page-header")
+    page.get_by_label("Port in the cluster").fill("5432")
+    shows(page, "--address=127.0.0.1", within="dialog")
+    press(page, "Forward a port", "dialog")
+    shows(page, "this requires a real node", within=".forwards")
+    press(page, "Stop forwarding")
+
+
+def test_a_shell_opens_in_the_default_container_and_a_log_outlives_its_pod(page, cluster, space):
+    metadata = {"name": "two", "labels": {"app": "web"}}
+    metadata["annotations"] = {"kubectl.kubernetes.io/default-container": "second"}
+    containers = [{"name": name, "image": "web:1"} for name in ("first", "second")]
+    cluster.apply({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": {"containers": containers}}, space)
+    visit(page, f"/resources/pods/{space}/two/terminal")
+    shows(page, "--container=second")
+    follow(page, "Logs")
+    shows(page, "GET /products")
+    cluster.delete("pod", "two", space)
+    shows(page, "The pod was deleted", "GET /products")
+    assert faults_in_every_look(page) == []
+
+
+def test_a_changed_text_is_a_difference_of_lines(page, cluster, space):
+    for last in ("old", "new"):
+        cluster.apply(config_map("long", text="".join(f"line {each}\n" for each in range(300)) + last), space)
+    visit(page, f"/resources/configmaps/{space}/long/history")
+    expect(page.locator(".diff").first.locator(".removed, .added")).to_have_text(["-old", "+new"])
+    assert faults_in_every_look(page) == []
+
+
 def test_a_node_is_cordoned_and_drained(page, cluster):
     def pods():
         return cluster.all("pod", fieldSelector="spec.nodeName=simulated-3")
@@ -202,6 +277,7 @@ def test_a_node_is_cordoned_and_drained(page, cluster):
     visit(page, "/resources/nodes/-/simulated-3")
     act(page, "Cordon", "cordon node/simulated-3")
     shows(page, "SchedulingDisabled")
+    shows(page, "Cordoned", within=".page-header")
     act(page, "Drain", "drain node/simulated-3 --ignore-daemonsets --force", page.get_by_label("no controller").check)
     assert pods() == []
     act(page, "Uncordon", "uncordon node/simulated-3")
@@ -217,6 +293,10 @@ def test_an_edit_is_tried_and_shown_before_it_is_saved(page, cluster, space):
     page.keyboard.insert_text("dish\n  not a key: x")
     press(page, "Review changes")
     shows(page, "a valid config key must consist of")
+    press(page, "Discard")
+    shows(page, "Discard your changes?", within="dialog")
+    assert faults_in_every_look(page) == []
+    press(page, "Cancel", "dialog")
     follow(page, "Summary")
     follow(page, "YAML")
     page.get_by_label("YAML editor").get_by_text("not a key").click()
@@ -270,6 +350,19 @@ def test_actions_without_a_permission_are_disabled(browser, cluster):
         visit(page, "/?namespace=shop")
         shows(page, "Revision", within=".component.by-store")
         expect(page.locator(".component.by-user .fact")).to_have_text("vic")
+        shows(page, "permission to read these metrics", "simulated-")
+        expect(page.locator("main .problem, .node .headline a[href*=nodes]")).to_have_count(0)
+        visit(page, "/resources/pods?namespace=shop")
+        expect(page.locator(".sidebar .unreadable").get_by_text("Secret", exact=True)).to_be_visible()
+        assert faults_in_every_look(page) == []
+        cluster.inject_faults({"on": "selfsubjectaccessreviews", "answer": 503})
+        try:
+            visit(page, "/resources/pods/shop/db-1/terminal")
+            for name in ("Delete", "Open a shell"):
+                expect(button(name)).to_have_attribute("title", "Your permission could not be checked.")
+                expect(button(name)).to_be_disabled()
+        finally:
+            cluster.inject_faults()
 
 
 def test_a_service_without_pods_is_a_finding_everywhere(page, cluster, space):
@@ -410,7 +503,7 @@ def test_a_view_loads_again_after_an_error_that_the_ping_does_not_see(page, clus
 def test_without_a_journal_or_decision_records_the_rest_works(page, cluster):
     cluster.inject_faults({"on": r"(journal|why)\.kajitori\.io", "answer": 404})
     try:
-        for url in ("/journey", "/history", "/history/moment", "/?namespace=shop"):
+        for url in ("/journey", "/history", "/history/moment?namespace=shop", "/?namespace=shop"):
             visit(page, url)
             shows(page, "This cluster keeps no journal")
         shows(page, "db-0")

@@ -18,7 +18,16 @@ from kajitori.app.playground.contents import own_files
 from kajitori.app.playground.transcript import type_lines
 from kajitori.upstream.release import MINOR
 from kajitori.upstream.schema_files import version_of
-from tests.support.dashboard import MARKUP, accessibility_faults, deployment, follow, press, shows, watched
+from tests.support.dashboard import (
+    MARKUP,
+    accessibility_faults,
+    deployment,
+    faults_in_every_look,
+    follow,
+    press,
+    shows,
+    watched,
+)
 from tests.support.lessons import lesson_text
 from tools.harness.cluster import ROOT
 from tools.harness.course import Panel
@@ -138,11 +147,49 @@ def test_a_manifest_from_the_editor_runs_and_every_page_shows_it(page, terminal)
     for name, text in (("Journey", "web"), ("History", "Created Deployment web"), ("Why", "No"), ("Overview", "web-")):
         follow(page, name)
         shows(page, text)
-    assert accessibility_faults(page) == []
-    press(page, "Dark theme", "header.top")
+    assert faults_in_every_look(page) == []
+
+
+def test_the_japanese_top_bar_has_one_line_on_a_laptop(page):
+    size = page.viewport_size
     press(page, "日本語", "header.top")
-    assert accessibility_faults(page, "color-contrast") == []
-    press(page, "English", "header.top")
+    try:
+        for width in (1280, 1400, 1560):
+            page.set_viewport_size({"width": width, "height": 720})
+            assert page.locator("header.top").bounding_box()["height"] < 70, width
+    finally:
+        press(page, "English", "header.top")
+        page.set_viewport_size(size)
+
+
+def test_the_overview_agrees_with_itself_during_an_outage(page):
+    card, pod = page.locator(".component.by-apiserver"), page.locator(".pod[title*=kube-apiserver]")
+    page.get_by_label("Namespace", exact=True).select_option("")
+    follow(page, "Overview")
+    press(page, "Stop apiserver")
+    shows(page, "the API server is stopped", "kajitori component start apiserver", within=".broken")
+    expect(card).to_contain_text("Not running")
+    expect(pod).to_have_attribute("aria-label", "kube-apiserver-simulated-1: Failing")
+    assert faults_in_every_look(page) == []
+    press(page, "Start apiserver")
+    press(page, "Stop kubelet simulated-1")
+    expect(pod).to_have_attribute("aria-label", "kube-apiserver-simulated-1: Not ready")
+    expect(card).to_contain_text("its pod is not ready")
+    assert faults_in_every_look(page) == []
+    press(page, "Start kubelet simulated-1")
+    expect(card.get_by_role("img", name="Healthy")).to_be_visible()
+
+
+def test_why_shows_the_command_that_undoes_a_change(page, terminal):
+    terminal.run("kubectl create deployment undone --image=nginx; kubectl rollout status deployment/undone")
+    terminal.run("kubectl set image deployment/undone nginx=unknown:2")
+    follow(page, "Overview")
+    follow(page, "Deployment undone")
+    page.get_by_text("Undo that change").click()
+    assert faults_in_every_look(page) == []
+    terminal.run(page.locator(".cause .command code").text_content())
+    shows(page, "Nothing is broken")
+    terminal.run("kubectl delete deployment undone")
 
 
 def test_a_button_stops_the_scheduler_and_the_journey_shows_its_code(page, terminal):
@@ -295,6 +342,7 @@ def test_a_lesson_survives_a_reload_and_one_beside_the_site_runs_a_scoring_funct
     assert "Running" in terminal.run("kubectl get pod mine")
     panel.press("All lessons")
     panel.press("Clean up")
+    press(page, "Delete the objects", "dialog")
     expect(page.get_by_label("Namespace", exact=True)).to_have_value("")
 
 

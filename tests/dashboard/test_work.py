@@ -9,7 +9,18 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import expect
 
-from tests.support.dashboard import MARKUP, RESTORE, accessibility_faults, drop, press, shows, watched
+from tests.support.dashboard import (
+    MARKUP,
+    RESTORE,
+    accessibility_faults,
+    drop,
+    faults_in_every_look,
+    follow,
+    press,
+    shows,
+    watched,
+)
+from tests.support.lessons import lesson_text
 from tools.generate.saved_playground import TIMED_TASKS
 from tools.harness.course import Panel
 from tools.harness.dashboard import Terminal
@@ -138,7 +149,17 @@ def test_a_timed_lesson_shows_no_help_and_is_scored_when_its_time_is_up(page):
     panel.press("Step 10")
     expect(page.get_by_role("timer")).to_contain_text("89:")
     expect(panel.element.locator(".checks, .help")).to_have_count(0)
-    assert accessibility_faults(page) == []
+    assert faults_in_every_look(page) == []
+    follow(page, "Why")
+    page.locator(".cause").first.wait_for()
+    follow(page, "Overview")
+    shows(page, "peak")
+    expect(page.locator(".broken")).to_have_count(0)
+    panel.show("Pods and containers")
+    panel.press("Start the lesson")
+    shows(page, "End your timed attempt?", within="dialog")
+    press(page, "Cancel", "dialog")
+    panel.show("Timed practice")
     terminal.run("kubectl set resources deploy thumbnails --requests=cpu=250m,memory=128Mi --limits=memory=256Mi")
     panel.press("Hide the lessons")
     page.evaluate("() => { const now = Date.now; Date.now = () => now() + 90 * 60_000; }")
@@ -148,6 +169,7 @@ def test_a_timed_lesson_shows_no_help_and_is_scored_when_its_time_is_up(page):
     until_ready(page)
     page.locator(".course-button").click()
     shows(page, "Score 1 / 15 (7%)", "The memory limit is right", "Solution", within=".course")
+    shows(page, "What is broken")
     assert accessibility_faults(page) == []
 
 
@@ -155,6 +177,7 @@ def test_a_second_attempt_has_fresh_files_and_keeps_its_points_in_an_export_a_re
     terminal, panel = Terminal(page), Panel(page)
     terminal.run("echo repaired > reports/cronjob.yaml")
     panel.press("Start again")
+    press(page, "Delete and start again", "dialog")
     expect(page.get_by_role("timer")).to_be_visible()
     assert terminal.run("grep -c v1beta1 reports/cronjob.yaml; cat reports/cronjob.yaml.bak").endswith("1\nrepaired\n")
     terminal.run("kubectl set resources deploy thumbnails --requests=cpu=250m,memory=128Mi --limits=memory=256Mi")
@@ -174,6 +197,7 @@ def test_a_second_attempt_has_fresh_files_and_keeps_its_points_in_an_export_a_re
     assert timed_result(export(page)) == ([7, 8], False)
     panel.press("All lessons")
     panel.press("Clean up")
+    press(page, "Delete the objects", "dialog")
 
 
 @pytest.mark.core
@@ -213,6 +237,7 @@ def test_another_browser_imports_everything_after_a_question_and_can_go_back(pag
     terminal = Terminal(page)
     terminal.run(f"echo '{KEEPER}' | kubectl apply -f -; kubectl wait --for=condition=Ready pod/keeper --timeout=2m")
     terminal.run("kubectl exec keeper -- sh -c 'echo 舵 > /v/a'; echo 舵取り > ~/own.txt")
+    terminal.run("cd; mkdir empty; chmod 755 own.txt; ln -s own.txt link; echo /wA= | base64 -d > bytes")
     uids, content = terminal.run(UIDS), export(page)
     with new_tab(browser) as other:
         other.goto(site.url)
@@ -226,10 +251,50 @@ def test_another_browser_imports_everything_after_a_question_and_can_go_back(pag
         assert there.run(UIDS).endswith(uids)
         read = "until kubectl exec keeper -- cat /v/a 2> /dev/null; do sleep 0.5; done"
         assert there.run(f"{read}; cat ~/own.txt; kubectl get cm -A | grep -c before") == "舵\n舵取り\n0\n"
+        special = "test -x own.txt && test -d empty && readlink link && base64 bytes"
+        assert there.run(special) == "own.txt\n/wA=\n"
         assert json.loads(gzip.decompress(export(other)))["results"] == json.loads(gzip.decompress(content))["results"]
         press(other, "My work", "header.top")
         press_and_restart(other, "Switch to the work from before")
         assert there.run("cat own.txt; kubectl get configmap before -o name") == "before\nconfigmap/before\n"
+
+
+def test_an_export_fails_while_a_file_is_too_large_to_be_saved(page):
+    assert "large is not saved" in Terminal(page).run("head -c 1100000 /dev/zero > ~/large")
+    press(page, "My work", "header.top")
+    press(page, "Export", "dialog")
+    shows(page, "large is not saved", within="dialog")
+    assert faults_in_every_look(page) == []
+    page.keyboard.press("Escape")
+    Terminal(page).run("rm ~/large")
+
+
+def test_a_teachers_lesson_has_its_tick_without_finish_and_its_result_in_an_offline_export(browser, site):
+    with new_tab(browser) as page:
+        lesson = lesson_text({}, {"text": "Made", "expression": "has(pods.mine)"}, title="Mine")
+        for name, text in (("index.txt", "a.yaml"), ("a.yaml", lesson)):
+            page.route(f"**/lessons/{name}", lambda route, _, text=text: route.fulfill(body=text))
+        page.goto(site.url)
+        until_ready(page)
+        (panel := Panel(page)).start("Mine")
+        Terminal(page).run("kubectl run mine --image=nginx")
+        panel.until_done()
+        panel.press("All lessons")
+        expect(page.locator(".lessons li", has_text="Mine").get_by_role("img", name="Completed")).to_be_visible()
+        panel.press("Hide the lessons")
+        page.route("**/lessons/*", offline := lambda route: route.abort())
+        page.reload()
+        until_ready(page)
+        assert solved_steps(export(page)) == {"a 1"}
+        # Without the lesson's title, the export fails, and succeeds once the site is back.
+        page.evaluate("localStorage.removeItem(Object.keys(localStorage).find((key) => key.endsWith(':headings')))")
+        page.reload()
+        until_ready(page)
+        press(page, "My work", "header.top")
+        press(page, "Export", "dialog")
+        shows(page, "the file would lack your results", within="dialog")
+        page.unroute("**/lessons/*", offline)
+        assert solved_steps(download(page, "Export", "dialog")) == {"a 1"}
 
 
 def test_a_damaged_file_is_rejected_and_changes_nothing(page):

@@ -5,8 +5,8 @@ import json
 import pytest
 from playwright.sync_api import expect
 
-from tests.support.dashboard import MARKUP, Api, accessibility_faults, press, visit, watched
-from tools.harness.dashboard import Terminal, signed_in
+from tests.support.dashboard import MARKUP, Api, faults_in_every_look, press, visit, watched
+from tools.harness.dashboard import Terminal, dashboard, signed_in
 
 pytestmark = pytest.mark.slow
 
@@ -108,9 +108,105 @@ def test_the_editor_and_the_terminal_share_files_which_survive_a_reload(terminal
     own_page.get_by_role("textbox", name="app.yaml").fill("a: 1\n")
     terminal.run("echo 'b: 2' >> app.yaml; cat app.yaml > copy.yaml; rm app.yaml")
     expect(own_page.get_by_role("textbox", name="copy.yaml")).to_contain_text("a: 1b: 2")
-    assert accessibility_faults(own_page) == []
+    assert faults_in_every_look(own_page) == []
     own_page.reload()
     assert terminal.run("ls; cat copy.yaml") == "copy.yaml\na: 1\nb: 2\n"
+
+
+def open_file(terminal, name, text):
+    """Leaves the cursor at the end of the file, which is the only one."""
+    terminal.run(f"rm -rf ~/*; printf '{text}' > {name}")
+    if not terminal.page.locator(".editor-pane").count():
+        press(terminal.page, "Editor", ".dock-bar")
+    (editor := terminal.page.get_by_role("textbox", name=name)).press("Control+End")
+    return editor
+
+
+def test_undo_stops_at_the_opened_text_and_keeps_the_write_of_a_command(terminal):
+    editor = open_file(terminal, "undo.txt", "opened\\n")
+    editor.press_sequentially("typed")
+    terminal.run("sed -i 's/opened/changed/' undo.txt")
+    for _ in range(3):
+        editor.press("Control+z")
+    assert terminal.run("cat undo.txt") == "changed\n"
+
+
+def test_a_running_command_and_the_editor_see_each_others_writes(terminal):
+    editor = open_file(terminal, "both.txt", "first\\n")
+    terminal.start("until grep -q typed both.txt; do sleep 0.1; done; echo appended >> both.txt")
+    editor.press_sequentially("typed")
+    expect(editor).to_contain_text("appended")
+    assert terminal.run("cat both.txt") == "first\ntypedappended\n"
+
+
+@pytest.mark.parametrize(
+    ("command", "files"),
+    [
+        ("echo appended >> race.txt", "race.txt:one!\nrace.txt:appended\n"),
+        ("printf other > race.txt", "race-2.txt:one!\nrace.txt:other\n"),
+    ],
+)
+def test_writes_at_the_same_time_are_merged_or_both_kept(terminal, own_page, command, files):
+    editor = open_file(terminal, "race.txt", "one\\n")
+    terminal.start(f"read -p waiting; {command}; echo written")
+    expect(own_page.locator(".prompt .sign")).to_have_text("waiting")
+    held = []
+    own_page.route("**/syncFiles", lambda route: held.append(route))
+    editor.press("ArrowLeft")
+    editor.press("!")
+    terminal.start("")
+    expect(terminal.output.locator(".stdout").last).to_contain_text("written")
+    held[0].continue_()
+    own_page.unroute("**/syncFiles")
+    assert terminal.run("grep . race* /dev/null") == files
+
+
+def test_enter_and_tab_indent_and_escape_lets_tab_leave(terminal):
+    editor = open_file(terminal, "indent.yaml", "")
+    for line in ("spec:", "- name: a", "image: b"):
+        editor.press_sequentially(line)
+        editor.press("Enter")
+    editor.press("Tab")
+    editor.press("c")
+    editor.press("Escape")
+    editor.press("Tab")
+    expect(editor).not_to_be_focused()
+    assert terminal.run("cat indent.yaml") == "spec:\n  - name: a\n    image: b\n      c"
+
+
+@pytest.mark.parametrize(("name", "problem"), [("folder", "is a folder"), ("plain/below", "plain is not a folder")])
+def test_a_new_file_needs_a_free_path(terminal, own_page, name, problem):
+    open_file(terminal, "plain", "")
+    terminal.run("mkdir folder")
+    press(own_page, "New file", ".dock")
+    own_page.get_by_label("Name", exact=True).fill(name)
+    expect(own_page.locator("dialog .problem")).to_contain_text(problem)
+    expect(own_page.locator("dialog").get_by_role("button", name="Create")).to_be_disabled()
+    own_page.keyboard.press("Escape")
+
+
+def test_closing_vi_with_edits_asks_first(terminal, own_page):
+    terminal.start("vi asked.txt")
+    own_page.locator("dialog .cm-content").fill("edited")
+    for _ in range(2):
+        press(own_page, "Close", "dialog")
+        press(own_page, "Cancel", "dialog")
+    press(own_page, "Save and close", "dialog")
+    assert terminal.run("cat asked.txt") == "edited"
+
+
+def test_the_files_and_the_ticks_outlive_the_dashboard_and_include_those_of_the_browser(browser, cluster, tmp_path):
+    with dashboard(cluster.kubeconfig, settings=tmp_path) as served, signed_in(browser, served) as page:
+        page.evaluate("""localStorage["kajitori:/:files"] = '[["earlier.txt", "舵取り"]]'""")
+        page.evaluate("""localStorage["kajitori:/:solved"] = '[{"lesson": "cluster", "steps": [0, 1, 2, 3, 4, 5]}]'""")
+        page.reload()
+        press(page, "Terminal", ".dock-bar")
+        Terminal(page).run("echo mine > mine.txt")
+    with dashboard(cluster.kubeconfig, settings=tmp_path) as served, signed_in(browser, served) as page:
+        press(page, "Terminal", ".dock-bar")
+        assert Terminal(page).run("cat mine.txt earlier.txt") == "mine\n舵取り"
+        page.locator(".course-button").click()
+        expect(page.locator(".lessons li").first.get_by_role("img", name="Completed")).to_be_visible()
 
 
 @pytest.mark.parametrize("files", [{"a": 1}, {"a": "x" * 1_000_001}, {str(number): "" for number in range(1001)}])

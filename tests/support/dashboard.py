@@ -140,13 +140,42 @@ def _axe():
     return AXE.read_text()
 
 
+RUN_AXE = """async (options) => {
+  // axe gives no verdict on a gradient, so each gradient has a colour behind it, which is checked in its place.
+  const plain = new CSSStyleSheet();
+  plain.replaceSync("* { background-image: none !important }");
+  document.adoptedStyleSheets = [plain];
+  const { violations, incomplete } = await axe.run(options).finally(() => (document.adoptedStyleSheets = []));
+  // It also takes text in the colour of its background for hidden on purpose.
+  const isInvisible = (node) => node.any.some((check) => check.data?.messageKey === "equalRatio");
+  const faults = [...violations, ...incomplete.map((rule) => ({ ...rule, nodes: rule.nodes.filter(isInvisible) }))];
+  return faults.flatMap((rule) => rule.nodes.map((node) => `${rule.id}: ${node.html} ${node.failureSummary}`));
+}"""
+CONTRAST_AND_LABELS = (
+    *("color-contrast", "link-in-text-block", "html-lang-valid", "valid-lang"),
+    *("label", "button-name", "link-name", "select-name", "aria-input-field-name", "role-img-alt", "image-alt"),
+)
+
+
 def accessibility_faults(page, *rules):
     """The findings of axe: all of its default rules, or only the given ones."""
     if not page.evaluate("'axe' in window"):
         page.evaluate(_axe())
-    options = {"resultTypes": ["violations"], "preload": False} | ({"runOnly": list(rules)} if rules else {})
-    summary = "({violations}) => violations.flatMap(v => v.nodes.map(n => `${v.id}: ${n.html} ${n.failureSummary}`))"
-    return page.evaluate(f"options => axe.run(options).then({summary})", options)
+    options = {"resultTypes": ["violations", "incomplete"], "preload": False}
+    return page.evaluate(RUN_AXE, options | ({"runOnly": list(rules)} if rules else {}))
+
+
+def faults_in_every_look(page):
+    """The findings of axe in both themes and languages. The page begins and ends in English and the light theme."""
+    faults = accessibility_faults(page)
+    theme, language = (page.locator(f"header.top .buttons:last-child > {each}") for each in (".icon-button", "[lang]"))
+    # An open dialog covers the buttons, so they get the event without a pointer.
+    for button in (theme, language, theme):
+        button.dispatch_event("click")
+        look = page.evaluate("`${document.documentElement.lang}, ${document.documentElement.dataset.theme}`")
+        faults += [f"{look}: {each}" for each in accessibility_faults(page, *CONTRAST_AND_LABELS)]
+    language.dispatch_event("click")
+    return faults
 
 
 def drop(page, path):

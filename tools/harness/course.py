@@ -23,6 +23,14 @@ class Panel:
     def start(self, title: str) -> None:
         self.show(title)
         self.press("Start the lesson")
+        self.agree_to_start()
+
+    def agree_to_start(self) -> None:
+        """Gives up a lesson that is still running, if the page asks about one, and waits for the first task."""
+        self.page.locator(".course .task, dialog[open]").first.wait_for()
+        if self.page.locator("dialog[open]").count():
+            self.page.locator("dialog .danger").click()
+            self.page.locator("dialog").wait_for(state="detached")
         self.element.locator(".task").wait_for()
 
     def run_solution(self) -> None:

@@ -1,11 +1,13 @@
 """`kajitori dashboard` as a process, and Debian's Chromium to look at it."""
 
+import os
 import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
 
 from playwright.sync_api import Browser, Page, sync_playwright
@@ -37,25 +39,26 @@ class Served:
 
 
 @contextmanager
-def dashboard(kubeconfig: Path, *options: str) -> Iterator[Served]:
+def _serving(command: list[str], settings: Path | None = None) -> Iterator[Served]:
+    """Without `settings`, the files are saved in a temporary directory, and never among the user's own."""
+    with TemporaryDirectory() as temporary:
+        environment = os.environ | {"XDG_CONFIG_HOME": str(settings or temporary)}
+        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=environment) as process:
+            try:
+                yield Served(process)
+            finally:
+                process.terminate()
+
+
+def dashboard(kubeconfig: Path, *options: str, settings: Path | None = None) -> AbstractContextManager[Served]:
     command = [sys.executable, "-m", "kajitori", "dashboard", f"--kubeconfig={kubeconfig}", "--no-browser", "--port=0"]
-    with subprocess.Popen([*command, *options], stdout=subprocess.PIPE, text=True) as process:
-        try:
-            yield Served(process)
-        finally:
-            process.terminate()
+    return _serving([*command, *options], settings)
 
 
-@contextmanager
-def dashboard_with_etcd() -> Iterator[Served]:
+def dashboard_with_etcd() -> AbstractContextManager[Served]:
     """With a test cluster of its own, which three etcd members store."""
     kajitori = [sys.executable, "-m", "kajitori"]
-    command = [*kajitori, "test", "--nodes=3", "--etcd=3", "--", *kajitori, "dashboard", "--no-browser"]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
-        try:
-            yield Served(process)
-        finally:
-            process.terminate()
+    return _serving([*kajitori, "test", "--nodes=3", "--etcd=3", "--", *kajitori, "dashboard", "--no-browser"])
 
 
 @contextmanager

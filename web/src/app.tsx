@@ -4,6 +4,7 @@ import type { ComponentChildren, ComponentType } from "preact";
 import { useEffect, useErrorBoundary, useRef, useState } from "preact/hooks";
 import { about, kindOf, namespace, outage } from "./api/cluster";
 import { signedOut } from "./api/http";
+import { useReadableKinds } from "./api/permissions";
 import { useRows } from "./api/rows";
 import { useCall } from "./api/use-call";
 import { Course, CourseButton } from "./course";
@@ -18,6 +19,8 @@ import { OverviewPage } from "./pages/overview/page";
 import { ResourcesPage } from "./pages/resources/page";
 import { WhyPage } from "./pages/why/page";
 import { Forwards } from "./parts/forwards";
+import { BackgroundActions } from "./parts/run-command";
+import { Confirmation } from "./ui/confirmation";
 import { CommandLine, IconButton, Select } from "./ui/controls";
 import { Icon, type IconName } from "./ui/icon";
 import { PageHeader } from "./ui/layout";
@@ -51,6 +54,7 @@ export function App({ tools, children }: { tools?: ComponentChildren; children?:
     // The link that was followed may be gone, and the keyboard's position with it.
     if (document.activeElement === document.body) main.current?.focus();
   });
+  useReadableKinds();
   const [showsMenu, setShowsMenu] = useState(false);
   const showPage = () => {
     setShowsMenu(false);
@@ -97,6 +101,7 @@ export function App({ tools, children }: { tools?: ComponentChildren; children?:
           <main ref={main} tabIndex={-1}>
             {signedOut.value ? <SignedOut /> : <Outage />}
             <Forwards />
+            <BackgroundActions />
             {children}
             {crash ? <ProblemNote problem={{ code: 500, reason: "", message: String(crash) }} /> : isReady && <View />}
             {!about.value && !outage.value && <Loading />}
@@ -106,6 +111,7 @@ export function App({ tools, children }: { tools?: ComponentChildren; children?:
         {isReady && <Course />}
       </div>
       {isReady && <PaneTabs />}
+      <Confirmation />
     </>
   );
 }

@@ -1,3 +1,5 @@
+import { keepResults } from "./course/saved-results";
+import { followFiles } from "./workbench/sync";
 import "./styles/index.css";
 import { render } from "preact";
 import { followCluster } from "./api/cluster";
@@ -12,5 +14,7 @@ if (IS_PLAYGROUND) {
   addEventListener("hashchange", () => location.hash.startsWith("#code=") && location.reload());
   await signIn();
   render(<App />, document.body);
+  followFiles();
+  keepResults();
   await followCluster();
 }

@@ -48,6 +48,7 @@ READS: Mapping[str, Call] = {
     "object": objects.read,
     "search": search.search,
     "denied": permissions.denied,
+    "readable": permissions.readable,
     "nodeResources": capacity.node_resources,
     "revisions": objects.revisions,
     "links": links,

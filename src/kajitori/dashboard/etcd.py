@@ -9,7 +9,7 @@ from kajitori.api.errors import BadRequest
 from kajitori.api.meta import Object
 from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.params import Params
-from kajitori.learn.course.checks import ETCD_PATH, etcd_members
+from kajitori.learn.course.variables import ETCD_PATH, etcd_members
 
 RECORDING = Path(__file__).with_name("raft-recording.json")
 """`./run raft` makes it."""

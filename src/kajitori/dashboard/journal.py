@@ -2,15 +2,14 @@
 
 from collections import defaultdict
 
-import orjson
-
 from kajitori.api.columns.pods import pod_status
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, name_of, status_of
+from kajitori.api.meta import Object, ObjectKey, name_of, namespace_of, status_of
 from kajitori.api.objects.pod_references import targets_of_pod
 from kajitori.api.objects.pods import node_name
 from kajitori.dashboard.cluster import Cluster
+from kajitori.dashboard.differences import describe_field
 from kajitori.dashboard.editing import yaml_of
 from kajitori.dashboard.params import Params
 from kajitori.dashboard.rows import row_of
@@ -34,6 +33,7 @@ async def changes(cluster: Cluster, params: Params) -> Object:
     found = await reading.changes(
         cluster.client,
         *_selection(params),
+        after=params.number("after"),
         before=params.number("before"),
         limit=max(limit, _FILTERED_PAGE) if is_filtered else limit,
         detail="none" if params.text("detail") == "none" else "changes",
@@ -83,31 +83,36 @@ async def past_object(cluster: Cluster, params: Params) -> Object:
 
 
 async def config_map_uses(cluster: Cluster, params: Params) -> Object:
-    """The uses of one ConfigMap, or of all that the namespace's pods name; those with old values first."""
-    namespace, chosen = params.segment("namespace", required=True), params.segment("name")
+    """The uses of one ConfigMap, or of all that pods name; those with old values first. Without a namespace, those of
+    the whole cluster."""
+    chosen = params.segment("name")
+    namespace = params.segment("namespace", required=bool(chosen))
     notes: list[str] = []
-    users: defaultdict[str, list[Object]] = defaultdict(list)
+    users: defaultdict[ObjectKey, list[Object]] = defaultdict(list)
     for pod in await Reader(cluster.client, notes).all(core.POD, namespace):
         for name in {name for plural, _, name in targets_of_pod(pod) if plural == core.CONFIG_MAP.plural}:
-            users[name].append(pod)
-    names = [chosen] if chosen else sorted(users.keys() - {"", "kube-root-ca.crt"})
-    if len(names) > CONFIG_MAPS_MAX:
-        notes.append(f"only {CONFIG_MAPS_MAX} of {len(names)} ConfigMaps were checked: open the others one by one")
+            users[ObjectKey(namespace_of(pod), name)].append(pod)
+    keys = sorted(key for key in users if key.name not in ("", "kube-root-ca.crt"))
+    keys = [ObjectKey(namespace, chosen)] if chosen else keys
+    if len(keys) > CONFIG_MAPS_MAX:
+        notes.append(f"only {CONFIG_MAPS_MAX} of {len(keys)} ConfigMaps were checked: open the others one by one")
     items: list[Object] = []
-    for name in names[:CONFIG_MAPS_MAX]:
-        found = await config_map_users(cluster.client, namespace, name, users[name])
-        items += [use | {"configMap": name} for use in found["items"]]
+    for key in keys[:CONFIG_MAPS_MAX]:
+        found = await config_map_users(cluster.client, key.namespace, key.name, users[key])
+        for use in found["items"]:
+            changed = [_describe_key(each) for each in use["keys"]]
+            items.append(use | {"namespace": key.namespace, "configMap": key.name, "keys": changed})
         notes += found["notes"]
     return {"items": sorted(items, key=lambda use: _ORDER.index(use["state"])), "notes": notes}
 
 
+def _describe_key(changed: Object) -> Object:
+    values = {side: changed[side] for side in ("old", "new") if changed.get(side) is not None}
+    return describe_field({"path": changed["key"], **values})
+
+
 def _with_texts(change: Object) -> Object:
-    """The values of its difference as text, because JavaScript would round large numbers."""
-
-    def text(value: object) -> str:
-        return value if isinstance(value, str) else orjson.dumps(value).decode()
-
-    fields = [{name: text(value) for name, value in each.items()} for each in change.get("changes") or ()]
+    fields = list(map(describe_field, change.get("changes") or ()))
     return change | {"changes": fields} if fields else change
 
 

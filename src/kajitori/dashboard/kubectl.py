@@ -20,7 +20,7 @@ COMMANDS: dict[tuple[str, ...], tuple[str, ...]] = {
     ("delete",): ("--wait=", "--ignore-not-found"),
     ("drain",): ("--ignore-daemonsets", "--delete-emptydir-data", "--force", "--timeout="),
     ("patch",): ("--patch=",),
-    ("port-forward",): (),
+    ("port-forward",): ("--address=127.0.0.1",),
     ("rollout", "restart"): (),
     ("rollout", "undo"): ("--to-revision=",),
     ("scale",): ("--replicas=",),
@@ -38,7 +38,8 @@ def check(arguments: Sequence[str]) -> None:
         raise BadRequest(f"the dashboard does not run `kubectl {' '.join(arguments[:2])}`")
     for argument in arguments[len(words) :]:
         flag = "".join(argument.partition("=")[:2])
-        if "\0" in argument or (argument.startswith("-") and flag not in ("--namespace=", *COMMANDS[words])):
+        is_allowed = flag in ("--namespace=", *COMMANDS[words]) or argument in COMMANDS[words]
+        if "\0" in argument or (argument.startswith("-") and not is_allowed):
             raise BadRequest(f"the dashboard does not run `kubectl {words[0]}` with {flag!r}")
 
 

@@ -7,12 +7,13 @@ import orjson
 
 from kajitori.api.errors import BadRequest
 from kajitori.dashboard.cluster import Cluster
+from kajitori.dashboard.home import Home
 from kajitori.dashboard.session import Session
 from kajitori.kit.websocket import PROTOCOL_ERROR, WebSocket, WebSocketError
 
 
 async def serve(
-    cluster: Cluster, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, *, read_only: bool
+    cluster: Cluster, home: Home, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, *, read_only: bool
 ) -> None:
     """Returns when the tab is gone."""
 
@@ -21,7 +22,7 @@ async def serve(
         await writer.drain()
 
     try:
-        await Session(cluster, send, read_only=read_only).run(_messages(reader, writer))
+        await Session(cluster, home, send, read_only=read_only).run(_messages(reader, writer))
     except (orjson.JSONDecodeError, BadRequest) as error:
         writer.write(WebSocket.close(PROTOCOL_ERROR, str(error)))
     except WebSocketError as error:

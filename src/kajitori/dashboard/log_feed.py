@@ -15,9 +15,10 @@ from kajitori.dashboard.params import Params, Target
 LINES_MAX = 5000
 """Lines held for a slow tab. Beyond that the oldest are dropped, and the page gets their number."""
 LINE_BYTES_MAX = 8192
-"""Longer lines are cut."""
+"""Longer lines are cut, and end with an ellipsis."""
 PODS_MAX = 20
-TAIL_LINES = 500
+TAIL_LINES_MIN = 500
+"""The containers share `LINES_MAX` for their first lines, but each gets at least these."""
 POLL_INTERVAL_S = 2.0
 _STATUSES = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
 
@@ -32,7 +33,8 @@ class Run(NamedTuple):
 
 
 class LogFeed(Feed):
-    """An update has `lines`, each with time, pod, container and text; `notes` explain the logs that are missing."""
+    """An update has `lines`, each with time, pod, container and text; `notes` explain the logs that are missing,
+    and `cut` says that a log has earlier lines than those that were read."""
 
     def __init__(self, cluster: Cluster, changed: Callable[[], None], params: Params) -> None:
         super().__init__(cluster, changed)
@@ -71,10 +73,11 @@ class LogFeed(Feed):
                 self._readers.pop(run).cancel()
                 self._read_until.pop(run, None)
                 self._note(run, "")
+            tail = max(TAIL_LINES_MIN, LINES_MAX // (len(runs) or 1))
             for run, is_running in runs.items():
                 reader = self._readers.get(run)
                 if reader is None or (reader.done() and not reader.result()):
-                    self._readers[run] = asyncio.create_task(self._read(run, is_running))
+                    self._readers[run] = asyncio.create_task(self._read(run, is_running, tail))
             self._succeeded()
             self._report(sources=len(runs), partial=bool(found["metadata"].get("continue")))
             if not self._follows:
@@ -93,17 +96,16 @@ class LogFeed(Feed):
                         "running" in state,
                     )
 
-    async def _read(self, run: Run, is_running: bool) -> bool:
+    def _log_path(self, run: Run, **options: object) -> str:
+        pod = Target("v1", "pods", self._pods.namespace, run.pod)
+        previous = self._previous and "true"
+        return pod.path("log", container=run.container, timestamps="true", previous=previous, **options)
+
+    async def _read(self, run: Run, is_running: bool, tail: int) -> bool:
         """Returns whether there is nothing more to read. Otherwise the next check starts a reader again."""
-        path = Target("v1", "pods", self._pods.namespace, run.pod).path(
-            "log",
-            container=run.container,
-            timestamps="true",
-            tailLines=TAIL_LINES,
-            follow=self._follows and "true",
-            previous=self._previous and "true",
-        )
+        path = self._log_path(run, tailLines=tail, follow=self._follows and "true")
         seen, repeated = self._read_until.get(run, ("", 0))
+        first, count = b"", 0
         try:
             async with self._cluster.stream(path, "*/*") as (_, pieces):
                 self._note(run, "")
@@ -113,10 +115,19 @@ class LogFeed(Feed):
                         repeated -= 1
                     elif time >= seen:
                         self._add(run, time, text)
+                    first, count = first or line, count + 1
+                    # A followed log also reaches this number by growing, so the count alone proves nothing.
+                    if count == tail and first != await self._read_first_line(run):
+                        self._report(cut=True)
         except (StatusError, Disconnected) as error:
             self._note(run, str(error))
             return problem_of(error)["code"] in (400, 403, 404)
         return not is_running
+
+    async def _read_first_line(self, run: Run) -> bytes:
+        async with self._cluster.stream(self._log_path(run, limitBytes=2 * LINE_BYTES_MAX), "*/*") as (_, pieces):
+            lines = [line async for line in bounded_lines(pieces)]
+        return lines[0] if lines else b""
 
     def _note(self, run: Run, message: str) -> None:
         """An empty message withdraws the run's note."""
@@ -140,8 +151,12 @@ async def bounded_lines(pieces: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
     rest = b""
     async for piece in pieces:
         *whole, rest = (rest + piece).split(b"\n")
-        rest = rest[:LINE_BYTES_MAX]
+        rest = rest[: LINE_BYTES_MAX + 1]
         for line in whole:
-            yield line[:LINE_BYTES_MAX]
+            yield _shorten(line)
     if rest:
-        yield rest
+        yield _shorten(rest)
+
+
+def _shorten(line: bytes) -> bytes:
+    return line if len(line) <= LINE_BYTES_MAX else line[:LINE_BYTES_MAX] + "…".encode()

@@ -11,6 +11,7 @@ from kajitori.dashboard.params import Params, Target
 
 ACTIONS_MAX = 8
 _REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
+_RULES = "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews"
 
 
 async def is_allowed(cluster: Cluster, attributes: Object) -> bool:
@@ -30,3 +31,17 @@ async def denied(cluster: Cluster, params: Params) -> list[str]:
     asked = (subject | {"verb": verb, "subresource": part} for verb, _, part in (e.partition("/") for e in actions))
     verdicts = await asyncio.gather(*(is_allowed(cluster, each) for each in asked))
     return [action for action, verdict in zip(actions, verdicts, strict=True) if not verdict]
+
+
+async def readable(cluster: Cluster, params: Params) -> list[str] | None:
+    """The kinds that the user may get or list in a namespace, as `GROUP/PLURAL`, where either part may be `*`. None if
+    an authorizer cannot list its rules."""
+    spec = {"namespace": params.segment("namespace", required=True)}
+    review = {"apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectRulesReview", "spec": spec}
+    status = (await cluster.json(_RULES, method="POST", body=orjson.dumps(review)))["status"]
+    if status.get("incomplete"):
+        return None
+    rules = (each for each in status.get("resourceRules") or () if {"get", "list", "*"} & set(each["verbs"]))
+    return sorted(
+        {f"{group}/{name}" for e in rules for group in e.get("apiGroups") or () for name in e.get("resources") or ()}
+    )

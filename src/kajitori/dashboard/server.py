@@ -13,9 +13,10 @@ The last four take the kubeconfig's context as `?context=NAME`.
 import asyncio
 import os
 import socket
-from collections.abc import AsyncGenerator, AsyncIterator, Callable
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
 from contextlib import aclosing, asynccontextmanager, suppress
 from dataclasses import dataclass
+from functools import partial
 from http import HTTPStatus
 from pathlib import Path
 
@@ -33,6 +34,7 @@ from kajitori.dashboard.contexts import Contexts
 from kajitori.dashboard.guard import Guard, security_headers
 from kajitori.dashboard.params import Params
 from kajitori.dashboard.remote import RemoteCluster
+from kajitori.dashboard.saved_work import SavedHome, save_progress
 from kajitori.kit.clock import within
 from kajitori.kit.http_messages import ChunkedBody, Failure, Request, Response, read_request, send_response
 from kajitori.kit.http_parser import BadMessage
@@ -58,6 +60,8 @@ class Settings:
     impersonated: str
     """With a context, these let a copied command reach the same cluster as the same user."""
     kubectl: Path
+    work_dir: Path
+    """Where the files and the progress of the lessons are saved."""
     read_only: bool = False
 
 
@@ -65,6 +69,13 @@ class Dashboard:
     def __init__(self, contexts: Contexts, settings: Settings) -> None:
         self._contexts, self._settings, self._clock = contexts, settings, contexts.first.cluster.clock
         self._assets = Assets()
+        self._home = SavedHome(settings.work_dir, self._clock)
+        self._own_calls: dict[str, Callable[[Params], Awaitable[Object]]] = {
+            "/call/contexts": self._list_contexts,
+            "/call/syncFiles": self._home.sync,
+            "/call/saveProgress": partial(save_progress, settings.work_dir),
+        }
+        """They need no cluster, so they also work for a tab whose context cannot be used."""
         self._connections: set[asyncio.Task[None]] = set()
 
     @asynccontextmanager
@@ -78,6 +89,7 @@ class Dashboard:
             self._connections.add(task := asyncio.create_task(self._serve(guard, reader, writer)))
             task.add_done_callback(self._connections.discard)
 
+        await self._home.save()
         guard = Guard(listener.getsockname()[1], announce)
         server = await asyncio.start_server(accept, sock=listener)
         try:
@@ -87,6 +99,7 @@ class Dashboard:
             for task in self._connections:
                 task.cancel()
             await asyncio.gather(*self._connections, return_exceptions=True)
+            await self._home.save()
             await self._contexts.close()
 
     async def _serve(self, guard: Guard, reader: Reader, writer: Writer) -> None:
@@ -126,9 +139,8 @@ class Dashboard:
             name in (*WRITES, *course.WRITES) or request.path in ("/kubectl", "/terminal")
         ):
             raise Forbidden("the dashboard was started with --read-only")
-        if route == ("POST", "/call/contexts"):  # also for a tab whose own context cannot be used
-            await self._params(request, reader)
-            return _json({"names": self._contexts.names, "first": self._contexts.first.name})
+        if request.method == "POST" and (own_call := self._own_calls.get(request.path)):
+            return _json(await own_call(await self._params(request, reader)))
         context = await self._contexts.named(request.value("context"))
         if route == ("POST", "/call/about"):
             await self._params(request, reader)
@@ -146,7 +158,7 @@ class Dashboard:
         elif route == ("GET", "/live"):
             _upgrade(request, writer)
             with context.tab():
-                await live_socket.serve(context.cluster, reader, writer, read_only=self._settings.read_only)
+                await live_socket.serve(context.cluster, self._home, reader, writer, read_only=self._settings.read_only)
         elif route == ("GET", "/terminal"):
             path = terminal.exec_path(Params({name: request.value(name) for name in request.query}))
             _upgrade(request, writer)
@@ -160,6 +172,9 @@ class Dashboard:
         if not length.isdecimal() or len(length) > 9 or int(length) > most:
             raise Failure(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, f"a request needs a Content-Length of at most {most}")
         return Params(orjson.loads(await within(self._clock, REQUEST_S, reader.readexactly(int(length)))))
+
+    async def _list_contexts(self, _: Params) -> Object:
+        return {"names": self._contexts.names, "first": self._contexts.first.name}
 
     async def _about(self, context: str, cluster: RemoteCluster) -> Object:
         return {

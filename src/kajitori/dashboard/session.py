@@ -5,6 +5,7 @@ The tab sends `{"op": "open", "id", "feed", "params"}`, `{"op": "close", "id"}` 
 hidden, so TCP alone would let a queue grow there.
 
 Its `terminals` send `{"op": "terminal", "id", "text", "more"}`, and get `{"terminal": ID, "messages"}` at once.
+After a write to the home directory, the tab gets `{"filesChanged"}`, also while it is hidden, so that it saves them.
 """
 
 import asyncio
@@ -18,6 +19,7 @@ from kajitori.api.errors import BadRequest, InternalError, StatusError, TooManyR
 from kajitori.api.meta import Object
 from kajitori.dashboard.cluster import Cluster, problem_of
 from kajitori.dashboard.feed import Feed
+from kajitori.dashboard.home import Home
 from kajitori.dashboard.log_feed import LogFeed
 from kajitori.dashboard.params import Params
 from kajitori.dashboard.row_feed import RowFeed
@@ -26,6 +28,8 @@ from kajitori.dashboard.terminals import Terminal
 FEEDS_MAX, TERMINALS_MAX = 64, 8
 PAUSE_S = 0.05
 """The shortest time between two updates."""
+FILES_PAUSE_S = 0.25
+"""The same for the notices of changed files, each of which leads to a save."""
 _FEEDS: Mapping[str, Callable[[Cluster, Callable[[], None], Params], Feed]] = {"rows": RowFeed, "logs": LogFeed}
 
 log = logging.getLogger(__name__)
@@ -34,8 +38,11 @@ log = logging.getLogger(__name__)
 class Session:
     """`send` delivers an update to the tab."""
 
-    def __init__(self, cluster: Cluster, send: Callable[[bytes], Awaitable[None]], *, read_only: bool = True) -> None:
+    def __init__(
+        self, cluster: Cluster, home: Home, send: Callable[[bytes], Awaitable[None]], *, read_only: bool = True
+    ) -> None:
         self._cluster, self._deliver, self._read_only = cluster, send, read_only
+        self._home = home
         self._terminals: dict[int, tuple[Terminal, asyncio.Task[None]]] = {}
         self._feeds: dict[str, tuple[Feed, asyncio.Task[None]]] = {}
         self._failed: dict[str, Object] = {}
@@ -44,12 +51,12 @@ class Session:
 
     async def run(self, messages: AsyncIterable[bytes | str]) -> None:
         """Returns when the tab is gone. All of its watches end with it. Raises BadRequest and JSONDecodeError."""
-        sender = asyncio.create_task(self._send())
+        senders = [asyncio.create_task(each()) for each in (self._send, self._announce_files)]
         try:
             async for message in messages:
                 self._obey(Params(orjson.loads(message)))
         finally:
-            tasks = [sender, *(task for _, task in (*self._feeds.values(), *self._terminals.values()))]
+            tasks = [*senders, *(task for _, task in (*self._feeds.values(), *self._terminals.values()))]
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
@@ -80,7 +87,7 @@ class Session:
         if number not in self._terminals:
             if len(self._terminals) >= TERMINALS_MAX:
                 raise BadRequest(f"a tab has at most {TERMINALS_MAX} terminals")
-            terminal = Terminal(self._cluster, send, read_only=self._read_only)
+            terminal = Terminal(self._cluster, self._home.volume, send, read_only=self._read_only)
             self._terminals[number] = terminal, asyncio.create_task(terminal.run())
         return self._terminals[number][0]
 
@@ -115,3 +122,10 @@ class Session:
                     self._wanted.clear()
                     await self._deliver(orjson.dumps(updates))
                     await self._cluster.clock.sleep(PAUSE_S)
+
+    async def _announce_files(self) -> None:
+        with suppress(OSError), self._home.watching() as changed:
+            while await changed.wait():
+                changed.clear()
+                await self._deliver(orjson.dumps({"filesChanged": True}))
+                await self._cluster.clock.sleep(FILES_PAUSE_S)

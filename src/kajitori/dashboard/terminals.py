@@ -1,8 +1,8 @@
 """A terminal of the page, on the tab's live channel; `web/src/workbench/session.ts` is the other side.
 
-The page sends `{"run", "files", "namespace", "language", "lesson"}`, `{"enter"}` for standard input,
+The page sends `{"run", "namespace", "language", "lesson", "isExam"}`, `{"enter"}` for standard input,
 `{"interrupt"}`, `{"engine"}` from its interpreter, and `{"reply", "result" | "error"}`. It gets lists of
-`{"stdout"}`, `{"stderr"}`, `{"note"}`, `{"prompt"}`, `{"files"}`, `{"namespace"}`, `{"engine"}`,
+`{"stdout"}`, `{"stderr"}`, `{"note"}`, `{"prompt"}`, `{"namespace"}`, `{"engine"}`,
 `{"ask", "name", "params"}` and `{"exit"}`. `{"complete"}` in the place of `{"run"}` asks for a `{"completion"}`.
 """
 
@@ -19,6 +19,7 @@ from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.commands import Workspace, message_of
 from kajitori.dashboard.params import Params
 from kajitori.learn.shell.engine import WorkerEngine
+from kajitori.learn.shell.filesystem import Volume
 from kajitori.learn.shell.streams import TEXT_MAX, Failure, Keyboard
 
 MESSAGE_MAX = 8 * TEXT_MAX
@@ -28,10 +29,12 @@ UNSENT_MAX = 10_000
 
 
 class Terminal:
-    def __init__(self, cluster: Cluster, send: Callable[[list[Object]], Awaitable[None]], *, read_only: bool) -> None:
+    def __init__(
+        self, cluster: Cluster, home: Volume, send: Callable[[list[Object]], Awaitable[None]], *, read_only: bool
+    ) -> None:
         self._send = send
         self._engine = WorkerEngine(lambda text: self._post({"engine": text}))
-        self._workspace = Workspace(cluster, read_only=read_only, engine=self._engine)
+        self._workspace = Workspace(cluster, home, read_only=read_only, engine=self._engine)
         self._shell = self._workspace.shell
         self._shell.on_background = lambda output: self._post(message_of(output))
         self._shell.context.ask = self._ask

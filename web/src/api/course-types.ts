@@ -46,8 +46,14 @@ export interface Lesson extends LessonSummary {
 
 export interface StepResult {
   met: boolean[];
-  /** For each unmet check, what it read. The value is null for what does not exist. */
-  saw: { what: string; value: string | null }[][];
+  /** For each check, a sentence on what is there instead; empty for none. */
+  saw: string[];
+  /** Markdown after a known mistake; empty for none. */
+  advice: string;
+  /** Once it is done, a sentence with numbers from the cluster. */
+  observed: LessonText | null;
+  /** What has held during the step. The next call takes it back. */
+  record: object | null;
   done: boolean;
   errors: string[];
   solution: string;
@@ -102,7 +108,7 @@ export interface CourseCalls {
   startLesson: [{ lesson: string }, string];
   endLesson: [Nothing, unknown];
   checkStep: [
-    { lesson: string; step: number; memory: { value?: unknown }; inputs: string[]; language: string },
+    { lesson: string; step: number; memory: { value?: unknown }; inputs: string[]; language: string; record?: object },
     StepResult,
   ];
   checkAttempt: [{ lesson: string }, { met: boolean[][]; hasStartingPods: boolean; run: string }];

@@ -29,6 +29,12 @@ let lastId = 0;
 const terminals = new Map<number, TerminalHandlers>();
 /** Messages of terminals that wait for the connection. */
 let unsent: object[] = [];
+let filesChanged = () => {};
+
+/** The listener is also called after each new connection, before which notices may have been lost. */
+export function onFilesChanged(listener: () => void): void {
+  filesChanged = listener;
+}
 
 function send(message: object): void {
   sendText?.(JSON.stringify(message));
@@ -42,6 +48,10 @@ function open(id: number, subscription: Subscription): void {
 function receive(text: string): void {
   const began = performance.now();
   const updates = JSON.parse(text);
+  if (updates.filesChanged) {
+    filesChanged();
+    return;
+  }
   if (updates.terminal) {
     terminals.get(updates.terminal)?.receive(updates.messages);
     return;
@@ -62,6 +72,7 @@ export function connect(): void {
   sendText ??= openLive({
     onOpen() {
       isOpen = true;
+      filesChanged();
       unsent.splice(0).forEach(send);
       for (const [id, subscription] of subscriptions) open(id, subscription);
     },

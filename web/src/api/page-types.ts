@@ -9,7 +9,11 @@ export interface PageRequest {
 
 export interface PageResponse {
   url: string;
+  /** That of the last request, which a redirect may have changed. */
+  method: string;
+  redirected: boolean;
   status: number;
+  statusText: string;
   headers: [string, string][];
   body: string;
   server: string;

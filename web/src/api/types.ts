@@ -132,6 +132,8 @@ export interface PrecedingChange {
   time: string;
   user: string;
   fields: { path: string; old?: unknown; new?: unknown }[];
+  /** A command line that reverts it; empty if there is no safe one. */
+  undo: string;
 }
 
 /** A text without a translation is the same as in English. */
@@ -199,6 +201,15 @@ export interface Chain extends WithNotes {
 
 export type ActorType = "user" | "controller" | "scheduler" | "kubelet" | "apiserver" | "unknown";
 
+/** See `kajitori/dashboard/differences.py`. */
+export interface ChangedField {
+  path: string;
+  old?: string;
+  new?: string;
+  lines?: string[];
+  moreLines?: number;
+}
+
 export interface Change {
   revision: number;
   time: string;
@@ -213,7 +224,7 @@ export interface Change {
   userAgent: string;
   actor: { type: ActorType; name: string };
   mutatedBy: string[];
-  changes?: { path: string; old?: string; new?: string }[] | null;
+  changes?: ChangedField[] | null;
 }
 
 export interface TourStop {
@@ -258,12 +269,13 @@ export interface Journey {
 }
 
 export interface ConfigMapUse {
+  namespace: string;
   configMap: string;
   pod: string;
   container: string;
   via: string;
   state: "stale" | "current" | "updates" | "unknown";
-  keys: { key: string; old: string | null; new: string | null }[];
+  keys: ChangedField[];
 }
 
 /** See `kajitori/dashboard/rows.py`. */
@@ -305,9 +317,27 @@ export interface ChangeQuery {
   name?: string;
   actor?: string;
   withoutStatus?: boolean;
+  after?: number;
   before?: number;
   limit: number;
   detail: "none" | "changes";
+}
+
+/** See `kajitori/dashboard/home.py`. */
+export interface FileEntry {
+  kind: "-" | "d" | "l";
+  mode: number;
+  content: string;
+  isBinary: boolean;
+}
+
+export interface SyncedFiles {
+  revision: number;
+  paths: string[];
+  written: Record<string, FileEntry>;
+  accepted: string[];
+  unsaved: string[];
+  problem: string;
 }
 
 type Nothing = Record<string, never>;
@@ -317,6 +347,10 @@ export interface Calls extends CourseCalls {
   browse: [PageRequest & { origin: string; language: string }, PageResponse];
   /** Only the playground has it. */
   savedCluster: [Nothing, unknown];
+  syncFiles: [{ since: number; changes: Record<string, FileEntry | null> }, SyncedFiles];
+  /** Only the dashboard has it. */
+  saveProgress: [{ changed: Record<string, unknown> }, Record<string, unknown>];
+  readable: [{ namespace: string }, string[] | null];
   about: [Nothing, About];
   contexts: [Nothing, { names: string[]; first: string }];
   search: [

@@ -1,13 +1,16 @@
 /** One lesson: its start page, or its steps. */
+
 import { useEffect, useState } from "preact/hooks";
 import { canWrite } from "../api/cluster";
 import type { Lesson, LessonStep, LessonSummary } from "../api/course-types";
 import { call } from "../api/http";
 import { useAction } from "../api/use-action";
 import { useCall } from "../api/use-call";
+import { isExamRunning } from "../lib/exam";
 import { href, navigate } from "../lib/router";
 import { IS_PLAYGROUND } from "../lib/site";
 import { t } from "../lib/text";
+import { confirmed } from "../ui/confirmation";
 import { CommandLine } from "../ui/controls";
 import { Await, ProblemNote } from "../ui/status";
 import { ExportReminder } from "../work/reminder";
@@ -16,6 +19,7 @@ import { scoringProblem } from "./attempt";
 import { openFiles, restoreFiles } from "./files";
 import { completed, firstSteps, leaveLesson, progress, recordSolved, shown, solvedSteps } from "./progress";
 import { Line, Pictures, Prose } from "./prose";
+import { rememberHeading } from "./site-lessons";
 import { Step } from "./step";
 import { type Mark, NamespaceNote, pageOf, StepList } from "./step-list";
 import { TimedSteps } from "./timed";
@@ -27,6 +31,7 @@ function begin(lesson: Lesson, run: string): void {
   const endsAt = Date.now() + minutes * 60_000;
   const attempt = isTimed ? { lesson: name, steps: steps.length, endsAt, provisional: [] } : undefined;
   leaveLesson();
+  rememberHeading(lesson);
   progress.value = { run, step: 0, memory: {}, folder: hasFolder ? namespace : undefined, attempt };
   scoringProblem.value = null;
   showsTerminal.value = true;
@@ -36,6 +41,38 @@ function begin(lesson: Lesson, run: string): void {
   showsEditor.value = steps[0] !== undefined && hasFiles(steps[0]);
   showPane("lesson");
   navigate(pageOf(lesson));
+}
+
+/** Starting a lesson deletes the objects of the one that is running, so that needs the learner's consent. */
+async function agreesToStart(isAgain: boolean): Promise<boolean> {
+  const { run, attempt } = progress.value;
+  if (isAgain)
+    return await confirmed({
+      title: t("Start this lesson again?", "このレッスンをやり直しますか？"),
+      text: t(
+        "This deletes the lesson's objects, and returns to its first step. Your files are kept.",
+        "このレッスンのオブジェクトを削除して、最初のステップに戻ります。ファイルは残ります。",
+      ),
+      label: t("Delete and start again", "削除してやり直す"),
+    });
+  if (isExamRunning.value)
+    return await confirmed({
+      title: t("End your timed attempt?", "制限時間付きの演習を終了しますか？"),
+      text: t(
+        "Your attempt is still running. Starting this lesson ends it with the points that you have so far, and deletes its objects.",
+        "制限時間付きの演習の途中です。このレッスンを始めると、演習はここまでの得点で終了し、そのオブジェクトは削除されます。",
+      ),
+      label: t("End the attempt", "演習を終了する"),
+    });
+  if (!run || attempt?.met) return true;
+  return await confirmed({
+    title: t("Leave the running lesson?", "実行中のレッスンを中断しますか？"),
+    text: t(
+      "Starting this lesson deletes the objects of the one that is running. Your files and finished steps are kept.",
+      "このレッスンを始めると、実行中のレッスンのオブジェクトは削除されます。ファイルと完了したステップの記録は残ります。",
+    ),
+    label: t("Leave it", "中断する"),
+  });
 }
 
 function finish(lesson: Lesson, next: LessonSummary | undefined): void {
@@ -48,12 +85,14 @@ export function LessonView({ name, next }: { name: string; next: LessonSummary |
   /** The run that was started here, which the last result of the call does not know yet. */
   const [started, setStarted] = useState("");
   const starting = useAction();
-  const start = (lesson: Lesson) =>
+  const start = async (lesson: Lesson, isAgain = false) => {
+    if (starting.isBusy || !(await agreesToStart(isAgain))) return;
     starting.run(async () => {
       const run = await call("startLesson", { lesson: name });
       begin(lesson, run);
       setStarted(run);
     });
+  };
   const lose = () => {
     setStarted("");
     setLoads(loads + 1);
@@ -66,9 +105,9 @@ export function LessonView({ name, next }: { name: string; next: LessonSummary |
           const { run, step, attempt } = progress.value;
           const isRunning = run !== "" && run === (started || lesson.run) && step < lesson.steps.length;
           if (isRunning && !starting.isBusy && attempt)
-            return <TimedSteps lesson={lesson} attempt={attempt} onRestart={() => start(lesson)} />;
+            return <TimedSteps lesson={lesson} attempt={attempt} onRestart={() => start(lesson, true)} />;
           if (isRunning && !starting.isBusy)
-            return <Steps key={run} lesson={lesson} next={next} onLost={lose} onRestart={() => start(lesson)} />;
+            return <Steps key={run} lesson={lesson} next={next} onLost={lose} onRestart={() => start(lesson, true)} />;
           if (lesson.missing === "etcd") return <Reading lesson={lesson} next={next} />;
           return (
             <div class="course-body">

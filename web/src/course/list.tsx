@@ -9,11 +9,13 @@ import { groupBy } from "../lib/collections";
 import { href, navigate, param } from "../lib/router";
 import { t } from "../lib/text";
 import { translateLessonError } from "../lib/translations";
+import { confirmed } from "../ui/confirmation";
 import { Icon } from "../ui/icon";
 import { ProblemNote } from "../ui/status";
 import { ExportReminder } from "../work/reminder";
-import { completed, leaveLesson, shown } from "./progress";
+import { isCompleted, leaveLesson, shown } from "./progress";
 import { inLanguage, Line } from "./prose";
+import { savingProblem } from "./saved-results";
 
 const LABEL = "kajitori.dev/lesson";
 
@@ -24,20 +26,30 @@ export function List({ items, problems }: { items: LessonSummary[]; problems: st
   const running = rows.filter((row) => !row.cells.includes("Terminating")).map((row) => row.name);
   const cleaning = useAction();
   const cleanUp = async () => {
+    const question = {
+      title: t("Clean up?", "クリーンアップしますか？"),
+      text: t(
+        `This ends the lesson, and deletes ${running.join(", ")} with its objects. Your files and finished steps are kept.`,
+        `レッスンを終了し、${running.join("、")}とその中のオブジェクトを削除します。ファイルと完了したステップの記録は残ります。`,
+      ),
+      label: t("Delete the objects", "削除する"),
+    };
+    if (!(await confirmed(question))) return;
     await call("endLesson", {});
     leaveLesson();
     if (running.includes(param("namespace"))) navigate(href([], { namespace: "" }));
   };
-  const unfinished = items.filter((each) => !completed.value.includes(each.name));
+  const unfinished = items.filter((each) => !isCompleted(each));
   const suggested = unfinished.find((each) => running.includes(`lesson-${each.name}`)) ?? unfinished[0];
   const badgeOf = (lesson: LessonSummary) => {
     if (running.includes(`lesson-${lesson.name}`)) return t("Started", "実行中");
     if (lesson !== suggested) return "";
-    return completed.value.length === 0 ? t("Start here", "ここから始める") : t("Next", "次はここ");
+    return unfinished.length === items.length ? t("Start here", "ここから始める") : t("Next", "次はここ");
   };
   return (
     <div class="course-body">
       <ExportReminder />
+      {savingProblem.value && <ProblemNote problem={savingProblem.value} />}
       {problems.map((message) => (
         <ProblemNote key={message} problem={{ code: 400, reason: "", message: translateLessonError(message) }} />
       ))}
@@ -74,7 +86,7 @@ function Item({ lesson, number, badge }: { lesson: LessonSummary; number: number
   return (
     <li>
       <button type="button" class={badge ? "suggested" : ""} onClick={show}>
-        {completed.value.includes(lesson.name) ? (
+        {isCompleted(lesson) ? (
           <span class="number ok" role="img" aria-label={t("Completed", "完了")}>
             <Icon name="check" />
           </span>

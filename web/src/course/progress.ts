@@ -1,6 +1,11 @@
 /** Where the learner is. It survives navigation and a reload. */
+
+import { effect } from "@preact/signals";
+import type { LessonText } from "../api/course-types";
+import { isExamRunning } from "../lib/exam";
 import { IS_PLAYGROUND } from "../lib/site";
 import { stored } from "../lib/storage";
+import { now } from "../lib/text";
 import { isListOf, isRecord, isText } from "../lib/validation";
 
 /** The same bound is in `kajitori/learn/course/lesson.py`. */
@@ -29,6 +34,10 @@ export interface Progress {
   /** The folder with the lesson's files, which terminals enter. Without one, they are in the home directory. */
   folder?: string;
   attempt?: Attempt;
+  /** What the checks have seen during the step, so that a reload forgets no failed request. Only they read it. */
+  record?: object;
+  /** For each finished step, a sentence with what its checks saw. */
+  observed?: Record<number, LessonText>;
 }
 
 export const isLessonName = (value: unknown): value is string => isText(value) && /^[a-z0-9-]{1,60}$/.test(value);
@@ -44,8 +53,10 @@ function isAttempt(value: unknown): boolean {
 
 function isProgress(value: unknown): boolean {
   if (!isRecord(value)) return false;
-  const { run, step, memory, next = {}, folder = "none", attempt } = value;
-  const hasMemory = isRecord(memory) && isRecord(next);
+  const { run, step, memory, next = {}, folder = "none", attempt, record = {}, observed = {} } = value;
+  const isSentence = (each: unknown) => isRecord(each) && Object.values(each).every(isText);
+  const hasMemory =
+    [memory, next, record].every(isRecord) && isRecord(observed) && Object.values(observed).every(isSentence);
   return (
     isText(run) && isStep(step) && hasMemory && isLessonName(folder) && (attempt === undefined || isAttempt(attempt))
   );
@@ -63,6 +74,11 @@ export const solved = stored<{ lesson: string; steps: number[] }[]>("solved", []
 /** The learner's scoring function, after the text from which it began. */
 export const scoringDraft = stored("scoring", ["", ""], (value) => isListOf(value, isText));
 
+effect(() => {
+  const { attempt } = progress.value;
+  isExamRunning.value = attempt !== undefined && !attempt.met && now.value < attempt.endsAt;
+});
+
 export const firstSteps = (count: number) => Array.from({ length: count }, (_, place) => place);
 
 export const passedSteps = (met: boolean[][]) => firstSteps(met.length).filter((place) => met[place]?.every(Boolean));
@@ -72,6 +88,10 @@ export function solvedSteps({ name, stepCount }: { name: string; stepCount: numb
   const steps = solved.value.find((each) => each.lesson === name)?.steps;
   return steps?.filter((place) => place < stepCount) ?? (completed.value.includes(name) ? firstSteps(stepCount) : []);
 }
+
+/** Whether it has its tick: all steps are done, or the learner has ended an attempt or read it. */
+export const isCompleted = (lesson: { name: string; stepCount: number }) =>
+  completed.value.includes(lesson.name) || solvedSteps(lesson).length === lesson.stepCount;
 
 export function recordSolved(lesson: string, steps: number[]): void {
   solved.value = [...solved.value.filter((each) => each.lesson !== lesson), { lesson, steps }];

@@ -22,17 +22,19 @@ const CHECK_MS = 800;
 export function Step(props: { lesson: Lesson; place: number; onLost(): void; children: ComponentChildren }) {
   const { lesson, place, onLost, children } = props;
   const step = lesson.steps[place] as LessonStep;
-  const { run, step: current, memory, next } = progress.value;
+  const { run, step: current, memory, next, record, observed } = progress.value;
   const isDone = place < current || next !== undefined;
   const isUnavailable = step.scoring !== null && !lesson.canScore;
   const [inputs, setInputs] = useState(step.checks.map(() => ""));
   const asked =
-    isDone || isUnavailable ? null : { lesson: lesson.name, step: place, memory, inputs, language: language.value };
+    isDone || isUnavailable
+      ? null
+      : { lesson: lesson.name, step: place, memory, record, inputs, language: language.value };
   const { data, error } = useCall("checkStep", asked, { everyMs: CHECK_MS, refresh: commandsEnded.value, keep: true });
   // biome-ignore lint/correctness/useExhaustiveDependencies: each result is handled once
   useEffect(() => {
     if (data && data.run !== run) onLost();
-    else if (data?.done) progress.value = { ...progress.value, next: { value: data.remembered } };
+    else if (data) keepResult(place, data);
   }, [data]);
   const heading = useRef<HTMLHeadingElement>(null);
   useEffect(() => {
@@ -70,13 +72,18 @@ export function Step(props: { lesson: Lesson; place: number; onLost(): void; chi
                   <Check
                     key={number}
                     check={check}
-                    saw={data?.saw[number] ?? []}
+                    saw={data?.saw[number] ?? ""}
                     isMet={isDone || data?.met[number] === true}
                     input={inputs[number] ?? ""}
                     onInput={isDone ? undefined : (text) => setInputs(inputs.with(number, text))}
                   />
                 ))}
               </ul>
+              {!isDone && data?.advice && (
+                <div class="callout advice" role="status">
+                  <Prose text={{ [language.value]: data.advice }} />
+                </div>
+              )}
             </section>
             {step.traffic && <Traffic url={step.traffic} namespace={lesson.namespace} />}
             {step.load && <Load service={step.load} namespace={lesson.namespace} />}
@@ -93,6 +100,7 @@ export function Step(props: { lesson: Lesson; place: number; onLost(): void; chi
             <strong class="verdict">
               <Icon name="check" /> {t("Done", "できました")}
             </strong>
+            {observed?.[place] && <Prose text={observed[place]} />}
             <Prose text={step.outcome} />
           </div>
         )}
@@ -100,6 +108,13 @@ export function Step(props: { lesson: Lesson; place: number; onLost(): void; chi
       </div>
     </>
   );
+}
+
+function keepResult(place: number, { done, remembered, observed, record }: StepResult): void {
+  const kept = { ...progress.value, record: record ?? progress.value.record };
+  if (done) kept.next = { value: remembered };
+  if (done && observed) kept.observed = { ...kept.observed, [place]: observed };
+  if (JSON.stringify(kept) !== JSON.stringify(progress.value)) progress.value = kept;
 }
 
 /** The outcome takes its height from the step, in which a widget may still grow. Ends when the learner uses the step. */
@@ -116,21 +131,20 @@ function keepInView(body: HTMLElement, part: Element | null): () => void {
   return end;
 }
 
-/** Other variables have the names that kubectl uses. */
-function nameReadyPods({ what, value }: StepResult["saw"][0][0]) {
-  const ofPod = what.replace(/^readyPods\[(.*?)\]/, "pods.$1");
-  return { what: ofPod.replace(/^(size\()?readyPods\)?$/, t("ready pods", "ReadyなPod")), value };
-}
-
 export function Check(props: {
   check: LessonStep["checks"][0];
-  saw: StepResult["saw"][0];
+  saw: string;
   isMet: boolean;
   input: string;
   onInput?(text: string): void;
 }) {
   const { check, saw, isMet, input, onInput } = props;
   const id = useId();
+  const found = !isMet && saw && (
+    <small class="saw">
+      <Line text={{ [language.value]: saw }} />
+    </small>
+  );
   return (
     <li>
       <span
@@ -155,19 +169,12 @@ export function Check(props: {
             spellcheck={false}
             onInput={(event) => onInput?.(event.currentTarget.value)}
           />
-          {input && !isMet && <small>{t("This does not match yet.", "まだ一致していません。")}</small>}
+          {found || (input && !isMet && <small>{t("This does not match yet.", "まだ一致していません。")}</small>)}
         </span>
       ) : (
         <span>
           <Line text={check.text} />
-          {!isMet &&
-            saw.map(nameReadyPods).map(({ what, value }) => (
-              <small key={what} class="saw">
-                {value === null
-                  ? t(`Now: ${what} does not exist`, `現在、${what}はありません`)
-                  : t(`Now: ${what} → ${value}`, `現在、${what}は ${value} です`)}
-              </small>
-            ))}
+          {found}
         </span>
       )}
     </li>

@@ -111,7 +111,7 @@ function Review({ lesson, place, met }: { lesson: Lesson; place: number; met: bo
     <>
       <ul class="checks">
         {step.checks.map((check, number) => (
-          <Check key={number} check={check} saw={data?.saw[number] ?? []} isMet={met[number] === true} input="" />
+          <Check key={number} check={check} saw={data?.saw[number] ?? ""} isMet={met[number] === true} input="" />
         ))}
       </ul>
       <Prose text={step.outcome} />

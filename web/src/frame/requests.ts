@@ -8,11 +8,11 @@ export async function fetch(input: RequestInfo | URL, options?: RequestInit): Pr
   const aborted = new Promise<never>((_, reject) =>
     options?.signal?.addEventListener("abort", () => reject(options.signal?.reason)),
   );
-  const { status, headers, body, url, fault } = await Promise.race([ask({ op: "fetch", request }), aborted]);
-  if (fault) throw new TypeError("Failed to fetch");
-  return Object.defineProperty(new Response(body ? fromBase64(body) : null, { status, headers }), "url", {
-    value: url,
-  });
+  const received = await Promise.race([ask({ op: "fetch", request }), aborted]);
+  const { status, statusText, headers, body, url, redirected } = received;
+  if (received.fault) throw new TypeError("Failed to fetch");
+  const response = new Response(body ? fromBase64(body) : null, { status, statusText, headers });
+  return Object.defineProperties(response, { url: { value: url }, redirected: { value: redirected } });
 }
 
 export class XMLHttpRequest extends EventTarget {
@@ -68,6 +68,7 @@ export class XMLHttpRequest extends EventTarget {
       signal: this.controller.signal,
     });
     this.status = response.status;
+    this.statusText = response.statusText;
     this.received = response.headers;
     this.responseText = await response.clone().text();
     const readers: Record<string, "json" | "blob" | "arrayBuffer"> = {

@@ -1,9 +1,12 @@
 /** One finding of `kajitori why`: the cause, its evidence, the write before it, and the fix. */
+
 import type { Cause, PrecedingChange, WithNotes } from "../api/types";
 import { language } from "../lib/preferences";
+import { spliceBetween } from "../lib/splices";
 import { clockTime, t } from "../lib/text";
 import { ShellLine } from "../ui/controls";
 import { Scroller } from "../ui/layout";
+import { WithCode } from "../ui/message";
 
 const CATEGORIES: Record<string, string> = {
   scheduling: "スケジューリング",
@@ -32,10 +35,14 @@ export function Finding({ cause }: { cause: Cause }) {
         {cause.state === "unknown" && <span class="badge">{t("not certain", "未確定")}</span>}
         {cause.state === "progressing" && <span class="badge">{t("in progress", "進行中")}</span>}
       </p>
-      {message && <p>{message}</p>}
+      {message && (
+        <p>
+          <WithCode text={message} />
+        </p>
+      )}
       {(!message || cause.ja.original) && (
         <p lang="en" class={message ? "muted" : ""}>
-          {cause.message}
+          <WithCode text={cause.message} />
         </p>
       )}
       {cause.evidence.map(({ source, text }) => (
@@ -56,16 +63,32 @@ export function Finding({ cause }: { cause: Cause }) {
           <ShellLine line={cause.command} />
         </details>
       )}
+      {!cause.command && cause.change?.undo && (
+        <details>
+          <summary>{t("Undo that change", "この変更を元に戻すコマンド")}</summary>
+          <ShellLine line={cause.change.undo} />
+        </details>
+      )}
     </div>
   );
 }
 
 const VALUE_MAX = 100;
-const shownValue = (value: unknown) => JSON.stringify(value)?.slice(0, VALUE_MAX) ?? t("none", "なし");
+const CONTEXT_CHARACTERS = 20;
+
+/** Long values are shown from just before their first difference. */
+function describeField({ path, old, new: fresh }: PrecedingChange["fields"][0]): string {
+  const [before = "", after = ""] = [old, fresh].map((each) => JSON.stringify(each) ?? t("none", "なし"));
+  const isLong = Math.max(before.length, after.length) > VALUE_MAX;
+  const start = isLong ? Math.max(0, spliceBetween(before, after).from - CONTEXT_CHARACTERS) : 0;
+  const excerpt = (text: string) =>
+    `${start ? "…" : ""}${text.slice(start, start + VALUE_MAX)}${text.length > start + VALUE_MAX ? "…" : ""}`;
+  return `${path} (${excerpt(before)} → ${excerpt(after)})`;
+}
 
 function Preceding({ change: { object, type, time, user, fields } }: { change: PrecedingChange }) {
   const [subject, at] = [`${object.kind} ${object.name}`, clockTime(time)];
-  const paths = fields.map((field) => `${field.path} (${shownValue(field.old)} → ${shownValue(field.new)})`).join(", ");
+  const paths = fields.map(describeField).join(", ");
   const verb = { created: "作成", updated: "変更", deleted: "削除" }[type];
   return (
     <p>
@@ -82,7 +105,7 @@ export function Advice({ label, text, japanese }: { label: string; text: string;
     <p class="fix">
       <strong>{label}</strong>
       <span lang={shown === text ? "en" : "ja"}>
-        {shown.split("`").map((piece, place) => (place % 2 ? <code key={piece}>{piece}</code> : piece))}
+        <WithCode text={shown} />
       </span>
     </p>
   );

@@ -1,12 +1,13 @@
 /** Shows one entry of the journal. */
+
 import { CLUSTER_SCOPE, kindOf } from "../api/cluster";
 import type { Change } from "../api/types";
 import { href } from "../lib/router";
 import { count, t } from "../lib/text";
+import { DiffLines } from "../ui/code";
 import { Icon } from "../ui/icon";
 
 const FIELDS_MAX = 40;
-const VALUE_MAX = 600;
 
 export function journeyUrl(change: Change): string {
   return href(["journey", change.namespace || CLUSTER_SCOPE, change.revision]);
@@ -43,10 +44,6 @@ export function Actor({ change }: { change: Change }) {
   );
 }
 
-function shown(text: string): string {
-  return text.length > VALUE_MAX ? `${text.slice(0, VALUE_MAX)}…` : text;
-}
-
 export function Difference({ fields }: { fields: Change["changes"] }) {
   if (fields === null) {
     return (
@@ -60,9 +57,13 @@ export function Difference({ fields }: { fields: Change["changes"] }) {
       {fields.slice(0, FIELDS_MAX).map((field) => (
         <li key={field.path}>
           <span class="path">{field.path}</span>
-          {field.old !== undefined && <del>{shown(field.old)}</del>}
+          {field.old !== undefined && <del>{field.old}</del>}
           {field.old !== undefined && field.new !== undefined && <span class="muted">→</span>}
-          {field.new !== undefined && <ins>{shown(field.new)}</ins>}
+          {field.new !== undefined && <ins>{field.new}</ins>}
+          {field.lines && <DiffLines lines={field.lines} />}
+          {!!field.moreLines && (
+            <span class="muted">{t(`${count(field.moreLines)} more lines`, `ほか${count(field.moreLines)}行`)}</span>
+          )}
         </li>
       ))}
       {fields.length > FIELDS_MAX && <li class="muted">{t(`${more} more fields`, `ほか${more}個のフィールド`)}</li>}

@@ -20,7 +20,7 @@ function stateOf(use: ConfigMapUse): [Health, string] {
   return states[use.state];
 }
 
-/** The pods that use a ConfigMap, or any ConfigMap of the namespace. Those with old values come first. */
+/** The pods that use a ConfigMap, or any ConfigMap of the namespace, or of all. Those with old values come first. */
 export function ConfigUses({ namespace, name = "" }: { namespace: string; name?: string }) {
   const result = useCall("configMapUses", { namespace, name }, { everyMs: 3000 });
   return (
@@ -34,7 +34,8 @@ export function ConfigUses({ namespace, name = "" }: { namespace: string; name?:
             />
           );
         }
-        const stale = new Set(items.filter((use) => use.state === "stale").map((use) => use.pod)).size;
+        const stale = new Set(items.filter((use) => use.state === "stale").map((use) => `${use.namespace}/${use.pod}`))
+          .size;
         const more = count(items.length - ROWS_MAX);
         return (
           <>
@@ -48,6 +49,7 @@ export function ConfigUses({ namespace, name = "" }: { namespace: string; name?:
             )}
             <Table
               head={[
+                ...(namespace ? [] : ["Namespace"]),
                 "Pod",
                 t("Container", "コンテナ"),
                 "ConfigMap",
@@ -55,21 +57,17 @@ export function ConfigUses({ namespace, name = "" }: { namespace: string; name?:
                 t("State", "状態"),
                 t("Difference", "差分"),
               ]}
-              rows={items.slice(0, ROWS_MAX).map((use) => [
-                <ObjectLink key="pod" kind={kindOf("pods")} namespace={namespace} name={use.pod} />,
-                use.container,
-                <ObjectLink key="map" kind={kindOf("configmaps")} namespace={namespace} name={use.configMap} />,
-                use.via,
-                <HealthBadge key="state" health={stateOf(use)[0]} text={stateOf(use)[1]} />,
-                <Difference
-                  key="keys"
-                  fields={use.keys.map((each) => ({
-                    path: each.key,
-                    old: each.old ?? undefined,
-                    new: each.new ?? undefined,
-                  }))}
-                />,
-              ])}
+              rows={items
+                .slice(0, ROWS_MAX)
+                .map((use) => [
+                  ...(namespace ? [] : [use.namespace]),
+                  <ObjectLink key="pod" kind={kindOf("pods")} namespace={use.namespace} name={use.pod} />,
+                  use.container,
+                  <ObjectLink key="map" kind={kindOf("configmaps")} namespace={use.namespace} name={use.configMap} />,
+                  use.via,
+                  <HealthBadge key="state" health={stateOf(use)[0]} text={stateOf(use)[1]} />,
+                  <Difference key="keys" fields={use.keys} />,
+                ])}
             />
             {items.length > ROWS_MAX && <p class="muted">{t(`${more} more`, `ほか${more}件`)}</p>}
             <Notes notes={notes} />

@@ -18,6 +18,13 @@ export function useWhy(target: Ref, version: string): Loaded<Explanation> {
   return useCall("why", params, { refresh: version, everyMs: (found) => (found.ok ? 15_000 : 5000) });
 }
 
+/** Whether it is about a cordoned node that works, and only cannot be drained. */
+export const blocksOnlyDrain = ({ kind, causes, children }: Explanation) =>
+  kind === "Node" &&
+  children.length === 0 &&
+  causes.length > 0 &&
+  causes.every((each) => each.check === "blocked-drain");
+
 export function Explained({ found }: { found: Explanation }) {
   const { kind, namespace, name, similar } = found;
   return (

@@ -8,6 +8,9 @@ import { Message } from "../ui/message";
 
 /** Each takes one of the six connections that a browser opens to the dashboard. */
 export const FORWARDS_MAX = 3;
+/** kubectl itself waits for a running pod for a minute. */
+const CONNECT_S = 70;
+const LINES_SHOWN = 2;
 
 interface Forward {
   abort: AbortController;
@@ -24,15 +27,24 @@ export async function startForward(label: string, words: string[]): Promise<void
   const update = (news: Partial<Forward>) => {
     forwards.value = forwards.value.map((each) => (each.abort === abort ? { ...each, ...news } : each));
   };
-  let last = "";
+  let last: string[] = [];
+  const timer = setTimeout(() => {
+    last = [t(`no connection within ${CONNECT_S} s`, `${CONNECT_S}秒以内に接続できませんでした`)];
+    abort.abort();
+  }, CONNECT_S * 1000);
   const read = (line: string) => {
-    last = line;
+    last = [...last, line].slice(-LINES_SHOWN);
     const address = /^Forwarding from (127\.0\.0\.1:\d+) /.exec(line)?.[1];
-    if (address) update({ address });
+    if (!address) return;
+    clearTimeout(timer);
+    update({ address });
   };
   forwards.value = [...forwards.value.filter((each) => !each.error), { abort, label }];
-  await runKubectl({ arguments: words }, read, abort.signal).catch((error) => read(problemOf(error).message));
-  update({ error: last || "kubectl has exited" });
+  await runKubectl({ arguments: words }, read, abort.signal).catch(
+    (error) => abort.signal.aborted || read(problemOf(error).message),
+  );
+  clearTimeout(timer);
+  update({ error: last.join("\n") || t("kubectl has exited", "kubectlが終了しました") });
 }
 
 function stop({ abort }: Forward): void {

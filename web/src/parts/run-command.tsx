@@ -1,54 +1,68 @@
 /** Shows a kubectl command and runs exactly that. */
+import { signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
-import { useEffect, useMemo, useState } from "preact/hooks";
-import { type Command, problemOf, runKubectl } from "../api/http";
+import { useEffect, useState } from "preact/hooks";
+import { type Action, startAction } from "../api/actions";
+import type { Command } from "../api/http";
 import type { ChangeQuery } from "../api/types";
 import { useCall } from "../api/use-call";
-import { t } from "../lib/text";
-import { CommandLine } from "../ui/controls";
+import { shellLine, t } from "../lib/text";
+import { CommandLine, IconButton } from "../ui/controls";
 import { HealthBadge } from "../ui/health";
 import { Icon } from "../ui/icon";
 import { Scroller } from "../ui/layout";
 import { journeyUrl } from "./change";
 
-const LINES_MAX = 200;
+type Subject = Pick<ChangeQuery, "namespace" | "resource" | "name">;
 
 interface Props {
   command: Command;
   label: string;
   danger?: boolean;
   disabled?: boolean;
-  /** Whether the command was run before this view was opened. */
-  hasSucceeded?: boolean;
-  onStart?(): void;
+  /** The object whose write can be followed afterwards. */
+  subject?: Subject;
   onSuccess?(): void;
-  /** Shown after the command has succeeded. */
+  /** The fields of the form. */
   children?: ComponentChildren;
 }
 
-export function RunCommand({ command, label, danger, disabled, hasSucceeded, onStart, onSuccess, children }: Props) {
-  const [run, setRun] = useState<{ command: Command; state: "running" | "succeeded" | "failed" } | null>(
-    hasSucceeded ? { command, state: "succeeded" } : null,
-  );
-  const [lines, setLines] = useState<string[]>([]);
-  const abort = useMemo(() => new AbortController(), []);
-  useEffect(() => () => abort.abort(), [abort]);
-  const isSpent = run !== null && run.state !== "failed";
+/** Those that were still running when their dialog closed. Of those that have succeeded, only the last stays. */
+const inBackground = signal<Action[]>([]);
 
-  async function start() {
-    if (isSpent) return;
-    const print = (line: string) => setLines((old) => [...old, line].slice(-LINES_MAX));
-    onStart?.();
-    setLines([]);
-    setRun({ command, state: "running" });
-    const succeeded = await runKubectl(command, print, abort.signal).catch((error) => print(problemOf(error).message));
-    setRun({ command, state: succeeded ? "succeeded" : "failed" });
-    if (succeeded) onSuccess?.();
+function continueInBackground(action: Action): void {
+  inBackground.value = [...inBackground.value.filter((each) => each.state.value !== "succeeded"), action];
+}
+
+export function RunCommand({ command, label, danger, disabled, subject, onSuccess, children }: Props) {
+  const [last, setLast] = useState<Action | null>(null);
+  const [mounted] = useState<{ action?: Action }>({});
+  useEffect(
+    () => () => {
+      if (mounted.action?.state.value === "running") continueInBackground(mounted.action);
+    },
+    [mounted],
+  );
+  // "Done" holds only for the command that ran. The output of a failure stays while the user corrects the mistake.
+  const isOutdated = last?.state.value === "succeeded" && JSON.stringify(last.command) !== JSON.stringify(command);
+  const action = isOutdated ? null : last;
+  const state = action?.state.value;
+  const isSpent = state === "running" || state === "succeeded";
+
+  async function start(event: Event) {
+    event.preventDefault();
+    if (isSpent || disabled) return;
+    const started = startAction(command, subject?.namespace);
+    mounted.action = started;
+    setLast(started);
+    await started.ended;
+    if (started.state.value === "succeeded") onSuccess?.();
   }
 
   return (
-    <div class="run">
-      <CommandLine words={["kubectl", ...(isSpent ? run.command : command).arguments]} />
+    <form class="run" onSubmit={start}>
+      {children}
+      <CommandLine words={["kubectl", ...(action && isSpent ? action.command : command).arguments]} />
       {command.stdin && (
         <details>
           <summary>{t("The manifest", "マニフェスト")}</summary>
@@ -57,36 +71,77 @@ export function RunCommand({ command, label, danger, disabled, hasSucceeded, onS
           </Scroller>
         </details>
       )}
-      {lines.length > 0 && (
+      {action && action.lines.value.length > 0 && (
         <Scroller class="output" label={t("Output", "出力")}>
-          <pre>{lines.join("\n")}</pre>
+          <pre>{action.lines.value.join("\n")}</pre>
         </Scroller>
       )}
       <div class="buttons">
         <button
-          type="button"
+          type="submit"
           class={danger ? "danger" : "primary"}
           disabled={disabled && !isSpent}
           aria-disabled={isSpent}
-          onClick={start}
         >
           {label}
         </button>
-        <span role="status">
-          {run?.state === "running" && <HealthBadge health="waiting" text={t("Running…", "実行中…")} />}
-          {run?.state === "succeeded" && <HealthBadge health="ok" text={t("Done", "完了")} />}
-          {run?.state === "failed" && <HealthBadge health="bad" text={t("Failed", "失敗")} />}
-        </span>
+        <Progress action={action} />
       </div>
-      {run?.state === "succeeded" && children}
-    </div>
+      {state === "succeeded" && subject && !!action?.revision && <JourneyLink {...subject} after={action.revision} />}
+    </form>
   );
 }
 
-/** A link to the journey of the latest write by a user; nothing without a journal. */
-export function JourneyLink(query: Pick<ChangeQuery, "namespace" | "resource" | "name">) {
-  const change = useCall("changes", { ...query, actor: "user", limit: 1, detail: "none" }).data?.items[0];
-  if (!change) return null;
+function Progress({ action }: { action: Action | null }) {
+  const state = action?.state.value;
+  return (
+    <>
+      <span role="status">
+        {state === "running" && <HealthBadge health="waiting" text={t("Running…", "実行中…")} />}
+        {state === "succeeded" && <HealthBadge health="ok" text={t("Done", "完了")} />}
+        {state === "failed" && <HealthBadge health="bad" text={t("Failed", "失敗")} />}
+      </span>
+      {state === "running" && (
+        <button type="button" onClick={() => action?.abort.abort()}>
+          {t("Stop the command", "コマンドを中断")}
+        </button>
+      )}
+    </>
+  );
+}
+
+export function BackgroundActions() {
+  if (inBackground.value.length === 0) return null;
+  const dismiss = (action: Action) => {
+    inBackground.value = inBackground.value.filter((each) => each !== action);
+  };
+  return (
+    <ul class="forwards actions" aria-label={t("Commands", "コマンド")}>
+      {inBackground.value.map((each) => (
+        <li key={each.abort}>
+          <code>{shellLine(["kubectl", ...each.command.arguments])}</code>
+          <Progress action={each} />
+          <span lang="en">{each.lines.value.at(-1)}</span>
+          {each.state.value !== "running" && (
+            <IconButton icon="cross" label={t("Close", "閉じる")} onClick={() => dismiss(each)} />
+          )}
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+/** A link to the journey of a user's write `after` a revision; nothing without a journal. */
+export function JourneyLink(query: Subject & { after: number }) {
+  const { data } = useCall("changes", { ...query, actor: "user", limit: 1, detail: "none" });
+  const change = data?.items[0];
+  if (!data) return null;
+  if (!change)
+    return (
+      <p class="muted">
+        {t("No change of this object was recorded.", "このオブジェクトへの変更は記録されていません。")}
+      </p>
+    );
   return (
     <a class="onward" href={journeyUrl(change)}>
       {t("Follow this write step by step", "この書き込みの流れを追う")} <Icon name="arrow" />

@@ -12,7 +12,11 @@ export function UsageCard({ of, limits = {} }: { of: Calls["usage"][0]; limits?:
   const isMissing = result.data?.length === 0 || result.error?.code === 404 || result.error?.code === 503;
   return (
     <Card title={t("Usage", "リソース使用量")}>
-      {isMissing ? (
+      {result.error?.code === 403 ? (
+        <p class="muted">
+          {t("You do not have the permission to read these metrics.", "このメトリクスを閲覧する権限がありません。")}
+        </p>
+      ) : isMissing ? (
         <p class="muted">
           {t(
             "There are no metrics. They need running containers, and on other clusters metrics-server.",

@@ -1,4 +1,5 @@
 /** The playground's page: progress while the cluster starts, then the dashboard. */
+
 import { computed, effect } from "@preact/signals";
 import { render } from "preact";
 import { followCluster } from "../api/cluster";
@@ -10,6 +11,7 @@ import { t } from "../lib/text";
 import { Message } from "../ui/message";
 import { lazy } from "../ui/status";
 import { UndoButton, WorkButton } from "../work/dialog";
+import { followFiles } from "../workbench/sync";
 import { isFrozen, restart, startWorker, state, transport } from "./connection";
 import { downloads } from "./engines";
 import { ResetButton } from "./reset";
@@ -35,6 +37,7 @@ export function start(): void {
     },
   );
   once(() => state.value.ready === true, followCluster);
+  once(() => state.value.ready === true, followFiles);
 }
 
 /** Runs the action when the signals that `holds` reads first make it true. */

@@ -1,8 +1,9 @@
 /** A YAML viewer and editor. It is large, so `code.tsx` loads it on demand. */
-import { defaultKeymap, history, historyKeymap } from "@codemirror/commands";
+
+import { defaultKeymap, history, historyKeymap, indentWithTab } from "@codemirror/commands";
 import { yaml } from "@codemirror/lang-yaml";
-import { HighlightStyle, syntaxHighlighting } from "@codemirror/language";
-import { EditorState } from "@codemirror/state";
+import { HighlightStyle, indentService, syntaxHighlighting } from "@codemirror/language";
+import { EditorState, Transaction } from "@codemirror/state";
 import {
   Decoration,
   EditorView,
@@ -16,6 +17,7 @@ import {
 import { tags } from "@lezer/highlight";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { styleNonce } from "../lib/preferences";
+import { spliceBetween } from "../lib/splices";
 import { t } from "../lib/text";
 
 const COLOURS = HighlightStyle.define([
@@ -40,6 +42,19 @@ const markLookalikes = ViewPlugin.define(
   { decorations: (plugin) => plugin.marks },
 );
 
+/** A new line begins below the previous one's text, or its key in a list, and one level deeper within a new block. */
+const indentation = indentService.of((context, position) => {
+  const previous = context.lineAt(position, -1).text;
+  const opensBlock = /([:{[(]|: [|>][+-]?)\s*$/.test(previous);
+  const margin = /^\s*(- (?=[^\s:]+:(\s|$)))?/.exec(previous)?.[0] ?? "";
+  return context.countColumn(margin) + (opensBlock ? context.unit : 0);
+});
+
+/** Marks a change of the `text` property, which the user has not typed, and so cannot undo. */
+const FROM_OUTSIDE = [Transaction.remote.of(true), Transaction.addToHistory.of(false)];
+const isTyped = (update: ViewUpdate) =>
+  update.transactions.some((each) => each.docChanged && !each.annotation(Transaction.remote));
+
 interface Props {
   label: string;
   text: string;
@@ -53,28 +68,47 @@ interface Props {
 export default function CodeEditor({ label, text, onChange, plain, focused }: Props) {
   const parent = useRef<HTMLDivElement>(null);
   const view = useRef<EditorView | null>(null);
+  const latest = useRef({ text, onChange });
+  latest.current = { text, onChange };
+  const isEditable = onChange !== undefined;
   useLayoutEffect(() => {
+    const hint = t(
+      "Tab indents. Escape and then Tab leaves the editor.",
+      "Tabで字下げします。Escapeの後にTabを押すと、エディターから抜けられます。",
+    );
     const extensions = [
       EditorView.cspNonce.of(styleNonce),
       EditorView.contentAttributes.of({ "aria-label": label, tabindex: "0" }),
       EditorView.lineWrapping,
-      EditorView.updateListener.of((update) => update.docChanged && onChange?.(update.state.doc.toString())),
-      EditorState.readOnly.of(!onChange),
+      EditorView.updateListener.of(
+        (update) => isTyped(update) && latest.current.onChange?.(update.state.doc.toString()),
+      ),
+      EditorState.readOnly.of(!isEditable),
       keymap.of([...defaultKeymap, ...historyKeymap]),
-      onChange ? [history(), markLookalikes] : [],
+      isEditable
+        ? [
+            history(),
+            markLookalikes,
+            indentation,
+            keymap.of([indentWithTab]),
+            EditorView.contentAttributes.of({ "aria-description": hint }),
+          ]
+        : [],
       lineNumbers(),
       highlightSpecialChars(),
       plain ? [] : yaml(),
       syntaxHighlighting(COLOURS),
     ];
-    const created = new EditorView({ parent: parent.current ?? undefined, doc: view.current?.state.doc, extensions });
+    const created = new EditorView({ parent: parent.current ?? undefined, doc: latest.current.text, extensions });
     view.current = created;
     if (focused) queueMicrotask(() => created.focus());
     return () => created.destroy();
-  }, [label, onChange, plain, focused]);
+  }, [label, isEditable, plain, focused]);
   useLayoutEffect(() => {
-    const shown = view.current?.state.doc.toString() ?? "";
-    if (shown !== text) view.current?.dispatch({ changes: { from: 0, to: shown.length, insert: text } });
+    if (!view.current) return;
+    const { state } = view.current;
+    const [shown, wanted] = [state.doc.toString(), state.toText(text).toString()];
+    if (shown !== wanted) view.current.dispatch({ changes: spliceBetween(shown, wanted), annotations: FROM_OUTSIDE });
   }, [text]);
   return <div class="code" ref={parent} />;
 }

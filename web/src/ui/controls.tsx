@@ -132,13 +132,28 @@ export function ShellLine({ line, children }: { line: string; children?: Compone
   );
 }
 
+interface DialogProps {
+  title: string;
+  wide?: boolean;
+  onClose(): void;
+  /** If given, the close button and Escape call this instead, and the dialog stays open. */
+  onLeave?(): void;
+  children: ComponentChildren;
+}
+
 /** A modal dialog. The browser keeps the focus inside, closes it on Escape, and then returns the focus. */
-export function Dialog(props: { title: string; wide?: boolean; onClose(): void; children: ComponentChildren }) {
+export function Dialog(props: DialogProps) {
   const dialog = useRef<HTMLDialogElement>(null);
   const id = useId();
   useLayoutEffect(() => dialog.current?.showModal(), []);
+  const close = () => {
+    if (!props.onLeave) return props.onClose();
+    // A browser does not let a page prevent every way of closing.
+    dialog.current?.showModal();
+    props.onLeave();
+  };
   return (
-    <dialog ref={dialog} class={props.wide ? "wide" : ""} aria-labelledby={id} onClose={props.onClose}>
+    <dialog ref={dialog} class={props.wide ? "wide" : ""} aria-labelledby={id} onClose={close}>
       <h2 id={id}>{props.title}</h2>
       {props.children}
       <form method="dialog">

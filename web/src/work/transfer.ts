@@ -1,8 +1,9 @@
 /** Exports the state of this playground, and replaces it with that of a file. */
+
 import { call } from "../api/http";
 import { updateAttempt } from "../course/attempt";
 import { completed, progress, provisionalSteps, scoringDraft, shown, solved, solvedSteps } from "../course/progress";
-import { loadSiteLessons } from "../course/site-lessons";
+import { type Heading, headings, isSiteUnreachable, loadSiteLessons } from "../course/site-lessons";
 import { href } from "../lib/router";
 import { isStorageFull, type Stored, stored } from "../lib/storage";
 import { t } from "../lib/text";
@@ -10,7 +11,8 @@ import { isRecord, isText } from "../lib/validation";
 import { openDatabase, reloadFromDatabase } from "../playground/connection";
 import type { Changes, Snapshot } from "../playground/database";
 import { received } from "../playground/site-files";
-import { currentFile, fileEntries, fitsInEditor, isRelativePath } from "../workbench/files";
+import { currentFile, fitsInEditor, isRelativePath, storedInodes, storedTexts } from "../workbench/files";
+import { describeOversized, syncFiles, syncProblem } from "../workbench/sync";
 import { damaged, NAME_MAX, type Report, readWork, writeWork } from "./file";
 
 /** The same keys and bound are in `kajitori/learn/playground/store.py`. */
@@ -23,7 +25,9 @@ export const canUndo = stored("undo", false, (value) => typeof value === "boolea
 
 /** What a file has of the page. Preferences and the terminal's history stay with the browser. */
 const PAGE: Record<string, Stored<unknown>> = {
-  files: fileEntries,
+  files: storedTexts,
+  inodes: storedInodes,
+  headings,
   file: currentFile,
   received,
   lesson: shown,
@@ -33,6 +37,9 @@ const PAGE: Record<string, Stored<unknown>> = {
   scoring: scoringDraft,
   learner,
 };
+
+/** The parts that a file may lack. */
+const OPTIONAL = { inodes: [], headings: [] };
 
 export interface CheckedWork extends Report {
   snapshot: Snapshot;
@@ -45,15 +52,39 @@ const readPage = () => Object.fromEntries(Object.entries(PAGE).map(([name, each]
 /** Returns whether the browser has stored all of it. */
 function writePage(page: Snapshot["page"]): boolean {
   isStorageFull.value = false;
-  for (const [name, each] of Object.entries(PAGE)) each.value = page[name];
+  const whole: Snapshot["page"] = { ...OPTIONAL, ...page };
+  for (const [name, each] of Object.entries(PAGE)) each.value = whole[name];
   return !isStorageFull.value;
 }
 
-/** The cluster comes from the worker, so this also works when the browser cannot save. */
+/** Those of the site, and the others in which the learner has results. Throws if one of them cannot be described. */
+async function listLessons(): Promise<Heading[]> {
+  const served = await call("lessons", {});
+  const begun = new Set([...solved.value.map((each) => each.lesson), ...completed.value]);
+  if (progress.value.attempt) begun.add(progress.value.attempt.lesson);
+  for (const { name } of served) begun.delete(name);
+  const remembered = headings.value.filter((each) => begun.delete(each.name));
+  if (begun.size > 0 && isSiteUnreachable()) {
+    const names = [...begun].join(", ");
+    throw new Error(
+      t(
+        `The lessons ${names} cannot be loaded, so the file would lack your results. Connect to the network, and export again.`,
+        `レッスン（${names}）を読み込めないため、その結果をファイルに入れられません。ネットワークに接続してから、もう一度エクスポートしてください。`,
+      ),
+    );
+  }
+  return [...served, ...remembered];
+}
+
+/** Throws unless the file is complete. The cluster comes from the worker, so the browser need not be able to save. */
 export async function exportWork(): Promise<Blob> {
-  await loadSiteLessons();
   await updateAttempt();
-  const [lessons, cluster] = await Promise.all([call("lessons", {}), call("savedCluster", {})]);
+  await loadSiteLessons();
+  const lessons = await listLessons();
+  await syncFiles();
+  const missing = syncProblem.value || describeOversized();
+  if (missing) throw new Error(missing);
+  const cluster = await call("savedCluster", {});
   const results = lessons.map((lesson) => {
     const { name, title, stepCount } = lesson;
     const steps = provisionalSteps(lesson);
@@ -82,9 +113,12 @@ function isCluster(cluster: unknown): cluster is Changes {
 }
 
 function isPage(page: unknown): page is Snapshot["page"] {
-  if (!(isRecord(page) && Object.entries(PAGE).every(([name, each]) => each.isValid(page[name])))) return false;
-  const files = page.files as typeof fileEntries.value;
-  return fitsInEditor(files) && files.every(([name]) => isRelativePath(name));
+  if (!isRecord(page)) return false;
+  const whole: Snapshot["page"] = { ...OPTIONAL, ...page };
+  if (!Object.entries(PAGE).every(([name, each]) => each.isValid(whole[name]))) return false;
+  const texts = whole.files as typeof storedTexts.value;
+  const others = whole.inodes as typeof storedInodes.value;
+  return fitsInEditor(texts, others) && [...texts, ...others].every(([name]) => isRelativePath(name));
 }
 
 /** Changes nothing. Throws an error for the user. */

@@ -16,6 +16,7 @@ import {
   isLoading,
   notes,
   obey,
+  reload,
   shown,
   visited,
 } from "./browsing";
@@ -32,12 +33,7 @@ export default function BrowserPane() {
         }}
       >
         <IconButton icon="previous" label={t("Back", "戻る")} disabled={visited.value.length < 2} onClick={goBack} />
-        <IconButton
-          icon="controller"
-          label={t("Reload", "再読み込み")}
-          disabled={!response}
-          onClick={() => browse(response?.url ?? "")}
-        />
+        <IconButton icon="controller" label={t("Reload", "再読み込み")} disabled={!response} onClick={reload} />
         <input
           aria-label={t("Address", "アドレス")}
           placeholder="http://localhost:8080"

@@ -1,10 +1,13 @@
 /** The state of the browser pane. Nothing is saved, so a page that misbehaves is gone after a reload. */
+
 import { signal } from "@preact/signals";
 import { call, problemOf } from "../api/http";
 import type { FromFrame, PageRequest, PageResponse } from "../api/page-types";
+import { isExamRunning } from "../lib/exam";
 import { language } from "../lib/preferences";
 import { t } from "../lib/text";
 import { installAllowlist } from "../lib/workers";
+import { confirmed } from "../ui/confirmation";
 import { showPane } from ".";
 
 const [HISTORY_MAX, NOTES_MAX, NOTE_CHARACTERS] = [50, 20, 400];
@@ -16,7 +19,8 @@ export const address = signal("");
 export const shown = signal<{ id: number; response: PageResponse } | null>(null);
 export const isLoading = signal(false);
 export const notes = signal<string[]>([]);
-export const visited = signal<string[]>([]);
+/** The request that led to each page, after its redirects. */
+export const visited = signal<PageRequest[]>([]);
 export const asksForScripts = signal(false);
 /** Scripts need consent, because not every browser has the service worker, or knows the header that it adds. */
 const trusted = new Set<string>();
@@ -29,7 +33,10 @@ const waiting: (() => void)[] = [];
 const failure = (url: string, reason: string): PageResponse => ({
   url,
   reason,
+  method: "GET",
+  redirected: false,
   status: 0,
+  statusText: "",
   headers: [],
   body: "",
   server: "",
@@ -40,7 +47,8 @@ async function send({ url, method, headers, body }: PageRequest, origin: string)
   try {
     const params = { url, method, headers, body, origin, language: language.value };
     if (JSON.stringify(params).length > REQUEST_CHARACTERS_MAX) throw new Error("a request may have 4 MiB");
-    return await call("browse", params);
+    const response = await call("browse", params);
+    return isExamRunning.value ? { ...response, reason: "" } : response;
   } catch (error) {
     return failure(String(url), problemOf(error).message);
   }
@@ -58,19 +66,36 @@ async function navigate(request: PageRequest): Promise<void> {
   waiting.length = 0;
   asksForScripts.value = false;
   shown.value = { id, response };
-  if (visited.value.at(-1) !== response.url) visited.value = [...visited.value, response.url].slice(-HISTORY_MAX);
+  const last = response.method === request.method ? { ...request, url: response.url } : linkTo(response.url);
+  const earlier = visited.value.at(-1)?.url === last.url ? visited.value.slice(0, -1) : visited.value;
+  visited.value = [...earlier, last].slice(-HISTORY_MAX);
 }
 
-const load = (url: string) => navigate({ url, method: "GET", headers: [], body: "" });
+const linkTo = (url: string): PageRequest => ({ url, method: "GET", headers: [], body: "" });
+const load = (url: string) => navigate(linkTo(url));
+
+/** Repeats the request of the page that is `steps` back. As in a browser, a form is sent again only after a question. */
+async function revisit(steps: number): Promise<void> {
+  const request = visited.value.at(-1 - steps);
+  const question = {
+    title: t("Send the form again?", "フォームを再送信しますか？"),
+    text: t(
+      "This page is the response to a form. Loading it again repeats what the form did.",
+      "このページはフォームの送信結果です。もう一度読み込むと、同じ操作が繰り返されます。",
+    ),
+    label: t("Send it again", "再送信する"),
+  };
+  if (!request || (request.method !== "GET" && !(await confirmed(question)))) return;
+  visited.value = visited.value.slice(0, visited.value.length - steps);
+  await navigate(request);
+}
+
+export const reload = () => revisit(0);
+export const goBack = () => revisit(1);
 
 export function browse(url: string): Promise<void> {
   showPane("browser");
   return load(url.normalize("NFKC").trim());
-}
-
-export function goBack(): void {
-  visited.value = visited.value.slice(0, -1);
-  void load(visited.value.at(-1) ?? "");
 }
 
 export async function allowScripts(response: PageResponse): Promise<void> {
@@ -129,7 +154,7 @@ export async function obey(message: FromFrame | null, reply: (response: PageResp
   const { id, response: page } = shown.value;
   if (message?.op === "start") {
     if (startedId !== id) reply({ ...page, runsScripts: trusted.has(originOf(page.url)) });
-    else if (!isLoading.value) await load(page.url); // `location.reload()`
+    else if (!isLoading.value) await reload(); // `location.reload()`
     startedId = id;
   } else if (message?.op === "hasScripts") {
     asksForScripts.value = true;

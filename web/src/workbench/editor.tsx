@@ -11,7 +11,18 @@ import { Dialog, IconButton } from "../ui/controls";
 import { Empty } from "../ui/layout";
 import { Message } from "../ui/message";
 import { openFile, runInTerminal } from ".";
-import { currentFile, deleteFile, fileNote, fileProblem, files, isFileName, unusedName, writeFile } from "./files";
+import {
+  currentFile,
+  deleteFile,
+  fileNote,
+  fileProblem,
+  files,
+  isFileName,
+  nameProblem,
+  unusedName,
+  writeFile,
+} from "./files";
+import { describeOversized, oversized, syncProblem } from "./sync";
 import { upload } from "./uploads";
 
 /** More files are chosen from a list. */
@@ -36,7 +47,7 @@ export default function EditorPane() {
         "The browser's storage is full, so a reload loses these files.",
         "ブラウザーの保存領域がいっぱいのため、再読み込みするとファイルは失われます。",
       )
-    : fileProblem.value;
+    : fileProblem.value || describeOversized();
   return (
     <section class="pane editor-pane" aria-label={t("Editor", "エディター")}>
       <div class="pane-bar">
@@ -83,6 +94,12 @@ export default function EditorPane() {
           <Message text={problem} />
         </p>
       )}
+      {syncProblem.value && (
+        <p class="problem" role="alert">
+          <strong>{t("Your changes are not saved.", "変更内容を保存できていません。")}</strong>
+          <Message text={syncProblem.value} />
+        </p>
+      )}
       {fileNote.value && (
         <p class="callout" role="status">
           {fileNote.value}
@@ -94,7 +111,7 @@ export default function EditorPane() {
           label={name}
           text={files.value.get(name) ?? ""}
           plain={/\.([cm]?js|html|css|sql)$|Dockerfile/.test(name)}
-          onChange={save}
+          onChange={oversized.value.includes(name) ? undefined : save}
         />
       ) : (
         <Empty icon="file" title={t("No files yet", "ファイルはまだありません")}>
@@ -133,6 +150,7 @@ export default function EditorPane() {
 
 function NewFile({ onClose }: { onClose(): void }) {
   const [name, setName] = useState(() => unusedName("app.yaml"));
+  const problem = isFileName(name) && !files.value.has(name) ? nameProblem(name) : "";
   const create = (event: Event) => {
     event.preventDefault();
     openFile(name);
@@ -146,12 +164,14 @@ function NewFile({ onClose }: { onClose(): void }) {
             {t("Name", "名前")}
             <input value={name} onInput={(event) => setName(event.currentTarget.value)} />
           </label>
-          <button type="submit" class="primary" disabled={!isFileName(name)}>
+          <button type="submit" class="primary" disabled={!isFileName(name) || problem !== ""}>
             {t("Create", "作成")}
           </button>
         </form>
       </div>
-      <p class="muted">{t("Use letters, digits and _ . - /", "文字、数字、_ . - / を使用できます。")}</p>
+      <p class={problem ? "problem" : "muted"} aria-live="polite">
+        {problem || t("Use letters, digits and _ . - /", "文字、数字、_ . - / を使用できます。")}
+      </p>
       <label class="stack">
         {t("Or add files from this device", "または、この端末のファイルを追加")}
         <input

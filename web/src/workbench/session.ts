@@ -4,6 +4,7 @@ import { signal } from "@preact/signals";
 import { oneNamespace } from "../api/cluster";
 import { openTerminal } from "../api/live";
 import { progress } from "../course/progress";
+import { isExamRunning } from "../lib/exam";
 import { language } from "../lib/preferences";
 import { setParams } from "../lib/router";
 import { stored } from "../lib/storage";
@@ -11,8 +12,8 @@ import { t } from "../lib/text";
 import { translate } from "../lib/translations";
 import { Interpreter } from "../lib/workers";
 import { commandsEnded } from ".";
-import { deleteFile, fileProblem, files, writeFile } from "./files";
 import { requests } from "./requests";
+import { describeOversized, syncFiles, syncProblem } from "./sync";
 
 /** Older output is dropped. */
 const CHARACTERS_MAX = 200_000;
@@ -45,7 +46,6 @@ export interface Entry {
 interface Message {
   stdout?: string;
   stderr?: string;
-  files?: Record<string, string | null>;
   namespace?: string;
   note?: string;
   prompt?: string | null;
@@ -69,7 +69,7 @@ let lastId = 0;
 function workspace() {
   const { run, folder } = progress.value;
   return {
-    files: Object.fromEntries(files.value),
+    isExam: isExamRunning.value,
     namespace: oneNamespace(),
     language: language.value,
     lesson: folder ? { run, folder } : {},
@@ -101,6 +101,9 @@ export class Session {
   private completing: HTMLTextAreaElement | undefined;
   private timer = 0;
   private command = "";
+  /** A command waits for the editor's files, and what follows it must not overtake it. */
+  private queue: Promise<unknown> = Promise.resolve();
+  private saveNote = "";
 
   get prompt(): string {
     return this.reading.value ?? `${oneNamespace()} $ `;
@@ -122,7 +125,8 @@ export class Session {
       this.command = text;
       this.running.value = new AbortController();
       this.interpreter.start();
-      this.send({ run: text, ...workspace() });
+      const message = { run: text, ...workspace() };
+      this.queue = this.queue.then(syncFiles).then(() => this.send(message));
     }
   }
 
@@ -153,7 +157,7 @@ export class Session {
 
   /** Ctrl-C: ends the running command, or drops the text on the prompt. */
   interrupt(): void {
-    if (this.running.value) this.send({ interrupt: true });
+    if (this.running.value) this.queue = this.queue.then(() => this.send({ interrupt: true }));
     if (this.running.value && this.reading.value === null) {
       this.print("stderr", "^C\n");
     } else {
@@ -203,8 +207,17 @@ export class Session {
     if (prompt === undefined && exit === undefined) return;
     this.render();
     this.reading.value = prompt ?? null;
-    if (exit === undefined) return;
-    this.exitCode = exit;
+    if (exit !== undefined) void this.end(exit);
+  }
+
+  /** The prompt returns when the command's files are saved. */
+  private async end(exitCode: number): Promise<void> {
+    await syncFiles();
+    const note = describeOversized() || translate(syncProblem.value);
+    if (note && note !== this.saveNote) this.print("stderr", `${note}\n`);
+    this.saveNote = note;
+    this.render();
+    this.exitCode = exitCode;
     this.running.value?.abort();
     this.running.value = null;
     commandsEnded.value++;
@@ -219,15 +232,11 @@ export class Session {
     }
   }
 
-  private show({ stdout, stderr, note, files = {}, namespace }: Message): void {
+  private show({ stdout, stderr, note, namespace }: Message): void {
     if (note) this.print("stderr", translate(note));
     if (stdout) this.print("stdout", stdout);
     if (stderr) this.print("stderr", translate(stderr));
     if (namespace) setParams({ namespace });
-    for (const [name, text] of Object.entries(files)) {
-      if (text === null) deleteFile(name);
-      else if (!writeFile(name, text)) this.print("stderr", `${fileProblem.value}\n`);
-    }
   }
 
   private print(kind: Entry["kind"], text: string): void {

@@ -74,6 +74,7 @@ def serve_dashboard(
         kubeconfigs=tuple(files),
         impersonated=options.user,
         kubectl=kubectl_path(),
+        work_dir=Path(os.environ.get("XDG_CONFIG_HOME") or Path.home() / ".config", "kajitori", "dashboard"),
         read_only=read_only,
     )
     with listen(port) as listener:

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from kajitori.app.playground.contents import Files
-from kajitori.dashboard.commands import CHARACTERS_MAX, FILES_MAX
+from kajitori.dashboard.home import CHARACTERS_MAX, FILES_MAX
 from kajitori.kit.console import progress
 from kajitori.kit.errors import CommandError
 
@@ -15,8 +15,15 @@ def read_teacher_files(directory: Path | None) -> Files:
     """The files by their paths in the site. Hidden files and links, which may be private, are not published.
     Raises CommandError and OSError."""
     texts = read_texts(directory) if directory else {}
-    index = "".join(f"{line}\n" for line in (_HEADER, *texts))
+    index = "".join(f"{line}\n" for line in (_HEADER, *map(_index_line, texts)))
     return {f"files/{name}": text.encode() for name, text in texts.items()} | {FILE_INDEX: index.encode()}
+
+
+def _index_line(name: str) -> str:
+    """A reader strips each line, and skips comments. Raises CommandError."""
+    if name != name.rstrip() or len(name.splitlines()) > 1:
+        raise CommandError(f"{name!r} cannot be listed in {FILE_INDEX}: remove the line break or the space at its end")
+    return f"./{name}" if name[0] == "#" or name[0].isspace() else name
 
 
 def read_texts(directory: Path) -> dict[str, str]:

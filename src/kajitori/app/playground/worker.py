@@ -28,6 +28,7 @@ from kajitori.dashboard.backend import Backend, problem_from
 from kajitori.dashboard.cluster import USER_AGENT, Cluster, problem_of
 from kajitori.dashboard.components import identity
 from kajitori.dashboard.course import Course
+from kajitori.dashboard.home import Home
 from kajitori.dashboard.params import Params
 from kajitori.dashboard.session import Session
 from kajitori.kit.clock import SystemClock
@@ -65,6 +66,7 @@ class Worker:
         self._images = Registry(Path(images).read_bytes())
         self._engine = WorkerEngine(lambda text: self._outbox.append({"engine": text}))
         self._clock = SystemClock()
+        self._home = Home(self._clock)
         self._engines = Engines(self._clock, lambda *message: self._outbox.append({"worker": message}))
         self._loop = HostedLoop()
         self._main = self._loop.create_task(self._run())
@@ -95,8 +97,8 @@ class Worker:
                 self._backend = Backend(self._cluster, self._course)
                 self._outbox.append({"ready": True})
                 with self._backend.tab():
-                    session = Session(self._cluster, self._send_live, read_only=False).run(self._live_messages())
-                    await asyncio.gather(session, *self._playground.components)
+                    session = Session(self._cluster, self._home, self._send_live, read_only=False)
+                    await asyncio.gather(session.run(self._live_messages()), *self._playground.components)
         except Exception as error:
             log.exception("the cluster has failed")
             self._outbox.append({"failed": "".join(traceback.format_exception_only(error))})
@@ -161,6 +163,8 @@ class Worker:
         if name == "browse":
             texts = {name: params.text(name) for name in ("url", "method", "body", "origin", "language")}
             return await self._browser.fetch(headers=params.texts("headers"), **texts)
+        if name == "syncFiles":
+            return await self._home.sync(params)
         if name == "savedCluster":
             return await self._storage.snapshot()
         if name == "siteLessons":

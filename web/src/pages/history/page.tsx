@@ -1,5 +1,6 @@
-import { kinds, namespace, oneNamespace, resourceOf } from "../../api/cluster";
-import { param, setParams } from "../../lib/router";
+import { kindOf, kinds, namespace, resourceOf } from "../../api/cluster";
+import { useRows } from "../../api/rows";
+import { here, param, setParams } from "../../lib/router";
 import { t } from "../../lib/text";
 import { ChangeList } from "../../parts/change-list";
 import { ConfigUses } from "../../parts/config-uses";
@@ -8,7 +9,7 @@ import { Card, TabbedPage } from "../../ui/layout";
 import { PastMoment } from "./moment";
 
 export function HistoryPage() {
-  const shown = oneNamespace();
+  const shown = namespace();
   return (
     <TabbedPage
       title={t("History", "変更履歴")}
@@ -21,19 +22,43 @@ export function HistoryPage() {
         {
           path: "moment",
           label: t("A past moment", "過去の状態"),
-          content: <PastMoment key={shown} namespace={shown} />,
+          content: shown ? <PastMoment key={shown} namespace={shown} /> : <NamespaceChoice />,
         },
         {
           path: "configmaps",
           label: t("Old ConfigMaps", "未反映のConfigMap"),
           content: (
-            <Card title={t(`ConfigMaps in use in ${shown}`, `${shown}で使用中のConfigMap`)}>
+            <Card
+              title={
+                shown
+                  ? t(`ConfigMaps in use in ${shown}`, `${shown}で使用中のConfigMap`)
+                  : t("ConfigMaps in use in all namespaces", "すべてのNamespaceで使用中のConfigMap")
+              }
+            >
               <ConfigUses namespace={shown} />
             </Card>
           ),
         },
       ]}
     />
+  );
+}
+
+function NamespaceChoice() {
+  const names = useRows({ kind: kindOf("namespaces") }).rows.map((row) => row.name);
+  return (
+    <Card title={t("Choose a namespace", "Namespaceを選んでください")}>
+      <p class="muted">
+        {t("A past moment shows one namespace at a time.", "過去の状態は、Namespaceごとに表示します。")}
+      </p>
+      <div class="buttons">
+        {names.sort().map((name) => (
+          <a key={name} class="button" href={here({ namespace: name })}>
+            {name}
+          </a>
+        ))}
+      </div>
+    </Card>
   );
 }
 

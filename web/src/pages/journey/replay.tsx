@@ -107,9 +107,13 @@ function Player({ journey, show }: { journey: Journey; show(place: number): void
 }
 
 function Stages({ steps, current }: { steps: Step[]; current: Step | undefined }) {
+  // When pods are removed, for example, the endpoints change before the kubelet acts.
+  const reached = new Set(steps.map((step) => step.stage));
+  const inOrder = [...reached];
+  const ordered = STAGES.map((stage) => (reached.has(stage) ? (inOrder.shift() ?? stage) : stage));
   return (
     <ol class="stages">
-      {STAGES.map((stage) => {
+      {ordered.map((stage) => {
         const first = steps.find((step) => step.stage === stage);
         return (
           <li

@@ -1,18 +1,23 @@
 /** What is broken, in a line for each root cause. It takes no space while nothing is. */
-import { namespace } from "../../api/cluster";
+
+import { namespace, outage } from "../../api/cluster";
 import { useCall } from "../../api/use-call";
+import { isExamRunning } from "../../lib/exam";
 import { href } from "../../lib/router";
 import { count, several, t } from "../../lib/text";
 import { forThisCluster } from "../../ui/controls";
 import { HealthMark } from "../../ui/health";
 import { Card } from "../../ui/layout";
+import { WithCode } from "../../ui/message";
+import { presses } from "./stop-button";
 
 const SHOWN = 3;
 
 export function Broken() {
   const params = { namespace: namespace(), kubectl: forThisCluster(["kubectl"]) };
-  const findings = useCall("findings", params, { everyMs: 5000 }).data?.findings ?? [];
-  if (findings.length === 0) return null;
+  const { data } = useCall("findings", isExamRunning.value ? null : params, { everyMs: 5000, refresh: presses.value });
+  const findings = data?.findings ?? [];
+  if (findings.length === 0 || outage.value) return null;
   const more = count(findings.length - SHOWN);
   return (
     <Card
@@ -27,16 +32,22 @@ export function Broken() {
           return (
             <li key={JSON.stringify([found.check, found.case, root, found.fix])}>
               <HealthMark health={found.state === "broken" ? "bad" : "waiting"} />
-              <strong>{root ? `${root.kind} ${root.name}` : found.reason}</strong>
+              <a href={href(["why"])}>
+                <strong>{root ? `${root.kind} ${root.name}` : found.reason}</strong>
+              </a>
               <span title={message} lang={message === found.message ? "en" : "ja"}>
                 {found.state === "unknown" && t("possibly: ", "（未確定）")}
-                {message}
+                <WithCode text={message} />
               </span>
-              {isStopped && <code>{/`(.*?)`/.exec(found.fix)?.[1]}</code>}
+              {isStopped && <code>{found.parameters.command}</code>}
             </li>
           );
         })}
-        {findings.length > SHOWN && <li class="muted">{t(`${more} more`, `ほか${more}件`)}</li>}
+        {findings.length > SHOWN && (
+          <li>
+            <a href={href(["why"])}>{t(`${more} more`, `ほか${more}件`)}</a>
+          </li>
+        )}
       </ul>
     </Card>
   );

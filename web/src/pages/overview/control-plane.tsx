@@ -1,5 +1,7 @@
 /** The upper half of the diagram. A wire lights up when its component writes. */
-import { about, outage, version } from "../../api/cluster";
+
+import { about, kindOf, outage, version } from "../../api/cluster";
+import { isUnhealthy, useRows } from "../../api/rows";
 import type { ActorType, Change, Changes } from "../../api/types";
 import { useCall } from "../../api/use-call";
 import { IS_PLAYGROUND } from "../../lib/site";
@@ -27,8 +29,21 @@ export function Wire({ name, latest }: { name: string; latest: Change | undefine
   );
 }
 
-function Component(props: { name: ComponentName; title: string; healthy?: boolean | null; fact: string | undefined }) {
-  const { name, title, healthy, fact } = props;
+interface ComponentProps {
+  name: ComponentName;
+  title: string;
+  healthy?: boolean | null;
+  /** Whether it has mirror pods, and none of them is ready. */
+  lacksReadyPod?: boolean;
+  fact: string | undefined;
+}
+
+function Component({ name, title, healthy, lacksReadyPod, fact: usualFact }: ComponentProps) {
+  // A component keeps working when the kubelet beside it stops, but the node's pods then count as not ready.
+  const isInDoubt = healthy === true && lacksReadyPod;
+  let fact = usualFact;
+  if (isInDoubt) fact = t("Responds, but its pod is not ready", "応答あり（PodはNotReady）");
+  if (healthy === false) fact = t("Not running", "動作していません");
   const stoppable = STOPPABLE[name];
   return (
     <div
@@ -41,7 +56,7 @@ function Component(props: { name: ComponentName; title: string; healthy?: boolea
           <Icon name={name} />
         </span>
         <h3>{title}</h3>
-        {typeof healthy === "boolean" && <HealthMark health={healthy ? "ok" : "bad"} />}
+        {typeof healthy === "boolean" && <HealthMark health={isInDoubt ? "waiting" : healthy ? "ok" : "bad"} />}
       </div>
       <p>{componentText(name)}</p>
       <div class="last-row">
@@ -70,6 +85,11 @@ function storeTitle(store = "etcd"): string {
 export function ControlPlane({ recent }: { recent: Changes | undefined }) {
   const reported = useCall("components", {}, { everyMs: IS_PLAYGROUND ? 2000 : 5000, refresh: presses.value }).data;
   const health = outage.value ? undefined : reported;
+  const pods = useRows({ kind: kindOf("pods"), namespace: "kube-system", labels: "tier=control-plane" }).rows;
+  const lacksReadyPod = (component: string) => {
+    const own = pods.filter((pod) => pod.labels.split(" ").includes(`component=${component}`));
+    return own.length > 0 && own.every((pod) => isUnhealthy(pod.health));
+  };
   const latest = (type: ActorType) => recent?.items.find((change) => change.actor.type === type);
   const lastWrite = (type: ActorType) => {
     const change = latest(type);
@@ -87,6 +107,7 @@ export function ControlPlane({ recent }: { recent: Changes | undefined }) {
           name="apiserver"
           title={t("API server", "APIサーバー")}
           healthy={outage.value ? false : health?.apiserver}
+          lacksReadyPod={lacksReadyPod("kube-apiserver")}
           fact={version.value}
         />
         <Wire name="store" latest={recent?.items[0]} />
@@ -101,6 +122,7 @@ export function ControlPlane({ recent }: { recent: Changes | undefined }) {
           name="controller"
           title={t("Controller manager", "コントローラーマネージャー")}
           healthy={health?.controllers}
+          lacksReadyPod={lacksReadyPod("kube-controller-manager")}
           fact={lastWrite("controller")}
         />
         <Wire name="scheduler" latest={latest("scheduler")} />
@@ -108,6 +130,7 @@ export function ControlPlane({ recent }: { recent: Changes | undefined }) {
           name="scheduler"
           title={t("Scheduler", "スケジューラー")}
           healthy={health?.scheduler}
+          lacksReadyPod={lacksReadyPod("kube-scheduler")}
           fact={lastWrite("scheduler")}
         />
       </div>

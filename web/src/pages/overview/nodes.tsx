@@ -1,6 +1,6 @@
 /** The lower half of the diagram: the nodes with their pods. */
 import { useMemo } from "preact/hooks";
-import { kindOf, namespace, objectUrl } from "../../api/cluster";
+import { kindOf, namespace, objectUrl, outage } from "../../api/cluster";
 import { cellOf, isUnhealthy, type Row, useRows } from "../../api/rows";
 import type { Change } from "../../api/types";
 import { groupBy, naturalKey, sortedBy } from "../../lib/collections";
@@ -33,9 +33,9 @@ export function Nodes({ latest }: { latest: Change | undefined }) {
   const more = count(names.length - NODES_MAX);
   const unplaced = byNode.get("");
   return (
-    <section class="nodes">
+    <section class={outage.value ? "nodes outdated" : "nodes"}>
       <Wire name="kubelet" latest={latest} />
-      <h2>{t("Nodes", "ノード")}</h2>
+      <h2>{outage.value ? t("Nodes (last known state)", "ノード（最後に取得した状態）") : t("Nodes", "ノード")}</h2>
       <p class="muted">{kindText(kindOf("nodes"))}</p>
       {pods.error?.code === 403 && <ProblemNote problem={pods.error} />}
       <ul class="node-list">

@@ -1,4 +1,4 @@
-import { kindOf, namespace, resourceOf } from "../../api/cluster";
+import { kindOf, namespace } from "../../api/cluster";
 import { isUnhealthy, useManyRows } from "../../api/rows";
 import type { Changes } from "../../api/types";
 import { type Loaded, useCall } from "../../api/use-call";
@@ -6,6 +6,7 @@ import { href } from "../../lib/router";
 import { clockTime, count, t } from "../../lib/text";
 import { Actor, describe, journeyUrl } from "../../parts/change";
 import { kindText } from "../../parts/glossary";
+import { KindLink } from "../../parts/object-link";
 import { UsageCard } from "../../parts/usage";
 import { HealthBadge } from "../../ui/health";
 import { Card, PageHeader } from "../../ui/layout";
@@ -60,7 +61,7 @@ function Kinds() {
             kind && (
               <li key={kind.kind}>
                 <div class="headline">
-                  <a href={href(["resources", resourceOf(kind)])}>{kind.kind}</a>
+                  <KindLink kind={kind} />
                   {unhealthy > 0 && (
                     <HealthBadge
                       health="waiting"

@@ -6,7 +6,7 @@ import { usePermissions } from "../../api/permissions";
 import type { KubeObject, Ref } from "../../api/types";
 import { useCall } from "../../api/use-call";
 import { clockTime, t } from "../../lib/text";
-import { JourneyLink, RunCommand } from "../../parts/run-command";
+import { RunCommand } from "../../parts/run-command";
 import { Checkbox, Dialog, Select } from "../../ui/controls";
 import { Await } from "../../ui/status";
 
@@ -40,12 +40,12 @@ function Confirm(
   },
 ) {
   const { target, words, text, children, ...rest } = props;
+  const subject = { namespace: target.namespace, resource: resourceOf(target.kind), name: target.name };
   return (
     <>
       <p>{text}</p>
-      {children}
-      <RunCommand command={{ arguments: words }} {...rest}>
-        <JourneyLink namespace={target.namespace} resource={resourceOf(target.kind)} name={target.name} />
+      <RunCommand command={{ arguments: words }} subject={subject} {...rest}>
+        {children}
       </RunCommand>
     </>
   );
@@ -133,8 +133,8 @@ function Drain({ target, label }: Props) {
     ...(isForced ? ["--force"] : []),
   ];
   const text = t(
-    "Cordons the node and evicts its pods, within their disruption budgets. Closing this dialog stops the command.",
-    "ノードへの配置を停止し、PodDisruptionBudgetを守りながらPodを退避します。このダイアログを閉じると、コマンドは中断されます。",
+    "Cordons the node and evicts its pods, within their disruption budgets.",
+    "ノードへの配置を停止し、PodDisruptionBudgetを守りながらPodを退避します。",
   );
   return (
     <Confirm target={target} label={label} text={text} danger words={kubectlOn(target, ["drain"], ...flags)}>

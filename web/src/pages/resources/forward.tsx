@@ -25,7 +25,8 @@ export function Forward({ target, object }: { target: Ref; object: KubeObject })
   const name = target.kind.kind === "Pod" ? target.name : "";
   const permitted = usePermissions({ kind, namespace: target.namespace, name }, ["create/portforward"]);
   const label = t("Forward a port", "ポート転送");
-  const words = kubectlOn(target, ["port-forward"], `${local}:${remote}`);
+  // With its default of two addresses, kubectl would accept a port that is free only on [::1].
+  const words = kubectlOn(target, ["port-forward"], `${local}:${remote}`, "--address=127.0.0.1");
   const isFull = forwards.value.filter((each) => !each.error).length >= FORWARDS_MAX;
   const start = () => {
     setOpen(false);

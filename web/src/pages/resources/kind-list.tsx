@@ -1,10 +1,12 @@
 /** The menu of kinds: the common ones by topic, then all others by API group. */
+
 import { useState } from "preact/hooks";
 import { kindOf, kinds, resourceOf } from "../../api/cluster";
 import type { Kind } from "../../api/types";
 import { groupBy, sortedBy } from "../../lib/collections";
 import { href } from "../../lib/router";
 import { t } from "../../lib/text";
+import { KindLink } from "../../parts/object-link";
 import { Search } from "../../ui/controls";
 import { ALL_KINDS } from "./search";
 
@@ -51,13 +53,7 @@ export function KindList({ current }: { current: string }) {
       <details key={title} open={isOpen || word !== "" || members.some((kind) => resourceOf(kind) === current)}>
         <summary>{title}</summary>
         {members.map((kind) => (
-          <a
-            key={kind.plural}
-            href={href(["resources", resourceOf(kind)])}
-            aria-current={resourceOf(kind) === current ? "page" : undefined}
-          >
-            {kind.kind}
-          </a>
+          <KindLink key={kind.plural} kind={kind} isCurrent={resourceOf(kind) === current} />
         ))}
       </details>
     );

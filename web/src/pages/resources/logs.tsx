@@ -29,6 +29,8 @@ interface Log {
   /** The number of containers that have a log. */
   sources?: number;
   partial?: boolean;
+  /** Whether there are earlier lines than these. */
+  cut?: boolean;
   notes?: string[];
   error?: Problem | null;
 }
@@ -47,8 +49,9 @@ function useLog(params: object): Log {
       const added = lines.map(([time, pod, container, text]) => ({ id: ++lastId, time, pod, container, text }));
       setLog((before) => {
         const old = isFirst ? EMPTY : before;
-        const merged = sortedBy([...old.lines, ...added], (line) => line.time).slice(-KEPT);
-        return { ...old, ...rest, lines: merged, dropped: old.dropped + dropped };
+        const merged = sortedBy([...old.lines, ...added], (line) => line.time);
+        const cut = old.cut || rest.cut || merged.length > KEPT;
+        return { ...old, ...rest, cut, lines: merged.slice(-KEPT), dropped: old.dropped + dropped };
       });
     });
   }, [key]);
@@ -79,6 +82,8 @@ export default function Logs({
   const words = [
     ...["kubectl", "logs", selector ? `--selector=${selector}` : name, `--namespace=${namespace}`],
     container ? `--container=${container}` : "--all-containers",
+    // With a selector, kubectl prints only ten lines by default.
+    ...(selector ? ["--tail=-1"] : []),
     ...(previous ? ["--previous"] : follow ? ["--follow"] : []),
   ];
   const options = containers.map((each): [string, string] => [each.name, each.name]);
@@ -106,7 +111,16 @@ export default function Logs({
           onChange={(q) => typeParams({ q })}
         />
       </div>
-      {log.error && !isOutage(log.error) && <ProblemNote problem={log.error} />}
+      {log.error?.code === 404 && log.lines.length > 0 ? (
+        <p class="callout" role="status">
+          {t(
+            "The pod was deleted. These lines stay until you leave this view.",
+            "Podは削除されました。このログは、ほかの画面に移るまで表示されます。",
+          )}
+        </p>
+      ) : (
+        log.error && !isOutage(log.error) && <ProblemNote problem={log.error} />
+      )}
       <div
         class="log console"
         role="log"
@@ -139,6 +153,11 @@ export default function Logs({
 
 function Limits({ log, matching }: { log: Log; matching: number }) {
   const texts = [
+    log.cut &&
+      t(
+        `Only the last ${count(log.lines.length)} lines were read, and only they are filtered. The command below prints all.`,
+        `最後の${count(log.lines.length)}行だけを読み込みました。絞り込みの対象もこの範囲です。すべての行は、下のコマンドで表示できます。`,
+      ),
     matching > SHOWN &&
       t(
         `The last ${count(SHOWN)} of ${count(matching)} lines are shown.`,

@@ -1,12 +1,15 @@
 /** One object, with a tab for each way to look at it. */
+
 import type { ComponentChildren } from "preact";
+import { useRef } from "preact/hooks";
 import { canConnect, canWrite, kindOf, named, objectUrl, resourceOf } from "../../api/cluster";
 import { fieldIs, useRows } from "../../api/rows";
-import type { Container, Detail, Ref } from "../../api/types";
+import type { Container, Detail, Explanation, Ref } from "../../api/types";
 import { useCall } from "../../api/use-call";
+import { isExamRunning } from "../../lib/exam";
 import { t } from "../../lib/text";
 import { ChangeList } from "../../parts/change-list";
-import { Explained, useWhy } from "../../parts/explanation";
+import { blocksOnlyDrain, Explained, useWhy } from "../../parts/explanation";
 import { HealthBadge } from "../../ui/health";
 import { PageHeader, Tabs } from "../../ui/layout";
 import { Await, lazy } from "../../ui/status";
@@ -24,6 +27,21 @@ function containersOf({ object: { spec } }: Detail): Container[] {
   return [...(pod?.containers ?? []), ...(pod?.initContainers ?? [])];
 }
 
+/** The one that kubectl would choose. */
+function defaultContainer(detail: Detail): string {
+  const names = containersOf(detail).map((each) => each.name);
+  const annotated = detail.object.metadata.annotations?.["kubectl.kubernetes.io/default-container"];
+  return names.find((each) => each === annotated) ?? names[0] ?? "";
+}
+
+function Badge({ detail, why }: { detail: Detail | undefined; why: Explanation | undefined }) {
+  if (!detail) return null;
+  if (why?.state === "broken" && !blocksOnlyDrain(why)) return <HealthBadge health="bad" />;
+  if (detail.health === "ok" && detail.object.spec?.unschedulable)
+    return <HealthBadge health="done" text={t("Cordoned", "スケジュール停止中")} />;
+  return <HealthBadge health={detail.health} />;
+}
+
 export function ObjectView({ target, tab }: { target: Ref; tab: string }) {
   const { kind, namespace, name } = target;
   const resource = resourceOf(kind);
@@ -32,6 +50,13 @@ export function ObjectView({ target, tab }: { target: Ref; tab: string }) {
   const result = useCall("object", named(target), { refresh: version, everyMs: own.error ? 5000 : 0 });
   const detail = result.data;
   const why = useWhy(target, version);
+  const unasked = isExamRunning.value ? undefined : why.data;
+  const known = useRef(detail);
+  known.current = detail ?? known.current;
+  // A log or a shell stays on the screen after its pod is gone.
+  const withLastDetail = (view: (found: Detail) => ComponentChildren) => () => (
+    <Await result={{ ...result, data: known.current }}>{view}</Await>
+  );
   const isPod = resource === "pods";
   const withDetail = (view: (found: Detail) => ComponentChildren) => () => <Await result={result}>{view}</Await>;
 
@@ -40,21 +65,23 @@ export function ObjectView({ target, tab }: { target: Ref; tab: string }) {
       "",
       t("Summary", "サマリー"),
       true,
-      withDetail((found) => <Summary target={target} detail={found} row={own} why={why.data} />),
+      withDetail((found) => <Summary target={target} detail={found} row={own} why={unasked} />),
     ],
     ["yaml", "YAML", true, () => <YamlView target={target} version={version} />],
     ["events", t("Events", "イベント"), kind.kind !== "Event", () => <Events target={target} />],
     [
       "logs",
       t("Logs", "ログ"),
-      isPod || !!detail?.selector,
-      withDetail((found) => <Logs target={target} selector={found.selector} containers={containersOf(found)} />),
+      isPod || !!known.current?.selector,
+      withLastDetail((found) => <Logs target={target} selector={found.selector} containers={containersOf(found)} />),
     ],
     [
       "terminal",
       t("Terminal", "ターミナル"),
       isPod && canConnect(),
-      withDetail((found) => <Terminal target={target} containers={containersOf(found)} />),
+      withLastDetail((found) => (
+        <Terminal target={target} initial={defaultContainer(found)} containers={containersOf(found)} />
+      )),
     ],
     ["history", t("History", "変更履歴"), true, () => <ChangeList query={{ namespace, resource, name }} />],
     [
@@ -72,8 +99,7 @@ export function ObjectView({ target, tab }: { target: Ref; tab: string }) {
   const view = shown.find(([path]) => path === tab) ?? shown[0];
   const lead = (
     <>
-      <span class="kind">{kind.kind}</span> {namespace}{" "}
-      <HealthBadge health={detail && why.data?.state === "broken" ? "bad" : (detail?.health ?? "")} />
+      <span class="kind">{kind.kind}</span> {namespace} <Badge detail={detail} why={unasked} />
     </>
   );
   return (

@@ -3,6 +3,7 @@ import { CLUSTER_SCOPE, canWrite, kindOf, loadKinds, namespace, resourceOf } fro
 import { type Rows, useRows } from "../../api/rows";
 import type { Kind } from "../../api/types";
 import { useCall } from "../../api/use-call";
+import { isExamRunning } from "../../lib/exam";
 import { param, segments, setParams, typeParams } from "../../lib/router";
 import { t } from "../../lib/text";
 import { kindText } from "../../parts/glossary";
@@ -55,7 +56,8 @@ const CHECKED =
 
 function useCheckedRows(kind: Kind): Rows {
   const list = useRows({ kind, namespace: namespace() });
-  const params = CHECKED.test(kind.kind) ? { kind: resourceOf(kind), namespace: namespace() } : null;
+  const params =
+    CHECKED.test(kind.kind) && !isExamRunning.value ? { kind: resourceOf(kind), namespace: namespace() } : null;
   const broken = useCall("broken", params, { everyMs: 5000 }).data;
   const rows = useMemo(() => {
     const ids = new Set(broken);

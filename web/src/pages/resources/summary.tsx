@@ -1,10 +1,11 @@
 import { resourceOf } from "../../api/cluster";
 import type { Rows } from "../../api/rows";
 import type { Condition, Detail, Explanation, Ref } from "../../api/types";
+import { isExamRunning } from "../../lib/exam";
 import { clockTime, t } from "../../lib/text";
 import { columnName } from "../../parts/columns";
 import { ConfigUses } from "../../parts/config-uses";
-import { Explained } from "../../parts/explanation";
+import { blocksOnlyDrain, Explained } from "../../parts/explanation";
 import { UsageCard } from "../../parts/usage";
 import { Card, FactList, Table } from "../../ui/layout";
 import { Capacity } from "./capacity";
@@ -23,11 +24,17 @@ export function Summary(props: { target: Ref; detail: Detail; row: Rows; why: Ex
     <div class="with-detail">
       <div class="stack">
         {why && !why.ok && (
-          <Card title={t("Why it is not healthy", "正常でない理由")}>
+          <Card
+            title={
+              blocksOnlyDrain(why)
+                ? t("What would stop a drain", "ドレインの妨げになるもの")
+                : t("Why it is not healthy", "正常でない理由")
+            }
+          >
             <Explained found={why} />
           </Card>
         )}
-        {resource === "configmaps" && (
+        {resource === "configmaps" && !isExamRunning.value && (
           <Card title={t("Pods that use it", "使用しているPod")}>
             <ConfigUses namespace={namespace} name={name} />
           </Card>

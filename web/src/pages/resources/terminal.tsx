@@ -41,7 +41,7 @@ function boundedWriter(terminal: Xterm): (bytes: Uint8Array) => void {
   };
 }
 
-/** Returns the function that closes the shell. `onEnd` gets the reason if it failed. */
+/** Returns the function that closes the shell. `onEnd` gets the reason if it failed or was cut off. */
 function openShell(parent: HTMLElement, query: URLSearchParams, onEnd: (failure: string) => void): () => void {
   const { fontFamily, backgroundColor, color } = getComputedStyle(parent);
   const theme = { background: backgroundColor, foreground: color };
@@ -69,7 +69,7 @@ function openShell(parent: HTMLElement, query: URLSearchParams, onEnd: (failure:
   const observer = new ResizeObserver(resize);
   observer.observe(parent);
   const write = boundedWriter(terminal);
-  let failure = "";
+  let failure = t("The connection to the shell was lost.", "シェルとの接続が切れました。");
   socket.onopen = resize;
   socket.onmessage = ({ data }: MessageEvent<ArrayBuffer>) => {
     const bytes = new Uint8Array(data);
@@ -88,20 +88,33 @@ function openShell(parent: HTMLElement, query: URLSearchParams, onEnd: (failure:
 }
 
 /** The shell starts only on request, because a link must not run anything. */
-export default function Terminal({ target, containers }: { target: Ref; containers: Container[] }) {
+export default function Terminal({
+  target,
+  containers,
+  initial,
+}: {
+  target: Ref;
+  containers: Container[];
+  initial: string;
+}) {
   const { namespace, name } = target;
   const permitted = usePermissions(target, ["create/exec"]);
-  const container = param("container") || (containers[0]?.name ?? "");
+  const container = param("container") || initial;
   const parent = useRef<HTMLDivElement>(null);
   const close = useRef(() => {});
-  const [state, setState] = useState({ isOpen: false, failure: "" });
+  const [state, setState] = useState<{ isOpen: boolean; failure: string; hasEnded?: boolean }>({
+    isOpen: false,
+    failure: "",
+  });
   useEffect(() => () => close.current(), []);
   const start = () => {
     close.current();
     if (!parent.current) return;
     setState({ isOpen: true, failure: "" });
     const query = new URLSearchParams({ namespace, pod: name, container });
-    close.current = openShell(parent.current, query, (failure) => setState({ isOpen: false, failure }));
+    close.current = openShell(parent.current, query, (failure) =>
+      setState({ isOpen: false, failure, hasEnded: !failure }),
+    );
   };
   const stop = () => {
     close.current();
@@ -131,6 +144,11 @@ export default function Terminal({ target, containers }: { target: Ref; containe
         <span class="muted">{t("Shift+Tab leaves the terminal.", "Shift+Tabでターミナルから抜けられます。")}</span>
       </div>
       {state.failure && <ProblemNote problem={{ code: 500, reason: "", message: state.failure }} />}
+      {state.hasEnded && (
+        <p class="muted" role="status">
+          {t("The shell has exited.", "シェルが終了しました。")}
+        </p>
+      )}
       <div class="console shell" ref={parent} />
       <CommandLine
         words={["kubectl", "exec", "-it", name, `--namespace=${namespace}`, `--container=${container}`, "--", "sh"]}

@@ -1,4 +1,5 @@
 /** An object as YAML. An edit is saved only after a dry run, whose result is shown as a difference. */
+
 import { useCallback, useState } from "preact/hooks";
 import { canWrite, named, resourceOf } from "../../api/cluster";
 import { call, type Problem, problemOf } from "../../api/http";
@@ -6,8 +7,10 @@ import { usePermissions } from "../../api/permissions";
 import type { Ref } from "../../api/types";
 import { useCall } from "../../api/use-call";
 import { t } from "../../lib/text";
+import { guardUnload } from "../../lib/unsaved";
 import { JourneyLink } from "../../parts/run-command";
 import { Code, DiffLines } from "../../ui/code";
+import { agreesToDiscardEdits } from "../../ui/confirmation";
 import { Checkbox, CommandLine, Dialog } from "../../ui/controls";
 import { HealthBadge } from "../../ui/health";
 import { Await, ProblemNote } from "../../ui/status";
@@ -20,18 +23,19 @@ interface Draft {
 
 /** Unsaved edits by object. They outlive a visit to another view, and the browser asks before it drops them. */
 const drafts = new Map<string, Draft>();
-addEventListener("beforeunload", (event) => {
-  if ([...drafts.values()].some((draft) => draft.text !== draft.original)) event.preventDefault();
-});
+guardUnload(() => [...drafts.values()].some((draft) => draft.text !== draft.original));
 
 export function YamlView({ target, version }: { target: Ref; version: string }) {
   const key = JSON.stringify(named(target));
   const [reveal, setReveal] = useState(false);
   const [mode, setMode] = useState<"view" | "edit" | "saved">(drafts.has(key) ? "edit" : "view");
+  /** The object's version before the edit. */
+  const [editedVersion, setEditedVersion] = useState(version);
   const result = useCall("yaml", { ...named(target), reveal }, { refresh: version });
   const permitted = usePermissions(target, ["update"])("update");
   const edit = (text: string) => {
     drafts.set(key, { original: text, text });
+    setEditedVersion(version);
     setMode("edit");
   };
   const end = (isSaved: boolean) => {
@@ -57,7 +61,12 @@ export function YamlView({ target, version }: { target: Ref; version: string }) 
               {mode === "saved" && <HealthBadge health="ok" text={t("Saved", "保存しました")} />}
             </span>
             {mode === "saved" && (
-              <JourneyLink namespace={target.namespace} resource={resourceOf(target.kind)} name={target.name} />
+              <JourneyLink
+                namespace={target.namespace}
+                resource={resourceOf(target.kind)}
+                name={target.name}
+                after={Number(editedVersion) || 0}
+              />
             )}
             <CommandLine words={["kubectl", ...kubectlOn(target, ["get"], "--output=yaml")]} />
           </div>
@@ -81,6 +90,9 @@ function Editor({ target, draft, onEnd }: { target: Ref; draft: Draft; onEnd(isS
     const sent = { ...draft };
     call("preview", { ...named(target), ...sent }).then(({ diff }) => setReview({ sent, diff }), fail);
   };
+  const discard = async () => {
+    if (draft.text === draft.original || (await agreesToDiscardEdits())) onEnd(false);
+  };
   const command = <CommandLine words={["kubectl", ...kubectlOn(target, ["edit"])]} />;
   return (
     <div class="card">
@@ -88,7 +100,7 @@ function Editor({ target, draft, onEnd }: { target: Ref; draft: Draft; onEnd(isS
         <button type="button" class="primary" onClick={preview}>
           {t("Review changes", "変更内容を確認")}
         </button>
-        <button type="button" onClick={() => onEnd(false)}>
+        <button type="button" onClick={discard}>
           {t("Discard", "破棄")}
         </button>
         {command}

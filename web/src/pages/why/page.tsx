@@ -44,7 +44,16 @@ function Findings() {
             <div class="toolbar">
               <CommandLine words={["kajitori", "why", ...(namespace() ? ["-n", namespace()] : ["-A"])]} />
             </div>
-            {ok && <Empty icon="check" title={t("Nothing is broken", "問題は見つかりませんでした")} />}
+            {ok && (
+              <Empty
+                icon="check"
+                title={
+                  namespace()
+                    ? t(`Nothing is broken in ${namespace()}`, `${namespace()}に問題は見つかりませんでした`)
+                    : t("Nothing is broken", "問題は見つかりませんでした")
+                }
+              />
+            )}
             {every.slice(0, shown).map((each) => (
               <RootCause key={JSON.stringify([each.check, each.case, each.root, each.fix])} found={each} />
             ))}

@@ -117,6 +117,14 @@ export function ConnectionCheck() {
           ))}
         </select>
       </Form>
+      {isAsked && !namespace() && ![from, to].every((each) => each.includes("/")) && (
+        <p class="callout">
+          {t(
+            `A pod without a namespace is looked for in ${oneNamespace()}. For another one, write NAMESPACE/NAME.`,
+            `Namespaceを省略したPodは、${oneNamespace()}から探します。ほかのNamespaceのPodは「Namespace/名前」の形で指定してください。`,
+          )}
+        </p>
+      )}
       {isAsked && <Hops result={result} />}
     </div>
   );

@@ -1,1 +1,0 @@
-import{A as o,m as t}from"./chunk-5RQ65XXO.js";import{v as r}from"./chunk-RVH4YC4L.js";var m=3e4;function p(i,s){let{data:e,error:n}=t("denied",{...o(i),actions:s},{everyMs:m});return d=>e?.includes(d)?{disabled:!0,title:r("You do not have the permission for this.","この操作を行う権限がありません。")}:{disabled:!e&&!n}}export{p as a};
