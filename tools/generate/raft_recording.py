@@ -22,7 +22,7 @@ from kajitori.client.interface import Client
 from kajitori.cluster.etcd.local_members import LocalMembers, local_members
 from kajitori.dashboard.etcd import RECORDING
 from kajitori.kit.clock import SystemClock
-from kajitori.learn.course.checks import etcd_members
+from kajitori.learn.course.variables import etcd_members
 
 SAMPLE_S, PAUSE_S, LIMIT_S = 0.1, 3.0, 180.0
 

@@ -83,6 +83,7 @@ def run_exhaustive(report: Report) -> None:
     applications = python(
         "pytest",
         "tests/learn/containers/test_applications.py",
+        "tests/app/playground/test_lesson_check.py",
         "tests/dashboard/test_applications.py",
         "tests/dashboard/test_site.py",
     )

@@ -25,10 +25,13 @@ from kajitori.learn.course.catalogue import (
     read_lessons,
     with_built_in,
 )
-from kajitori.learn.course.checks import CACHED, check_all_steps, check_step
+from kajitori.learn.course.checks import check_all_steps
 from kajitori.learn.course.lesson import Lesson
 from kajitori.learn.course.pictures import encode_pictures
 from kajitori.learn.course.settling import is_starting
+from kajitori.learn.course.tutor import Tutor
+from kajitori.learn.course.variables import CACHED, Scripts
+from kajitori.learn.playground.lessons import NODES, end_programs, restore_nodes, running_scripts
 from kajitori.learn.traffic.balancer import Balancer
 from kajitori.learn.traffic.routing import destination
 from kajitori.sim.demand.load import LOAD, load_of
@@ -37,7 +40,7 @@ from kajitori.why.translations import translate_reason
 if TYPE_CHECKING:
     from kajitori.learn.course.scoring import LearnerScore
 
-REQUESTS_MAX = 100
+REQUESTS_MAX, TUTORS_MAX = 100, 100
 WRITES = ("startLesson", "endLesson", "installScoring", "setLoad")
 """`--read-only` rejects these."""
 
@@ -47,6 +50,8 @@ class Course:
 
     def __init__(self, own: Sequence[Lesson] = (), scoring: "LearnerScore | None" = None) -> None:
         self._own, self._scoring = own, scoring
+        self._tutors: dict[tuple[str, str, int], Tutor] = {}
+        """By lesson, run and step. At TUTORS_MAX all are dropped, and pages send their records again."""
         self.calls: Mapping[str, Call] = {
             "lessons": self._lessons,
             "lesson": self._lesson,
@@ -65,7 +70,13 @@ class Course:
         """For a site, whose learners should still get the other lessons if one is invalid. Returns the errors."""
         problems: list[str] = []
         self._own = read_lessons(files, problems)
+        self._dismiss_tutors()
         return problems
+
+    def _dismiss_tutors(self) -> None:
+        for tutor in self._tutors.values():
+            tutor.stop()
+        self._tutors.clear()
 
     def _named(self, params: Params) -> Lesson:
         name = params.text("lesson")
@@ -98,6 +109,9 @@ class Course:
         about |= {"pictures": encode_pictures(lesson), "hasFolder": lesson.has_folder}
         lacks_containers = lesson.containers and not cluster.containers
         missing = "containers" if lacks_containers else await classroom.missing_for(cluster.client, lesson)
+        if missing == "nodes" and cluster.containers and lesson.nodes <= NODES:
+            # The start brings back the playground's deleted nodes, and explains any other obstacle.
+            missing = "etcd" if lesson.etcd else ""
         run = await classroom.running(cluster.client, lesson)
         return {**about, "steps": steps, "missing": missing, "run": run, "canScore": self._scoring is not None}
 
@@ -105,30 +119,50 @@ class Course:
         lesson = self._named(params)
         if lesson.containers and not cluster.containers:
             raise BadRequest(f"the lesson {lesson.name} needs the playground: run `kajitori playground`")
-        if self._scoring:
-            self._scoring.remove()
+        await self._reset(cluster)
         return await classroom.start(cluster.client, cluster.clock, lesson)
 
     async def _end(self, cluster: Cluster, _params: Params) -> None:
+        await self._reset(cluster)
+        await classroom.clean_up(cluster.client)
+
+    async def _reset(self, cluster: Cluster) -> None:
+        """Ends what an earlier lesson has left outside its objects."""
+        self._dismiss_tutors()
         if self._scoring:
             self._scoring.remove()
-        await classroom.clean_up(cluster.client)
+        if cluster.containers:
+            await end_programs(cluster.containers.terminals)
+            await restore_nodes(cluster.client, cluster.clock)
 
     async def _check(self, cluster: Cluster, params: Params) -> Object:
         lesson, number = self._named(params), params.number("step")
         if number >= len(lesson.steps):
             raise BadRequest(f"the lesson {lesson.name} has only {len(lesson.steps)} steps")
-        remembered, inputs = params.document("memory").get("value"), params.texts("inputs")
-        result = await check_step(
-            cluster.client, lesson, lesson.steps[number], remembered, inputs, params.text("language")
-        )
-        return {**result, "run": await classroom.running(cluster.client, lesson)}
+        run = await classroom.running(cluster.client, lesson)
+        place = {"run": run, "step": number}
+        if (tutor := self._tutors.get(key := (lesson.name, run, number))) is None:
+            if len(self._tutors) >= TUTORS_MAX:
+                self._dismiss_tutors()
+            tutor = Tutor(cluster.client, cluster.clock, lesson, number, _scripts(cluster, lesson))
+            if (saved := params.document("record")).items() >= place.items():
+                tutor.resume(saved)
+            self._tutors[key] = tutor
+        tutor.remembered = params.document("memory").get("value")
+        result = await tutor.check(params.texts("inputs"), params.text("language"))
+        return {
+            **{name: getattr(result, name) for name in ("met", "saw", "advice", "errors", "solution", "remembered")},
+            "done": result.is_done,
+            "observed": result.observed or None,
+            "record": tutor.record and tutor.record | place,
+            "run": run,
+        }
 
     async def _check_attempt(self, cluster: Cluster, params: Params) -> Object:
         """All checks of a timed lesson, and whether a pod was starting while they were evaluated."""
         lesson = self._named(params)
         was_starting = await _has_starting_pods(cluster, lesson.namespace)
-        met = await check_all_steps(cluster.client, cluster.clock, lesson)
+        met = await check_all_steps(cluster.client, cluster.clock, lesson, _scripts(cluster, lesson))
         return {
             "met": met,
             "hasStartingPods": was_starting or await _has_starting_pods(cluster, lesson.namespace),
@@ -145,6 +179,10 @@ class Course:
 
     async def _install_scoring(self, _cluster: Cluster, params: Params) -> None:
         self._plugin().install(params.text("source"), self._named(params).namespace)
+
+
+def _scripts(cluster: Cluster, lesson: Lesson) -> Scripts:
+    return partial(running_scripts, lesson, cluster.containers.terminals if cluster.containers else ())
 
 
 async def _has_starting_pods(cluster: Cluster, namespace: str) -> bool:

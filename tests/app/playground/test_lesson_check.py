@@ -7,15 +7,20 @@ import pytest
 import yaml
 from click.testing import CliRunner
 
+from kajitori.app.playground.generated_mistakes import generate_mistakes
 from kajitori.cli.commands.playground import playground
+from kajitori.learn.course.catalogue import BUILT_IN, built_in
 from kajitori.learn.course.expressions import Expression
 from kajitori.learn.course.lesson import read_lesson
+from tests.support.course import exhaustive
 from tests.support.lessons import lesson_text
 from tools.harness.cluster import ROOT
 
 pytestmark = pytest.mark.sweep
 
 CREATE = "kubectl create configmap a"
+USUALLY_CHECKED = ("replicasets", "deployments", "be-the-controller", "configmaps", "rbac")
+"""All lessons take some minutes, so `./run exhaustive` checks the others."""
 
 
 def step(expression, solution=CREATE, **fields):
@@ -43,9 +48,62 @@ def test_the_guides_lesson_passes_and_its_misspelt_field_is_named(tmp_path, monk
     assert code == 1 and f"```text\n{output.splitlines()[1]}\n```" in guide
 
 
+def test_the_guides_lesson_with_mistakes_passes_and_without_its_strictness_it_is_reported(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    guide = (ROOT / "docs/guides/writing-lessons.md").read_text("utf-8")
+    text = guide.partition("## Mistakes")[2].partition("```yaml\n")[2].partition("```")[0]
+    code, output = check(Path("update.yaml"), text, "--strict")
+    assert code == 0 and f"```text\n{output}```" in guide, output
+    lesson = yaml.safe_load(text)
+    del lesson["steps"][0]["checks"][1], lesson["steps"][0]["mistakes"]
+    for options, expected in (((), 0), (("--strict",), 1)):
+        code, output = check(Path("update.yaml"), yaml.safe_dump(lesson), *options)
+        assert code == expected and "WARN  a generated mistake passes step 1 (Raise the size): configmap/shop" in output
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        pytest.param(each.name, marks=pytest.mark.slow if each.name in USUALLY_CHECKED else exhaustive)
+        for each in built_in()
+        if not each.etcd
+    ],
+)
+def test_no_mistake_passes_a_built_in_lesson_without_a_reason(name):
+    result = CliRunner().invoke(playground, ["--check", "--strict", f"--lessons={BUILT_IN / name}.yaml"])
+    assert result.exit_code == 0, result.output
+
+
+def test_mistakes_vary_one_thing_of_a_command_that_writes():
+    solution = "kubectl run web --image=web:1 --port=80\nkubectl get pods -v=6\ncat > a <<EOF\n  size: x\nEOF"
+    generated = dict(generate_mistakes(solution, ["web:1", "web:2"], {}, {}))
+    assert generated == {
+        "unrelated pods": "kubectl run unrelated --image=nginx",
+        "without kubectl run web --image=web:1 --port=80": solution.partition("\n")[2],
+        "without cat > a <<EOF": solution.partition("\ncat")[0],
+        "image web:2 for web:1": solution.replace("web:1", "web:2"),
+        "name other-web for run web": solution.replace("run web", "run other-web"),
+        "number 81 for port 80": solution.replace("80", "81"),
+        "without size: x": solution.replace("  size: x\n", ""),
+    }
+
+
+def with_mistake(commands="kubectl create configmap b", when="'b' in configmaps", advice="Use `a`.", **fields):
+    return {"steps": [CREATED | {"mistakes": [{"commands": commands, "when": when, "advice": advice}]} | fields]}
+
+
 CREATED = step("'a' in configmaps")
 MISTAKES = {
     "step 2 (T): passes before its solution": {"steps": [CREATED, CREATED]},
+    "mistakes[0] of step 1 (T): passes the step": with_mistake(commands=CREATE),
+    "its advice does not appear": with_mistake(when="'c' in configmaps"),
+    "its advice does not finish the step": with_mistake(
+        checks=[{"text": "C", "expression": "'a' in configmaps && !('b' in configmaps)"}],
+        advice="Run `kubectl delete configmap c`.",
+    ),
+    "gives advice although no mistake was made": with_mistake(when="true"),
+    "the languages have different commands": with_mistake(advice={"en": "`kubectl get a`", "ja": "`kubectl get b`"}),
+    "no generated mistake that passes is named 'name *'": {"steps": [CREATED | {"accept": {"name *": "Why"}}]},
     "has no solution": {"steps": [CREATED | {"solution": ""}]},
     "output: [interrupted after 120 s]": {"steps": [CREATED | {"solution": "sleep 9999"}]},
     "has no answer: C": {"steps": [CREATED | {"checks": [{"text": "C", "input": "configmaps.b.metadata.uid"}]}]},

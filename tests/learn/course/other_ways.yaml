@@ -4,7 +4,7 @@ sidecars:
 - misses:
   - kubectl apply -f site.yaml; sleep 5; kubectl exec deploy/site -- sh -c 'echo hello > /usr/share/nginx/html/index.html'
   - |
-    template deploy/site 'initContainers: [{name: i, image: busybox, command: [sh, -c, "echo hello > /tmp/index.html"]}]'
+    template deploy/site 'initContainers: [{name: i, image: "busybox:1.37", command: [sh, -c, "echo hello > /tmp/index.html"]}]'
   other: |
     template deploy/site 'initContainers: [{name: i, workingDir: /p, command: [sh, -c, "printf hello > index.html"], volumeMounts: [{name: pages, mountPath: /p}]}]'
 - misses: [kubectl create service clusterip stocks --tcp=80]
@@ -60,7 +60,9 @@ kustomize:
   - |
     for each in $(kubectl get configmaps -o name | grep settings-); do kubectl patch $each -p 'data: {COLOR: green}'; done
   - sed -i s/blue/green/ base/kustomization.yaml; kubectl apply -k base
-  other: kubectl kustomize staging | kubectl apply -f -
+  other: |
+    for each in $(kubectl get configmaps -o name | grep settings-); do kubectl patch $each -p 'data: {COLOR: blue}'; done
+    kubectl apply -k base; kubectl kustomize staging | kubectl apply -f -
 crds:
 - misses: [kubectl apply -f crd.yaml --dry-run=server]
   other: kubectl create -f crd.yaml
@@ -72,8 +74,10 @@ crds:
 - misses:
   - |
     echo '                minimum: 0' >> crd.yaml; kubectl apply -f crd.yaml
+  - kubectl delete backup nightly
   other: |
     echo '                exclusiveMinimum: true' >> crd.yaml; kubectl apply -f crd.yaml
+    { cat nightly.yaml; echo 'spec: {database: shop, copies: 1}'; } | kubectl create -f -
 ckad-practice:
 - misses:
   - |

@@ -12,36 +12,51 @@ from kajitori.learn.course.expressions import Expression
 from kajitori.learn.course.lesson import read_lesson
 from kajitori.learn.course.observations import observe
 from kajitori.learn.course.pictures import read_pictures
+from kajitori.learn.course.sentences import Context, describe, read_sentences
 from tests.support.course import learning
 from tests.support.lessons import lesson_text
 
 pytestmark = pytest.mark.sweep
 
 POD = {
+    "kind": "Pod",
     "metadata": {"name": "web"},
-    "spec": {"containers": [{"name": "a", "image": "a:1"}, {"name": "b", "image": "b:9"}]},
+    "spec": {"containers": [{"name": "a", "image": "a:1"}, {"name": "b", "image": "b:`9"}], "priority": 7},
+    "status": {"conditions": [{"type": "Ready", "status": "True"}]},
 }
+SECRET = {"kind": "Secret", "metadata": {"name": "a"}, "data": {"key": "eA=="}}
 WIDGETS = """{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition,
 metadata: {name: widgets.example.com},
 spec: {group: example.com, scope: Namespaced, names: {kind: Widget, plural: widgets},
 versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}"""
 SEEN = {
-    "pods.db.spec.nodeName == 'a'": {"pods.db": None},
-    "'db' in pods": {"pods": "[web]"},
-    "size(pods) == 1 && size(readyPods) == 2": {"size(readyPods)": "1"},
-    "readyPods.exists(p, p.metadata.name == 'db')": {"readyPods": "[web]"},
-    "pods.web.spec.containers.exists(c, c.name == 'b' && c.image == 'b:1')": {
-        "pods.web.spec.containers[b].image": '"b:9"'
-    },
-    "pods.all(name, has(pods[name].spec.volumes))": {"pods.web.spec.volumes": None},
-    "secrets.a.data.key == ''": {"secrets.a.data.key": "***"},
+    "pods.db.spec.nodeName == 'a'": "There is no Pod `db`.",
+    "'db' in pods": "There is no Pod `db`.",
+    "!('web' in pods)": "The Pod `web` exists.",
+    "size(pods) == 1 && size(readyPods) == 2": "Ready pods now (1): `web`.",
+    "readyPods.exists(p, p.metadata.name == 'db')": "Ready pods now (1): `web`.",
+    "pods.web.spec.containers.exists(c, c.name == 'b' && c.image == 'b:1')": "The Pod `web` uses the image `b:'9`.",
+    "pods.web.spec.containers.exists(c, c.name == 'c' && c.image == 'b:1')": "Containers of the Pod `web`: `a`, `b`.",
+    "[readyPods].all(own, own.all(p, p.spec.nodeName == own[0].spec.nodeName))": "The pod `web` has no node yet.",
+    "pods.all(name, has(pods[name].spec.volumes))": "The Pod `web` does not have this yet.",
+    "pods.web.spec.priority == 1": "The Pod `web` has the value `7` here.",
+    "secrets.a.data.key == ''": "The Secret `a` does not meet this yet.",
+    "secrets.given.type == ''": "The lesson's Secret `given` was deleted: create it again, or start the lesson again.",
+    "remembered == 1": "",
 }
 
 
 @pytest.mark.parametrize("source", SEEN)
-def test_an_unmet_expression_shows_the_value_that_matters(source):
-    variables = {"pods": {"web": POD}, "readyPods": [POD], "secrets": {"a": {"data": {"key": "eA=="}}}}
-    assert {each["what"]: each["value"] for each in observe(Expression(source), variables)} == SEEN[source]
+def test_an_unmet_expression_is_explained_in_one_sentence(source):
+    variables = {"pods": {"web": POD}, "readyPods": [POD], "secrets": {"a": SECRET}, "remembered": 2}
+    context = Context("en", variables, [SECRET | {"metadata": {"name": "given"}}], {}, [])
+    assert describe(observe(Expression(source), variables), context) == SEEN[source]
+
+
+def test_every_sentence_is_whole_in_both_languages_and_has_the_same_values():
+    for key, texts in read_sentences().items():
+        assert texts["en"].endswith(".") and texts["ja"].endswith("。"), key
+        assert sorted(re.findall(r"{\w+}", texts["en"])) == sorted(re.findall(r"{\w+}", texts["ja"])), key
 
 
 async def check(learner, lesson, step, *inputs):
@@ -61,7 +76,7 @@ async def test_a_misspelt_image_is_not_accepted():
         await learner.start("pods")
         await learner.do((await check(learner, "pods", 0))["solution"].replace("logger:1", "logerr:9"), wait_s=5)
         result = await check(learner, "pods", 0)
-        assert not result["done"] and result["saw"][0][0]["value"] == '"logerr:9"'
+        assert not result["done"] and result["saw"][0] == "Pod `web`のイメージは`logerr:9`です。"
 
 
 async def test_any_node_port_that_works_is_accepted_and_another_is_explained():
@@ -69,7 +84,7 @@ async def test_any_node_port_that_works_is_accepted_and_another_is_explained():
         await learner.start("services")
         expose = "kubectl expose deployment web --name=public --type=NodePort"
         await learner.do(f"{expose} --port=80", wait_s=10)
-        assert "80ではなく8080" in (await check(learner, "services", 3))["saw"][0][0]["value"]
+        assert "80ではなく8080" in (await check(learner, "services", 3))["saw"][0]
         await learner.do(f"kubectl delete service public; {expose}")
         assert (await check(learner, "services", 3))["met"][0]
 

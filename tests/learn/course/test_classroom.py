@@ -7,6 +7,7 @@ import pytest
 
 from kajitori.api.errors import BadRequest, Conflict, Forbidden
 from kajitori.api.kinds import core, networking
+from kajitori.api.objects.pods import is_ready
 from kajitori.apiserver import wiring
 from kajitori.dashboard.course import Course
 from kajitori.dashboard.params import Params
@@ -70,11 +71,11 @@ async def test_a_lesson_does_not_start_where_it_could_do_harm():
 async def test_checks_report_a_teachers_mistakes_and_accept_full_width_and_quotes():
     costly = "[1,2,3,4,5,6,7,8,9,10].all(a, " * 7 + "true" + ")" * 7
     expressions = ("pods.absent.spec.nodeName == ''", "size(nodes)", "nodes + 1 == 2", costly)
-    checks = [*(CHECK | {"expression": each} for each in expressions), {"text": "Nodes", "input": "size(nodes)"}]
+    checks = [{"text": "Nodes", "input": "size(nodes)"}, *(CHECK | {"expression": each} for each in expressions)]
     async with learning([read_lesson(Path("a.yaml"), lesson_text({"checks": checks}))]) as learner:
         await learner.start("a")
-        result = await learner.call("checkStep", lesson="a", inputs=["", "", "", "", "\u3000'\uff13'"])
-        assert result["met"] == [False, False, False, False, True] and not result["done"]
+        result = await learner.call("checkStep", lesson="a", inputs=["\u3000'\uff13'"])
+        assert result["met"] == [True, False, False, False, False] and not result["done"]
         for error, part in zip(result["errors"], ("not true or false", "no such overload", "cost limit"), strict=True):
             assert part in error
 
@@ -84,3 +85,28 @@ async def test_the_dashboard_runs_no_scoring_function(tmp_path):
     with pytest.raises(Forbidden, match="only in the playground"):
         await Course().calls["installScoring"](None, Params({"lesson": built_in()[7].name, "source": source}))
     assert not (tmp_path / "ran").exists()
+
+
+async def test_a_lesson_starts_without_the_bindings_loops_taints_and_deleted_nodes_of_the_one_before():
+    async with learning() as learner:
+        bind = "kubectl create clusterrolebinding {} --clusterrole=view --serviceaccount=lesson-rbac:{} {}".format
+        await learner.do(bind("earlier", "own", "") + "; kubectl taint node simulated-2 own:NoSchedule", wait_s=2)
+        await learner.start("rbac")
+        await learner.do(f"{bind('only', 'monitor', '')}; {bind('shared', 'monitor', '--user=ada')}")
+        await learner.do("while true; do kubectl create configmap c$RANDOM -n default; sleep 1; done > /dev/null &")
+        await learner.do(
+            "kubectl taint node simulated-2 gpu:NoExecute; kubectl delete node simulated-1 simulated-3", 60
+        )
+        assert (await learner.call("lesson", lesson="replicasets"))["missing"] == ""
+        await learner.start("replicasets")
+        written = await learner.do("kubectl get configmaps -n default -o name", wait_s=60)
+        assert await learner.do("kubectl get configmaps -n default -o name") == written
+        subjects = (
+            "kubectl get clusterrolebinding earlier only shared --ignore-not-found -o jsonpath={..subjects[*].name}"
+        )
+        assert await learner.do(subjects) == "own ada"
+        assert await learner.do("kubectl get nodes -o jsonpath={..taints[*].key}") == "own"
+        await learner.do("kubectl create deployment web --image=nginx --replicas=4", wait_s=10)
+        pods = (await learner.client.list(core.POD, "lesson-replicasets")).items
+        assert {each["spec"]["nodeName"] for each in pods if is_ready(each)} == {"simulated-1", "simulated-3"}
+        assert "control-plane" in await learner.do("kubectl get node simulated-1")

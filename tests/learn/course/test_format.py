@@ -51,6 +51,14 @@ MISTAKES = {
     "add its `url`": lesson_text(check={"from": "a"}),
     "checks[0].url: 'nowhere'": lesson_text(check={"url": "http://{{ nowhere }}"}),
     "`remembered` needs an earlier step": lesson_text(check={"expression": "remembered == 1"}),
+    "steps[0].start: required by a check with `during`": lesson_text({"checks": [{"text": "A", "during": "true"}]}),
+    "steps[0].start.advice: required": lesson_text({"start": {"when": "true"}}),
+    "start.when: `before` has no value": lesson_text({"start": {"when": "before", "remember": "1", "advice": "A"}}),
+    "`before` needs a `start` with `remember`": lesson_text({"observed": "{{ before }}"}),
+    "mistakes[0].when: required": lesson_text({"mistakes": [{"commands": "ls", "advice": "A"}]}),
+    "mistakes[0].advice: required": lesson_text({"mistakes": [{"commands": "ls", "when": "true"}]}),
+    "accept.a: required": lesson_text({"accept": {"a": ""}}),
+    "`scripts` needs `requires": lesson_text(check={"expression": "size(scripts) > 0"}),
     "`etcd` needs `requires": lesson_text(check={"expression": "etcd.quorum"}),
 }
 

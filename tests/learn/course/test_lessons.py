@@ -16,6 +16,7 @@ pytestmark = pytest.mark.sweep
 IDLE_S = 40
 """Longer than anything that the cluster does by itself after a step."""
 EXAMPLES = read_lessons(lesson_files([ROOT / "examples/lessons"]))
+INTERNALS = re.compile(r"spec\.|status\.|metadata|readyPods|\[0\]|です ?です|…`")
 JAPANESE = re.compile("[ぁ-んァ-ン一-龠]")
 
 
@@ -29,16 +30,24 @@ async def play(learner, lesson, number, memory):
 
     async def check(entered=""):
         inputs = [entered] * len(step.checks)
-        result = await learner.call("checkStep", lesson=lesson.name, step=number, memory=memory, inputs=inputs)
+        result = await learner.call(
+            "checkStep", lesson=lesson.name, step=number, memory=memory, inputs=inputs, language="ja"
+        )
         assert result["errors"] == []
+        for sentence in filter(None, result["saw"]):
+            assert sentence.endswith("。") and not INTERNALS.search(sentence), sentence
         return result
 
     for pause_s in (0, 1, 4, IDLE_S):
         await learner.clock.advance(pause_s)
         before = await check()
         assert not before["done"], f"step {number + 1} is done without the learner"
-    for met, saw, each in zip(before["met"], before["saw"], step.checks, strict=True):
-        assert bool(saw) == (not met and not each.is_input), each.text
+    assert before["advice"] == ""
+    explained = [
+        met or each.is_input or bool(saw)
+        for met, saw, each in zip(before["met"], before["saw"], step.checks, strict=True)
+    ]
+    assert explained[before["met"].index(False)], f"step {number + 1} does not say what is there instead"
     learner.shell.context.files.update(step.files)
     if step.scoring:
         await learner.call("installScoring", lesson=lesson.name, source=step.scoring["solution"])
@@ -77,6 +86,12 @@ async def test_each_step_fails_before_its_solution_and_passes_after_it(lesson):
                 assert "not available" not in (await learner.enter(command)).err, command
 
 
+def texts_of(step):
+    live = (step.observed, *(each.found for each in step.checks), *(text for _, text in step.placed_advice()))
+    yield from ({language: each.example("1") for language, each in text.items()} for text in live if text)
+    yield from (*step.texts.values(), *(each.text for each in step.checks))
+
+
 def test_the_lessons_pass_the_checks_for_a_teachers_and_have_both_languages():
     lessons = read_lessons(lesson_files([BUILT_IN]))
     assert len(lessons) == len(built_in()) == 29
@@ -85,7 +100,7 @@ def test_the_lessons_pass_the_checks_for_a_teachers_and_have_both_languages():
         assert lesson.minutes and all(
             lesson.is_timed or {"hint", "outcome"} <= step.texts.keys() for step in lesson.steps
         )
-        of_steps = [text for step in lesson.steps for text in (*step.texts.values(), *(c.text for c in step.checks))]
+        of_steps = [text for step in lesson.steps for text in texts_of(step)]
         for text in (lesson.summary, *of_steps):
             assert JAPANESE.search(text["ja"]) and not JAPANESE.search(text["en"]), text
             assert all(each.count("`") % 2 == 0 and each.count("**") % 2 == 0 for each in text.values()), text

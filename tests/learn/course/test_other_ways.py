@@ -38,6 +38,7 @@ async def test_each_check_fails_for_a_near_miss_and_passes_for_another_way(name)
         for number, (step, ways) in enumerate(zip(LESSONS[name].steps, WAYS[name], strict=True)):
             learner.shell.context.files.update(step.files)
             place = {"lesson": name, "step": number, "memory": memory}
+            await learner.call("checkStep", inputs=[], **place)
             missed = [(await check_after(learner, each, **place))["met"] for each in ways["misses"]]
             assert not any(map(all, missed)), f"step {number + 1} accepts a near miss: {missed}"
             assert not any(map(all, zip(*missed, strict=True))), f"step {number + 1} has a check that never fails"

@@ -1,43 +1,47 @@
-"""`kajitori playground --check`: plays a teacher's lessons with their own solutions, in virtual time."""
+"""`kajitori playground --check`: plays a teacher's lessons with their solutions and with mistakes, in virtual time.
+
+A mistake may damage the cluster in any way, so each is played on a new one, after the solutions of the earlier steps.
+"""
 
 import asyncio
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import aclosing
+import logging
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
+from contextlib import asynccontextmanager, contextmanager
 from copy import deepcopy
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
 from pathlib import Path
 
 from kajitori.api.errors import StatusError
-from kajitori.api.kinds.core import POD
-from kajitori.api.meta import Object, name_of
 from kajitori.api.registry import BUILTIN
 from kajitori.api.schema.conform import conform
-from kajitori.apiserver.extension import ADMIN
-from kajitori.apiserver.local_client import ServerWire
-from kajitori.app.playground.process_engines import ProcessEngines
+from kajitori.app.playground.generated_mistakes import Generated, generate_mistakes
+from kajitori.app.playground.player import Played, Player, commands_in, playing
 from kajitori.app.playground.teacher_files import read_texts
-from kajitori.app.playground.virtual import WAIT_S, driven, virtual_playground
+from kajitori.app.playground.virtual import WAIT_S
 from kajitori.configuration.section import BadConfiguration, read_file
-from kajitori.kit.clock import VirtualClock
 from kajitori.kit.errors import CommandError
-from kajitori.learn.containers.images import Registry, read_images
-from kajitori.learn.course import classroom
+from kajitori.learn.containers.images import read_images
 from kajitori.learn.course.catalogue import lesson_files, read_lessons
-from kajitori.learn.course.checks import check_step, read_answers
-from kajitori.learn.course.lesson import Lesson, Step, Text
-from kajitori.learn.playground.cluster import NODES, Playground
-from kajitori.learn.playground.store import SavedStorage
-from kajitori.learn.shell.session import Exit, Shell
+from kajitori.learn.course.lesson import Lesson
+from kajitori.learn.course.steps import Mistake, Step, Text
+from kajitori.learn.course.tutor import StepResult
+from kajitori.learn.playground.lessons import NODES
 from kajitori.why.explanation import WhyError
 
 PAUSES_S = (0, 1, 4, 40)
 """A step must not pass after any of these, while the learner does nothing."""
-_OUTPUT_CHARACTERS, _OUTPUT_LINES = 2000, 5
+READING_S = 5
+"""The pause before a step in a replay, in which its pods can start."""
+MARGIN_S = 20
+"""A mistake must not pass within this time beyond what the solution took. Each command of an advice gets as long."""
 
 
 class _Report:
     def __init__(self, echo: Callable[[str], None]) -> None:
         self.echo = echo
         self.passed = self.failed = 0
+        self.mistakes = self.unexplained = 0
 
     def succeed(self, subject: str) -> None:
         self.passed += 1
@@ -47,12 +51,27 @@ class _Report:
         self.failed += 1
         self.echo("\n          ".join((f"  FAIL  {message}", *details)))
 
+    def warn(self, message: str) -> None:
+        self.unexplained += 1
+        self.echo(f"  WARN  {message}")
+
     def skip(self, message: str) -> None:
         self.echo(f"  skip  {message}")
 
 
-def check_lessons(paths: Sequence[Path], images: Path | None, home: Path | None, echo: Callable[[str], None]) -> None:
-    """Prints a line for each step. Raises CommandError if any fails, or if none can be tested."""
+@dataclass(frozen=True, slots=True)
+class _Solved:
+    """How long a step's solution took to pass, and the mistakes that were derived from it."""
+
+    waited_s: float
+    generated: Sequence[Generated]
+
+
+def check_lessons(
+    paths: Sequence[Path], images: Path | None, home: Path | None, echo: Callable[[str], None], *, is_strict: bool
+) -> None:
+    """Prints a line for each step and for its mistakes. Raises CommandError if any fails, or if none can be tested.
+    With `is_strict`, a generated mistake fails if it passes without a reason."""
     try:
         lessons = read_lessons(lesson_files(paths))
         table = b""
@@ -65,36 +84,47 @@ def check_lessons(paths: Sequence[Path], images: Path | None, home: Path | None,
     for lesson in lessons:
         echo(str(lesson.file))
         try:
-            asyncio.run(_check_lesson(lesson, Registry(table), files, report))
+            with _logging_only_errors():
+                _LessonCheck(lesson, table, files, report).run()
         except (StatusError, WhyError, TimeoutError) as error:
             report.fail(f"the lesson cannot run: {error}")
     if report.failed:
         raise CommandError("a lesson has failed its check: correct what is marked FAIL")
     if not report.passed:
         raise CommandError("no step could be tested: try the lesson by hand")
+    echo(f"Mistakes that pass without a reason: {report.unexplained} of {report.mistakes}.")
+    if report.unexplained:
+        advice = "make the checks stricter, or give the reason under the step's `accept`"
+        if is_strict:
+            raise CommandError(f"a lesson accepts the mistakes that are marked WARN: {advice}")
+        echo(f"For each WARN, {advice}.")
     echo(f"Steps that pass only after their solutions: {report.passed} of {sum(len(each.steps) for each in lessons)}.")
 
 
-async def _check_lesson(lesson: Lesson, images: Registry, files: Mapping[str, str], report: _Report) -> None:
-    if unknown := list(_find_unknown_fields(lesson)):
-        for message in unknown:
-            report.fail(message)
-    elif lesson.etcd or lesson.nodes > NODES:
-        report.skip(f"all steps: the playground has only {NODES} nodes, and no etcd")
-    else:
-        clock = VirtualClock()
-        async with virtual_playground(SavedStorage({}), clock, images, ProcessEngines(clock)) as playground:
-            await _Player(lesson, playground, clock, files, report).play()
+@contextmanager
+def _logging_only_errors() -> Iterator[None]:
+    """The cluster's components warn about every mistake that is played."""
+    logger = logging.getLogger("kajitori")
+    level = logger.level
+    logger.setLevel(logging.ERROR)
+    try:
+        yield
+    finally:
+        logger.setLevel(level)
 
 
-def _find_unknown_fields(lesson: Lesson) -> Iterator[str]:
+def _find_static_faults(lesson: Lesson) -> Iterator[str]:
     kinds = {(each.api_version, each.kind): each for each in BUILTIN}
     for number, obj in enumerate(lesson.setup):
         if kind := kinds.get((obj["apiVersion"], obj["kind"])):
             yield from (f"setup[{number}]: unknown field `{path}`" for path in conform(kind, deepcopy(obj)))
     for number, step in enumerate(lesson.steps):
+        name = _name_step(number, step)
         for place, expression in step.placed_expressions():
-            yield from (f"{_name_step(number, step)}: {place}: {message}" for message in expression.unknown_fields)
+            yield from (f"{name}: {place}: {message}" for message in expression.unknown_fields)
+        for place, advice in step.placed_advice():
+            if len({tuple(commands_in(each.source)) for each in advice.values()}) > 1:
+                yield f"{name}: {place}: the languages have different commands: write the same, in the same order"
 
 
 def _first_language(text: Text) -> str:
@@ -105,116 +135,158 @@ def _name_step(number: int, step: Step) -> str:
     return f"step {number + 1} ({_first_language(step.texts['title'])})"
 
 
-def _describe_unmet(step: Step, result: Object) -> Iterator[str]:
-    for check, is_met, saw in zip(step.checks, result["met"], result["saw"], strict=True):
+def _describe_unmet(step: Step, result: StepResult) -> Iterator[str]:
+    for check, is_met, saw in zip(step.checks, result.met, result.saw, strict=True):
         if not is_met:
             yield f"{'has no answer' if check.is_input else 'not met'}: {_first_language(check.text)}"
-            yield from (f"  {each['what']}: {each['value'] or 'does not exist'}" for each in saw)
-    yield from result["errors"]
+            yield from [f"  {saw}"] if saw else ()
+    yield from [f"advice: {result.advice}"] if result.advice else ()
+    yield from result.errors
 
 
-class _Player:
-    """Goes through one lesson as a learner who copies the solutions."""
+def _describe_played(step: Step, played: Played) -> list[str]:
+    return [*_describe_unmet(step, played.result), *(f"output: {line}" for line in played.output)]
 
-    def __init__(
-        self, lesson: Lesson, playground: Playground, clock: VirtualClock, files: Mapping[str, str], report: _Report
-    ) -> None:
-        self._lesson, self._clock, self._report, self._nodes = lesson, clock, report, playground.nodes
-        connection = ServerWire(playground.server, ADMIN, "kubectl")
-        self._shell = Shell(connection, clock, dict(files), namespace=lesson.namespace, containers=playground.nodes)
-        self._client = self._shell.context.client
-        self._steps = {_name_step(number, step): step for number, step in enumerate(lesson.steps)}
-        self._remembered: object = None
 
-    async def play(self) -> None:
-        await driven(self._clock, classroom.start(self._client, self._clock, self._lesson))
-        if self._lesson.has_folder:
-            self._shell.enter_folder(self._lesson.namespace)
-        try:
-            await (self._play_timed() if self._lesson.is_timed else self._play_in_order())
-        finally:
-            await self._shell.close()
+class _LessonCheck:
+    def __init__(self, lesson: Lesson, images: bytes, files: Mapping[str, str], report: _Report) -> None:
+        self._lesson, self._images, self._files, self._report = lesson, images, files, report
+        self._names = [_name_step(number, step) for number, step in enumerate(lesson.steps)]
+        self._solved: dict[int, _Solved] = {}
 
-    async def _play_in_order(self) -> None:
+    def run(self) -> None:
+        lesson = self._lesson
+        if faults := list(_find_static_faults(lesson)):
+            for message in faults:
+                self._report.fail(message)
+        elif lesson.etcd or lesson.nodes > NODES:
+            self._report.skip(f"all steps: the playground has only {NODES} nodes, and no etcd")
+        else:
+            asyncio.run(self._play_solutions())
+            for number in self._solved:
+                self._play_mistakes(number)
+
+    async def _play_solutions(self) -> None:
+        async with playing(self._lesson, self._images, self._files) as player:
+            await (self._play_timed(player) if self._lesson.is_timed else self._play_in_order(player))
+
+    async def _play_in_order(self, player: Player) -> None:
         is_stuck = False
-        for name, step in self._steps.items():
-            self._add_files(step)
+        for number, name in enumerate(self._names):
             if is_stuck:
                 self._report.skip(f"{name}: an earlier step is not done")
-            elif step.scoring:
+            elif self._lesson.steps[number].scoring:
                 # Python from a lesson runs only inside a browser's sandbox.
                 self._report.skip(f"{name}: a scoring function runs only in the browser")
                 is_stuck = True
             else:
-                needs_solution = await self._keep_unsolved({name: step})
-                is_stuck = not await self._solve(name, step)
-                if needs_solution and not is_stuck:
-                    self._report.succeed(name)
+                needs_solution = await self._keep_unsolved(player, [number])
+                solved = await self._solve(player, number)
+                is_stuck = solved is None
+                if needs_solution and solved:
+                    self._succeed(number, solved)
 
-    async def _play_timed(self) -> None:
-        for step in self._steps.values():
-            self._add_files(step)
-        unsolved = await self._keep_unsolved(self._steps)
-        solved = {name: step for name, step in unsolved.items() if await self._solve(name, step)}
-        await self._clock.advance(max(PAUSES_S))
-        for name, step in solved.items():
-            if (result := await self._check(step))["done"]:
-                self._report.succeed(name)
+    async def _play_timed(self, player: Player) -> None:
+        unsolved = await self._keep_unsolved(player, range(len(self._names)))
+        solved = {number: found for number in unsolved if (found := await self._solve(player, number))}
+        await player.clock.advance(max(PAUSES_S))
+        for number, found in solved.items():
+            if (result := await player.check(number)).is_done:
+                self._succeed(number, found)
             else:
-                self._report.fail(f"{name}: no longer passes after all solutions", [*_describe_unmet(step, result)])
+                unmet = [*_describe_unmet(self._lesson.steps[number], result)]
+                self._report.fail(f"{self._names[number]}: no longer passes after all solutions", unmet)
 
-    def _add_files(self, step: Step) -> None:
-        folder = f"{self._lesson.namespace}/" if self._lesson.has_folder else ""
-        for name, text in step.files.items():
-            self._shell.context.files.setdefault(folder + name, text)
+    def _succeed(self, number: int, solved: _Solved) -> None:
+        self._solved[number] = solved
+        self._report.succeed(self._names[number])
 
-    async def _check(self, step: Step, inputs: Sequence[str] = ()) -> Object:
-        return await driven(self._clock, check_step(self._client, self._lesson, step, self._remembered, inputs))
-
-    async def _keep_unsolved(self, steps: Mapping[str, Step]) -> dict[str, Step]:
+    async def _keep_unsolved(self, player: Player, numbers: Sequence[int]) -> list[int]:
         """Reports the steps that pass by themselves, and returns the others."""
-        unsolved = dict(steps)
+        unsolved = list(numbers)
         for pause_s in PAUSES_S:
-            await self._clock.advance(pause_s)
-            for name, step in list(unsolved.items()):
-                if (await self._check(step))["done"]:
-                    self._report.fail(f"{name}: passes before its solution")
-                    del unsolved[name]
+            await player.clock.advance(pause_s)
+            for number in list(unsolved):
+                if (await player.check(number, answers=False)).is_done:
+                    self._report.fail(f"{self._names[number]}: passes before its solution")
+                    unsolved.remove(number)
         return unsolved
 
-    async def _solve(self, name: str, step: Step) -> bool:
-        """Runs the solution, and waits for the checks. Returns whether they pass, and reports it if not."""
-        output = await self._run((await self._check(step))["solution"])
-        until_s = self._clock.monotonic() + WAIT_S
-        while True:
-            answers = await driven(self._clock, read_answers(self._client, self._lesson, step, self._remembered))
-            if (result := await self._check(step, answers))["done"]:
-                self._remembered = result["remembered"]
-                return True
-            if self._clock.monotonic() >= until_s:
-                break
-            await self._clock.advance(1)
-        details = [*_describe_unmet(step, result), *(f"output: {line}" for line in output)]
-        for pod in (await self._client.list(POD, self._lesson.namespace)).items:
-            for image in self._nodes.missing_images(pod):
-                details.append(f"pod {name_of(pod)}: the image {image} is unknown, and not in `placeholders`")
-        reason = f"does not pass within {WAIT_S} s of its solution" if step.solution.source else "has no solution"
-        self._report.fail(f"{name}: {reason}", details)
-        return False
+    async def _solve(self, player: Player, number: int) -> _Solved | None:
+        """Runs the solution, and waits for the checks. Reports it if they do not pass, or if it is given advice."""
+        step, name = self._lesson.steps[number], self._names[number]
+        before, unsolved = await player.objects(), await player.check(number, answers=False)
+        played = await player.play(number, unsolved.solution)
+        if not played.result.is_done:
+            images = [
+                f"pod {pod}: the image {image} is unknown, and not in `placeholders`"
+                for pod, image in await player.unknown_images()
+            ]
+            reason = f"does not pass within {WAIT_S} s of its solution" if step.solution.source else "has no solution"
+            self._report.fail(f"{name}: {reason}", [*_describe_played(step, played), *images])
+            return None
+        if adviser := unsolved.adviser or next(iter(played.advised), None):
+            advice = next(iter(adviser.advice.values())).source
+            self._report.fail(f"{name}: gives advice although no mistake was made", [advice])
+            return None
+        placeholders = self._lesson.placeholders or ()
+        generated = generate_mistakes(unsolved.solution, placeholders, before, await player.objects())
+        return _Solved(played.waited_s, () if all(each.is_input for each in step.checks) else generated)
 
-    async def _run(self, commands: str) -> list[str]:
-        """Returns the last lines of the output. The exit code is ignored: a step may ask for a rejected request."""
-        output = ""
+    @asynccontextmanager
+    async def _replayed(self, number: int) -> AsyncIterator[Player]:
+        """A new cluster, with the step open."""
+        async with playing(self._lesson, self._images, self._files) as player:
+            for earlier in () if self._lesson.is_timed else range(number):
+                await player.clock.advance(READING_S)
+                played = await player.play(earlier, (await player.check(earlier, answers=False)).solution)
+                if not played.result.is_done:
+                    raise TimeoutError(f"{self._names[earlier]} passes only if it is begun after a long pause")
+            await player.clock.advance(READING_S)
+            await player.check(number, answers=False)
+            yield player
 
-        async def collect() -> None:
-            nonlocal output
-            async with aclosing(self._shell.run(commands)) as events:
-                async for event in events:
-                    if not isinstance(event, Exit):
-                        output = (output + event.text)[-_OUTPUT_CHARACTERS:]
+    def _play_mistakes(self, number: int) -> None:
+        step, name, solved = self._lesson.steps[number], self._names[number], self._solved[number]
+        wait_s = solved.waited_s + MARGIN_S
+        faults = self._report.failed + self._report.unexplained
+        for place, mistake in enumerate(step.mistakes):
+            asyncio.run(self._play_listed(number, f"mistakes[{place}] of {name}", mistake, wait_s))
+        passing = [each.name for each in solved.generated if asyncio.run(self._passes(number, each.commands, wait_s))]
+        for each in passing:
+            if reason := next((why for pattern, why in step.accepted.items() if fnmatchcase(each, pattern)), ""):
+                self._report.echo(f"  note  accepted in {name}: {each}: {reason}")
+            else:
+                self._report.warn(f"a generated mistake passes {name}: {each}")
+        for pattern in step.accepted:
+            if not any(fnmatchcase(each, pattern) for each in passing):
+                self._report.fail(f"accept of {name}: no generated mistake that passes is named {pattern!r}: remove it")
+        self._report.mistakes += len(step.mistakes) + len(solved.generated)
+        if (step.mistakes or solved.generated) and faults == self._report.failed + self._report.unexplained:
+            self._report.echo(
+                f"  ok    mistakes of {name}: {len(step.mistakes)} listed, {len(solved.generated)} generated"
+            )
 
-        try:
-            await driven(self._clock, collect())
-        except TimeoutError:
-            output += f"[interrupted after {WAIT_S} s]"
-        return output.splitlines()[-_OUTPUT_LINES:]
+    async def _passes(self, number: int, commands: str, wait_s: float) -> bool:
+        async with self._replayed(number) as player:
+            return (await player.play(number, commands, wait_s)).result.is_done
+
+    async def _play_listed(self, number: int, name: str, mistake: Mistake, wait_s: float) -> None:
+        step = self._lesson.steps[number]
+        async with self._replayed(number) as player:
+            played = await player.play(number, await player.commands_of(number, mistake), wait_s)
+            if played.result.is_done:
+                self._report.fail(f"{name}: passes the step")
+            elif (mistake if mistake.when else step.start) not in played.advised:
+                self._report.fail(f"{name}: its advice does not appear", _describe_played(step, played))
+            elif not (followed := await _follow_advice(player, number, played)).result.is_done:
+                self._report.fail(f"{name}: its advice does not finish the step", _describe_played(step, followed))
+
+
+async def _follow_advice(player: Player, number: int, played: Played) -> Played:
+    """Runs the commands of the advice that is shown, and then the solution if the step is still open."""
+    for command in commands_in(played.result.advice):
+        played = await player.play(number, command, MARGIN_S)
+        if played.result.is_done:
+            return played
+    return await player.play(number, played.result.solution)

@@ -13,7 +13,7 @@ _FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 _EXAMPLES = (
     "kajitori playground                # open the playground in a browser",
     "kajitori playground --export site  # write it as a static site for any file server",
-    "kajitori playground --check --lessons jobs.yaml  # test a lesson with its solutions",
+    "kajitori playground --check --lessons jobs.yaml  # test a lesson with solutions and mistakes",
 )
 
 
@@ -28,7 +28,8 @@ _EXAMPLES = (
 @click.option("--port", type=click.IntRange(0, 65535), metavar="PORT", help=f"Port on 127.0.0.1. [default: {PORT}]")
 @click.option("--no-browser", is_flag=True, help="Only print the URL.")
 @lessons_option
-@click.option("--check", is_flag=True, help="Test that each step of --lessons passes only after its solution.")
+@click.option("--check", is_flag=True, help="Test that each step of --lessons passes its solution, and no mistake.")
+@click.option("--strict", is_flag=True, help="With --check, fail if a generated mistake passes without a reason.")
 @click.option(
     "--files",
     "home",
@@ -51,6 +52,7 @@ def playground(
     no_browser: bool,
     lessons: tuple[Path, ...],
     check: bool,
+    strict: bool,
     images: Path | None,
     home: Path | None,
     transcript: Path | None,
@@ -61,12 +63,14 @@ def playground(
     The API server, the controllers, the scheduler and three simulated nodes run inside the tab, so a learner needs only
     the link. Building the site needs Node.js; the first build also downloads Pyodide with npm and two wheels with pip.
     """
+    if strict and not check:
+        raise click.UsageError("--strict belongs to --check: add that, or remove --strict")
     if check:
         if not lessons or directory or port is not None or no_browser or transcript or site:
-            raise click.UsageError("--check needs --lessons, and otherwise takes only --images and --files")
+            raise click.UsageError("--check needs --lessons, and otherwise takes only --strict, --images and --files")
         from kajitori.app.playground.lesson_check import check_lessons
 
-        check_lessons(lessons, images, home, click.echo)
+        check_lessons(lessons, images, home, click.echo, is_strict=strict)
     elif transcript or site:
         if not (transcript and site):
             raise click.UsageError("--transcript and --site go together: write the site with --export first")

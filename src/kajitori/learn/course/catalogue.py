@@ -9,7 +9,8 @@ from kajitori.api.yaml_documents import load_yaml
 from kajitori.configuration.section import BadConfiguration, read_file
 from kajitori.kit import encodings
 from kajitori.learn.course import markdown
-from kajitori.learn.course.lesson import Lesson, Text, parse_lesson, read_lesson
+from kajitori.learn.course.lesson import Lesson, parse_lesson, read_lesson
+from kajitori.learn.course.steps import Text
 
 BUILT_IN = Path(__file__).with_name("lessons")
 LESSONS_MAX = 100

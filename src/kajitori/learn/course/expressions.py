@@ -19,7 +19,7 @@ from kajitori.learn.course.fields import find_unknown_fields
 _STABLE = [each for each in BUILTIN if "list" in each.verbs and each.version[1:].isdigit()]
 KINDS = {each.plural: each for each in sorted(_STABLE, key=lambda each: (not each.group, each.version))}
 """Variables that map the names of objects to the objects. The core group wins, and then the newest version."""
-VARIABLES = ("objects", "readyPods", "responses", "allowed", "remembered", "etcd")
+VARIABLES = ("objects", "readyPods", "responses", "allowed", "remembered", "before", "scripts", "etcd")
 _OTHER_KIND = re.compile(r"""\bobjects\s*(?:\[\s*["']([\w.-]+)["']|\.(\w+))""")
 _PLACEHOLDER = re.compile(r"\{\{ (.+?) \}\}")
 
@@ -68,6 +68,9 @@ class Template:
 
     def text(self, variables: Mapping[str, Any]) -> str:
         return _PLACEHOLDER.sub(lambda found: self.expressions[found[1]].text(variables) or "…", self.source)
+
+    def has_values(self, variables: Mapping[str, Any]) -> bool:
+        return all(each.text(variables) is not None for each in self.expressions.values())
 
     def example(self, value: str) -> str:
         """The text if each expression had this value."""

@@ -12,6 +12,8 @@ from kajitori.api.kinds.core import POD
 from kajitori.api.resource import Resource
 from kajitori.api.schema.nodes import ANY, INT32, LIST, MAP, STRING, STRUCT, Field, Node, node_of
 
+WORKLOADS = ("deployments", "replicasets", "statefulsets", "daemonsets")
+"""The variables whose objects also have the fields `readyPods` and `rolledOut`."""
 _UNKNOWN = Node(ANY)
 _RESPONSE = Node(
     STRUCT, "a response", {"status": Field(Node(INT32)), "body": Field(Node(STRING)), "pod": Field(Node(STRING))}
@@ -22,7 +24,12 @@ _Scope = Mapping[str, Node]
 def find_unknown_fields(tree: ast.Node, kinds: Mapping[str, Resource]) -> list[str]:
     """Returns a message for each. `kinds` are the variables that map names to objects."""
     scope = {name: Node(MAP, element=node_of(kind.definition)) for name, kind in kinds.items() if kind.definition}
-    scope |= {"readyPods": Node(LIST, element=node_of(POD.definition)), "responses": Node(LIST, element=_RESPONSE)}
+    pods = Node(LIST, element=node_of(POD.definition))
+    scope |= {"readyPods": pods, "responses": Node(LIST, element=_RESPONSE)}
+    for name in kinds.keys() & WORKLOADS:
+        own = node_of(kinds[name].definition)
+        fields = {**own.fields, "readyPods": Field(pods), "rolledOut": Field(_UNKNOWN)}
+        scope[name] = Node(MAP, element=Node(STRUCT, own.definition, fields))
     walk = _Walk()
     walk.visit(tree, scope)
     return list(dict.fromkeys(walk.messages))

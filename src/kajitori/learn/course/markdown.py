@@ -17,9 +17,9 @@ from kajitori.configuration.section import BadConfiguration
 SUFFIXES = (".md", ".markdown")
 YAML_ADVICE = "indent with spaces, not tabs, and quote a text that begins with a symbol or contains `: `"
 _PARTS = {
-    **{name: name for name in ("task", "hint", "outcome", "checks", "solution", "file", "settings")},
+    **{name: name for name in ("task", "hint", "outcome", "checks", "solution", "mistakes", "file", "settings")},
     **{"課題": "task", "ヒント": "hint", "結果": "outcome", "判定": "checks", "解答": "solution"},
-    **{"ファイル": "file", "設定": "settings"},
+    **{"間違い": "mistakes", "ファイル": "file", "設定": "settings"},
 }
 """The headings within a step."""
 _HEADING = re.compile(r" {0,3}(#{1,6})\s(.*)").fullmatch
@@ -131,7 +131,7 @@ class MarkdownLesson:
         word, *rest = block.title.split(maxsplit=1) or [""]
         name = _PARTS.get(word.lower())
         if name is None or bool(rest) != (name == "file"):
-            known = "Task, Checks, Hint, Solution, Outcome, File NAME or Settings"
+            known = "Task, Checks, Hint, Solution, Mistakes, Outcome, File NAME or Settings"
             raise self._error(block.line, f"{block.title!r}: the heading of a step's part must be {known}")
         if name in ("task", "hint", "outcome"):
             self._set(step, prefix + name, block.text, block.line)
@@ -143,10 +143,10 @@ class MarkdownLesson:
             self._merge(step, prefix, line, code)
         elif name == "solution":
             self._set(step, prefix + name, code, line)
-        elif name == "checks":
+        elif name in ("checks", "mistakes"):
             self._set(step, prefix + name, self._yaml(line, code), line)
             items = (number for number, text in enumerate(code.split("\n"), line) if text.startswith("-"))
-            self._lines |= {f"{prefix}checks[{place}]": number for place, number in enumerate(items)}
+            self._lines |= {f"{prefix}{name}[{place}]": number for place, number in enumerate(items)}
         else:
             file = rest[0].strip("`")
             if not isinstance(files := step.setdefault("files", {}), dict) or file in files:

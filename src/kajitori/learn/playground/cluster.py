@@ -33,6 +33,7 @@ from kajitori.learn.course.scoring import LearnerScore
 from kajitori.learn.playground.control_plane import ControlPlane
 from kajitori.learn.playground.etcdctl import etcdctl
 from kajitori.learn.playground.ingress_addresses import IngressAddresses
+from kajitori.learn.playground.lessons import NODES
 from kajitori.learn.playground.store import SavedStorage
 from kajitori.learn.shell.engine import Engine, NodeEngine
 from kajitori.scheduler.decide import Profile
@@ -41,7 +42,6 @@ from kajitori.sim.groups import shapes_of
 from kajitori.sim.nodes import SimConfig, SimulatedNodes
 from kajitori.storage.interface import FIRST, Storage
 
-NODES = 3
 JOURNAL_BYTES = 4 << 20
 _NO_CA = "The playground has no TLS, and so no CA.\n"
 """The content of `kube-root-ca.crt`, which every pod mounts."""

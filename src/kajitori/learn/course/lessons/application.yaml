@@ -82,11 +82,25 @@ steps:
         - port: 80
           targetPort: 8080
   checks:
-  - text: {en: "`web` has 3 ready pods", ja: "`web`の3つのPodがReadyになっている"}
-    expression: deployments.web.status.readyReplicas == 3
+  - text: {en: The Secret has the password, ja: Secretにパスワードがある}
+    expression: secrets["notes-database"].data.password != ""
+  - text: {en: "`web` has 3 ready pods of `notes-web:1`, which read it", ja: パスワードを読み込む`notes-web:1`の3つのPodが、Readyになっている}
+    expression: >-
+      deployments.web.spec.template.spec.containers[0].image == "notes-web:1" &&
+      deployments.web.spec.replicas == 3 && size(deployments.web.readyPods) == 3 && deployments.web.rolledOut &&
+      deployments.web.spec.template.spec.containers[0].env.exists(e, e.name == "PGPASSWORD" &&
+      e.valueFrom.secretKeyRef.name == "notes-database")
   solution: |
     kubectl create secret generic notes-database --from-literal=password=steering
     kubectl apply -f notes.yaml
+  mistakes:
+  - commands: |
+      kubectl create secret generic notes-database --from-literal=PGPASSWORD=steering
+      kubectl apply -f notes.yaml
+    when: '!("password" in secrets["notes-database"].?data.orValue({}))'
+    advice:
+      en: The manifest asks for the key `password`. Run `kubectl delete secret notes-database`, and create it with that key.
+      ja: マニフェストが参照しているキーは`password`です。`kubectl delete secret notes-database`を実行してから、このキーで作り直してください。
   outcome:
     en: The pods run, but `curl web` shows that they cannot find the host `database`.
     ja: Podは起動しましたが、`curl web`を実行すると、ホスト`database`が見つからないことがわかります。
@@ -127,33 +141,12 @@ steps:
       - addresses: [ADDRESS]
   traffic: http://web
   checks:
-  - text: {en: The pods reach the database, ja: Podがデータベースに接続できる}
+  - text: {en: The pods reach the database by the name `database`, ja: Podが、`database`という名前でデータベースに接続できる}
     url: http://web
-    expression: responses.all(r, r.status == 200 && r.body.contains("192.0.2.10:5432"))
+    expression: responses.all(r, r.status == 200 && r.body.contains("database:5432 is 192.0.2.10:5432"))
   solution: |
-    kubectl apply -f - <<EOF
-    apiVersion: v1
-    kind: Service
-    metadata:
-      name: database
-    spec:
-      ports:
-      - name: postgres
-        port: 5432
-    ---
-    apiVersion: discovery.k8s.io/v1
-    kind: EndpointSlice
-    metadata:
-      name: database-outside
-      labels:
-        kubernetes.io/service-name: database
-    addressType: IPv4
-    ports:
-    - name: postgres
-      port: 5432
-    endpoints:
-    - addresses: [192.0.2.10]
-    EOF
+    sed -i 's/addresses: .*/addresses: [192.0.2.10]/' database.yaml
+    kubectl apply -f database.yaml
   outcome:
     en: The application knows only the name `database`. It does not notice whether that is inside or outside the cluster.
     ja: アプリケーションが知っているのは、`database`という名前だけです。接続先がクラスターの中か外かを意識する必要はありません。
@@ -169,7 +162,14 @@ steps:
   - text: {en: "`notes.localhost` responds", ja: "`notes.localhost`が応答する"}
     url: http://notes.localhost/
     expression: responses.all(r, r.status == 200)
+  - text: {en: The Ingress has a rule for this host, ja: Ingressに、このホスト名のルールがある}
+    expression: ingresses.exists(name, ingresses[name].spec.rules.exists(r, r.host == "notes.localhost"))
+    found:
+      en: No Ingress names the host `notes.localhost`.
+      ja: ホスト名`notes.localhost`を指定したIngressはありません。
   solution: kubectl create ingress notes --rule='notes.localhost/*=web:80'
+  accept:
+    name other-*: The task names no Ingress.
   outcome:
     en: "A request now takes the whole path: Ingress, Service `web`, a pod, Service `database`, and the server outside."
     ja: これで、Ingress → Service `web` → Pod → Service `database` → 外部のサーバー、という経路がすべてつながりました。
@@ -181,12 +181,23 @@ steps:
     en: Only the EndpointSlice has the address. Change it in `database.yaml`, and apply the file again.
     ja: アドレスが書かれているのは、EndpointSliceだけです。`database.yaml`のアドレスを書き換えて、もう一度適用します。
   traffic: http://notes.localhost/
+  start:
+    url: http://web
+    when: deployments.web.rolledOut && responses.all(r, r.body.contains("database:5432 is 192.0.2.10:5432"))
+    remember: deployments.web.readyPods.map(p, p.metadata.name)
+    advice:
+      en: The pods must stay as they are. To try again, run `kubectl apply -f notes.yaml`, and return to the old server with `sed s/192.0.2.20/192.0.2.10/ database.yaml | kubectl apply -f -`.
+      ja: Podは、そのままにしておきます。やり直すには、`kubectl apply -f notes.yaml`を実行し、`sed s/192.0.2.20/192.0.2.10/ database.yaml | kubectl apply -f -`で元のサーバーに戻してください。
   checks:
   - text: {en: "`database` leads to the new server", ja: "`database`の接続先が新しいサーバーになっている"}
     url: http://notes.localhost/
     expression: responses.all(r, r.status == 200 && r.body.contains("database:5432 is 192.0.2.20:5432"))
+  - text: {en: The same pods keep running, ja: 同じPodが動き続けている}
+    during: deployments.web.rolledOut && deployments.web.readyPods.map(p, p.metadata.name) == before
   solution: |
     kubectl patch endpointslice database-outside --type=merge -p '{"endpoints": [{"addresses": ["192.0.2.20"]}]}'
+  mistakes:
+  - commands: kubectl set env deployment/web PGHOST=192.0.2.20
   outcome:
     en: No pod was restarted, and new connections go to the new server. For a database with a DNS name, use a Service of the type `ExternalName`.
     ja: Podを再起動しなくても、新しい接続は新しいサーバーに向かいます。データベースをDNS名で指定する場合は、タイプが`ExternalName`のServiceを使います。

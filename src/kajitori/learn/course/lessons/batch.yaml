@@ -19,14 +19,25 @@ steps:
     en: "`kubectl logs job/sum` finds the Job's pod for you."
     ja: "`kubectl logs job/sum`と指定すれば、Podの名前を調べる必要はありません。"
   checks:
-  - text: {en: "The Job `sum` has succeeded", ja: "Job `sum`が成功している"}
-    expression: jobs.sum.status.succeeded == 1
+  - text: {en: The Job `sum` has run this calculation in `busybox`, ja: Job `sum`が、`busybox`でこの計算を実行した}
+    expression: >-
+      jobs.sum.spec.template.spec.containers.all(c, c.image.matches("(^|/)busybox(:|$)") &&
+      (c.?command.orValue([]) + c.?args.orValue([])).join(" ").contains("expr 1234 + 5678")) &&
+      jobs.sum.status.succeeded == 1
   - text: {en: The result, ja: 計算結果}
     input: 1234 + 5678
   solution: |
     kubectl create job sum --image=busybox -- expr 1234 + 5678
     kubectl wait --for=condition=Complete job/sum
     kubectl logs job/sum
+  mistakes:
+  - commands: kubectl create job sum --image=busybox -- expr 1234+5678
+    when: >-
+      !jobs.sum.spec.template.spec.containers.all(c, c.image.matches("(^|/)busybox(:|$)") &&
+      (c.?command.orValue([]) + c.?args.orValue([])).join(" ").contains("expr 1234 + 5678"))
+    advice:
+      en: The image or the command differs, and `expr` needs spaces around `+`. A Job's pod template cannot be changed, so run `kubectl delete job sum`, and create it again.
+      ja: イメージかコマンドが違います。`expr`では、`+`の前後に空白が必要です。JobのPodテンプレートは変更できないため、`kubectl delete job sum`を実行してから、作り直してください。
   outcome:
     en: The pod stays as `Completed`, so that you can read its log. It uses no CPU or memory.
     ja: ログを読めるように、Podは`Completed`の状態で残ります。CPUやメモリは消費しません。
@@ -58,8 +69,10 @@ steps:
               image: busybox
               command: [sh, -c, "echo importing; sleep 2; exit 1"]
   checks:
-  - text: {en: "The Job `import` has failed", ja: "Job `import`が失敗している"}
-    expression: jobs["import"].status.conditions.exists(c, c.type == "Failed")
+  - text: {en: The Job `import` has failed after one retry, ja: Job `import`が、1回の再試行の後に失敗している}
+    expression: >-
+      jobs["import"].spec.backoffLimit == 1 && jobs["import"].status.conditions.exists(c, c.type == "Failed" &&
+      c.reason == "BackoffLimitExceeded") && jobs["import"].status.failed == 2
   - text: {en: The number of failed pods, ja: 失敗したPodの数}
     input: jobs["import"].status.failed
   solution: |
@@ -82,8 +95,8 @@ steps:
   checks:
   - text: {en: Two pods run at a time, ja: 同時に動くPodは2つ}
     expression: jobs["import"].spec.parallelism == 2
-  - text: {en: Four pods have succeeded, ja: 4つのPodが成功している}
-    expression: jobs["import"].status.succeeded == 4
+  - text: {en: "Four pods have succeeded, as the Job demands", ja: Jobの指定どおり、4つのPodが成功している}
+    expression: jobs["import"].spec.completions == 4 && jobs["import"].status.succeeded == 4
   solution: |
     sed -i 's/exit 1/exit 0/; s/completions: 1/completions: 4/; s/parallelism: 1/parallelism: 2/' import.yaml
     kubectl delete job import
@@ -108,9 +121,23 @@ steps:
     en: "`kubectl create cronjob` works like the first step's command, with `--schedule='* * * * *'` before the `--`."
     ja: "`kubectl create cronjob`の使い方は、最初のステップと同様です。`--`の前に`--schedule='* * * * *'`を加えます。"
   checks:
-  - text: {en: "A Job of `clock` has succeeded", ja: "`clock`のJobが成功している"}
-    expression: has(cronjobs.clock.status.lastSuccessfulTime)
+  - text: {en: "`clock` runs `date` in `busybox` every minute", ja: "`clock`が、`busybox`で`date`を毎分実行する"}
+    expression: >-
+      cronjobs.clock.spec.schedule.matches(r"^(\*|\*/1|0-59)( +[*?]){4}$") &&
+      cronjobs.clock.spec.jobTemplate.spec.template.spec.containers.all(c, c.image.matches("(^|/)busybox(:|$)") &&
+      (c.?command.orValue([]) + c.?args.orValue([])).join(" ").matches(r"^((/bin/)?a?sh -c )?(/bin/)?date\b"))
+  - text: {en: A scheduled Job has succeeded, ja: スケジュールされたJobが成功している}
+    expression: has(cronjobs.clock.status.lastSuccessfulTime) && has(cronjobs.clock.status.lastScheduleTime)
   solution: kubectl create cronjob clock --image=busybox --schedule='* * * * *' -- date
+  mistakes:
+  - commands: kubectl create cronjob clock --image=busybox --schedule='1 * * * *' -- date
+    when: >-
+      !(cronjobs.clock.spec.schedule.matches(r"^(\*|\*/1|0-59)( +[*?]){4}$") &&
+      cronjobs.clock.spec.jobTemplate.spec.template.spec.containers.all(c, c.image.matches("(^|/)busybox(:|$)") &&
+      (c.?command.orValue([]) + c.?args.orValue([])).join(" ").matches(r"^((/bin/)?a?sh -c )?(/bin/)?date\b")))
+    advice:
+      en: The schedule, the image or the command differs. Every minute is `* * * * *`. Run `kubectl delete cronjob clock`, and create it again.
+      ja: スケジュール、イメージ、コマンドのいずれかが違います。「毎分」は`* * * * *`です。`kubectl delete cronjob clock`を実行してから、作り直してください。
   outcome:
     en: By default, a CronJob keeps its last three successful Jobs. Set `timeZone` if the hour matters.
     ja: "デフォルトでは、成功したJobは直近の3つだけが残ります。日本時間で指定するには、`timeZone: Asia/Tokyo`を設定します。"

@@ -31,12 +31,24 @@ steps:
   checks:
   - text: {en: The controller manager is stopped, ja: コントローラーマネージャーが停止している}
     expression: componentstatuses["controller-manager"].conditions[0].status == "False"
-  - text: {en: Fewer than three pods are left, ja: Podが3つより少ない}
-    expression: size(pods) < 3
+  - text: {en: "The ReplicaSet wants and reports three pods, but only two are left", ja: ReplicaSetの要求と報告は3つだが、Podは2つしかない}
+    expression: >-
+      replicasets.web.spec.replicas == 3 && size(replicasets.web.readyPods) == 2 &&
+      replicasets.web.status.replicas == 3 && size(pods) == 2
   solution: |
     kajitori component stop controller-manager
-    kubectl delete $(kubectl get pods -o name | head -n 1)
+    kubectl delete pod {{ pods.map(name, name)[0] }}
     kubectl get replicasets,pods
+  mistakes:
+  - commands: |
+      kajitori component stop controller-manager
+      kubectl delete pods --all
+    when: >-
+      componentstatuses["controller-manager"].conditions[0].status == "False" && (size(pods) < 2 ||
+      replicasets.web.status.replicas != 3 || replicasets.web.spec.replicas != 3)
+    advice:
+      en: Begin with three pods. Run `kubectl scale replicaset web --replicas=3` and `kajitori component start controller-manager`. When they are ready, stop it again, and delete only one.
+      ja: Podが3つある状態から始めます。`kubectl scale replicaset web --replicas=3`と`kajitori component start controller-manager`を実行します。PodがReadyになったら、もう一度停止して、Podを1つだけ削除してください。
   outcome:
     en: Nothing replaces the pod. The ReplicaSet even reports three, because the same controller writes its status.
     ja: Podは補充されません。しかも、ReplicaSetは3つのままと報告しています。ステータスを書くのも、同じコントローラーだからです。
@@ -62,15 +74,43 @@ steps:
         fi
         sleep 2
       done
+  start:
+    when: >-
+      size(readyPods.filter(p, p.metadata.?labels.?app.orValue("") == "web")) < 3 &&
+      replicasets.web.spec.replicas == 3
+    advice:
+      en: Your loop has to create the missing pod itself. Run `kajitori component stop controller-manager`, and make one missing again with `kubectl delete pod {{ readyPods.filter(p, p.metadata.?labels.?app.orValue("") == "web")[0].metadata.name }}`.
+      ja: 足りないPodは、自作のループに作らせます。`kajitori component stop controller-manager`を実行してから、`kubectl delete pod {{ readyPods.filter(p, p.metadata.?labels.?app.orValue("") == "web")[0].metadata.name }}`で、もう一度Podを1つ減らしてください。
   checks:
-  - text: {en: "Three pods with the label `app=web` are ready", ja: "ラベル`app=web`のPodが3つReadyになっている"}
+  - text: {en: A script runs that creates and deletes pods, ja: Podの作成と削除を行うスクリプトが動いている}
+    expression: >-
+      scripts.exists(name, scripts[name].matches("kubectl.* (run|create|apply) ")) &&
+      scripts.exists(name, scripts[name].matches("kubectl.* delete "))
+    found:
+      en: No running script has both commands.
+      ja: 両方のコマンドを含むスクリプトは、動いていません。
+  - text: {en: Three pods with the label `app=web` are ready, ja: ラベル`app=web`のPodが3つReadyになっている}
     expression: size(readyPods.filter(p, p.metadata.?labels.?app.orValue("") == "web")) == 3
-  - text: {en: The controller manager is still stopped, ja: コントローラーマネージャーは停止したままである}
-    expression: componentstatuses["controller-manager"].conditions[0].status == "False"
+    found:
+      en: 'Ready pods with this label: {{ size(readyPods.filter(p, p.metadata.?labels.?app.orValue("") == "web")) }}.'
+      ja: このラベルを持つReadyなPodは{{ size(readyPods.filter(p, p.metadata.?labels.?app.orValue("") == "web")) }}個です。
+  - text: {en: The missing pod appears only while your loop runs, ja: 足りないPodは、ループが動いている間に作られる}
+    during: >-
+      size(readyPods.filter(p, p.metadata.?labels.?app.orValue("") == "web")) < 3 ||
+      scripts.exists(name, scripts[name].matches("kubectl.* (run|create|apply) "))
+  - text: {en: The controller manager stays stopped, ja: コントローラーマネージャーは停止したままである}
+    during: componentstatuses["controller-manager"].conditions[0].status == "False"
   solution: |
     sed -i 's/echo too few/kubectl run web-$RANDOM --image=nginx -l app=web/' controller.sh
     sed -i 's/echo too many/kubectl delete $(kubectl get pods -l app=web -o name | tail -n 1)/' controller.sh
     sh controller.sh &
+  mistakes:
+  - commands: kubectl run hand --image=nginx -l app=web
+  - commands: kajitori component start controller-manager
+  accept:
+    image httpd for nginx: The task names no image, and a controller counts pods only by their labels.
+    name other-*: The task names no pod.
+    number 2 for n 1: The check does not run the script's branch for too many pods.
   outcome:
     en: Your loop never saw the deletion. It only compared two numbers, so it repairs any loss, whatever the cause.
     ja: このループは、Podの削除を見ていません。2つの数を比べているだけなので、原因が何であっても修復できます。
@@ -84,10 +124,37 @@ steps:
   hint:
     en: Run `kubectl scale replicaset web --replicas=5`. `jobs` shows whether your loop runs.
     ja: "`kubectl scale replicaset web --replicas=5`を実行します。ループが動いているかは、`jobs`で確認できます。"
+  start:
+    when: >-
+      replicasets.web.spec.replicas == 3 &&
+      size(readyPods.filter(p, p.metadata.?labels.?app.orValue("") == "web")) <= 3
+    advice:
+      en: Only your loop may add the pods. Run `kajitori component stop controller-manager` and `kubectl scale replicaset web --replicas=3`. When the loop has removed the extra pods, scale to five again.
+      ja: Podを増やすのは、自作のループだけにします。`kajitori component stop controller-manager`と`kubectl scale replicaset web --replicas=3`を実行します。ループが余分なPodを削除したら、もう一度5に増やしてください。
   checks:
   - text: {en: Five pods are desired and ready, ja: 要求どおり5つのPodがReadyになっている}
-    expression: replicasets.web.spec.replicas == 5 && size(readyPods) == 5
+    expression: >-
+      replicasets.web.spec.replicas == 5 &&
+      size(readyPods.filter(p, p.metadata.?labels.?app.orValue("") == "web")) == 5
+  - text: {en: "Your loop adds them, while the controller manager stays stopped", ja: コントローラーマネージャーは停止したままで、ループがPodを増やす}
+    during: >-
+      componentstatuses["controller-manager"].conditions[0].status == "False" &&
+      (size(readyPods.filter(p, p.metadata.?labels.?app.orValue("") == "web")) <= 3 ||
+      scripts.exists(name, scripts[name].matches("kubectl.* (run|create|apply) ")))
   solution: kubectl scale replicaset web --replicas=5
+  mistakes:
+  - commands: |
+      kill $!
+      kubectl scale replicaset web --replicas=5
+    when: '!scripts.exists(name, scripts[name].matches("kubectl.* (run|create|apply) "))'
+    advice:
+      en: Your loop is not running. Start it with `sh controller.sh &`.
+      ja: ループが動いていません。`sh controller.sh &`で起動してください。
+  - commands: |
+      kajitori component start controller-manager
+      kubectl scale replicaset web --replicas=5
+  accept:
+    replicaset/web created again: The loop reads only the desired number, whichever object has it.
   outcome:
     en: Self-healing and scaling are the same loop. The real controller **watches** instead of sleeping, so it reacts at once.
     ja: 自己修復とスケーリングは、同じループです。本物のコントローラーは、sleepの代わりに**watch**を使うので、すぐに反応します。
@@ -102,11 +169,23 @@ steps:
     en: Run `kill $!`, and then `kajitori component start controller-manager`.
     ja: "`kill $!`の後、`kajitori component start controller-manager`を実行します。"
   checks:
-  - text: {en: The ReplicaSet reports five ready pods, ja: ReplicaSetが5つのPodをReadyと報告している}
-    expression: replicasets.web.status.readyReplicas == 5
+  - text: {en: Your loop has ended, ja: ループが終了している}
+    expression: '!scripts.exists(name, scripts[name].matches("kubectl.* (run|create|apply) "))'
+    found:
+      en: Your script is still running. `jobs` lists it, and `kill %1` ends the first job.
+      ja: スクリプトがまだ動いています。`jobs`で確認でき、1つ目のジョブは`kill %1`で終了できます。
+  - text: {en: The controller manager runs, ja: コントローラーマネージャーが動いている}
+    expression: componentstatuses["controller-manager"].conditions[0].status == "True"
+  - text: {en: The ReplicaSet owns five ready pods, ja: ReplicaSetが、Readyな5つのPodを所有している}
+    expression: >-
+      replicasets.web.spec.replicas == 5 && size(replicasets.web.readyPods) == 5 &&
+      replicasets.web.status.readyReplicas == 5
   solution: |
     kill $!
     kajitori component start controller-manager
+  observed:
+    en: "Pods of yours that the ReplicaSet now owns: {{ size(replicasets.web.readyPods.filter(p, !has(p.metadata.generateName))) }}."
+    ja: 手作りのPodのうち{{ size(replicasets.web.readyPods.filter(p, !has(p.metadata.generateName))) }}個が、ReplicaSetの所有になりました。
   outcome:
-    en: The controller **adopted** your pods, because their labels match. To compare its code with yours, scale again, select its step in **Journey**, and press **Read the code**.
-    ja: ラベルが一致するので、コントローラーは手作りのPodを**引き取りました**。本物のコードと比べるには、もう一度スケールし、**書き込みの流れ**でそのステップを選んで、**コードを読む**を押してください。
+    en: The controller **adopts** pods whose labels match. To compare its code with yours, scale again, select its step in **Journey**, and press **Read the code**.
+    ja: コントローラーは、ラベルが一致するPodを**引き取ります**。本物のコードと比べるには、もう一度スケールし、**書き込みの流れ**でそのステップを選んで、**コードを読む**を押してください。

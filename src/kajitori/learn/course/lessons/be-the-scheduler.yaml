@@ -21,13 +21,26 @@ steps:
   checks:
   - text: {en: The scheduler is stopped, ja: スケジューラーが停止している}
     expression: componentstatuses["scheduler"].conditions[0].status == "False"
-  - text: {en: Both pods exist without a node, ja: 2つのPodが存在し、ノードが決まっていない}
-    expression: '!has(pods.first.spec.nodeName) && !has(pods.second.spec.nodeName)'
+  - text: {en: "Both pods exist with the image `nginx`, and without a node", ja: イメージ`nginx`の2つのPodが存在し、ノードが決まっていない}
+    expression: >-
+      ["first", "second"].all(name, pods[name].spec.containers[0].image.matches("(^|/)nginx(:|$)") &&
+      !has(pods[name].spec.nodeName))
   solution: |
     kajitori component stop scheduler
     kubectl run first --image=nginx
     kubectl run second --image=nginx
     kubectl get pods -o wide
+  mistakes:
+  - commands: |
+      kubectl run first --image=nginx
+      sleep 1
+      kajitori component stop scheduler
+    when: >-
+      ["first", "second"].exists(name, has(pods[name].spec.nodeName) ||
+      !pods[name].spec.containers[0].image.matches("(^|/)nginx(:|$)"))
+    advice:
+      en: A pod already has a node, or has another image. Run `kajitori component stop scheduler` and `kubectl delete pod first second --ignore-not-found`, and create both again.
+      ja: ノードがすでに決まったPodか、イメージの違うPodがあります。`kajitori component stop scheduler`と`kubectl delete pod first second --ignore-not-found`を実行してから、2つとも作り直してください。
   outcome:
     en: The API server stored both pods, but they stay **Pending** without any event. No kubelet starts a pod that does not name its node. `kajitori why pod/first` finds the cause.
     ja: APIサーバーはPodを保存しましたが、イベントもないまま**Pending**で止まっています。kubeletは、自分のノード名が書かれたPodしか起動しません。原因は`kajitori why pod/first`でも確認できます。
@@ -50,14 +63,31 @@ steps:
       target:
         kind: Node
         name: NODE
+  start:
+    when: "!has(pods.first.spec.nodeName) && !has(pods.second.spec.nodeName)"
+    remember: pods.first.metadata.uid
+    advice:
+      en: This step needs both pods without a node. Run `kajitori component stop scheduler`, `kubectl delete pod first second --force --ignore-not-found`, `kubectl run first --image=nginx` and `kubectl run second --image=nginx`. Then bind only `first`, to a node that exists.
+      ja: このステップには、ノードが未定の2つのPodが必要です。`kajitori component stop scheduler`、`kubectl delete pod first second --force --ignore-not-found`、`kubectl run first --image=nginx`、`kubectl run second --image=nginx`を順に実行します。その後、`first`だけを、実在するノードに割り当ててください。
   checks:
-  - text: {en: "The pod `first` is ready", ja: "Pod `first`がReadyになっている"}
-    expression: readyPods.exists(p, p.metadata.name == "first")
-  - text: {en: The scheduler is still stopped, ja: スケジューラーは停止したままである}
-    expression: componentstatuses["scheduler"].conditions[0].status == "False"
+  - text: {en: The pod `first` is ready, ja: Pod `first`がReadyになっている}
+    expression: has(pods.first.spec.nodeName) && readyPods.exists(p, p.metadata.name == "first")
+  - text: {en: "It is the same pod, and gets a node that exists", ja: Podを作り直さずに、実在するノードに割り当てる}
+    during: >-
+      pods.first.metadata.uid == before && (!has(pods.first.spec.nodeName) || pods.first.spec.nodeName in nodes)
+  - text: {en: "The scheduler stays stopped, and `second` keeps waiting", ja: スケジューラーは停止したままで、`second`は待ち続けている}
+    during: componentstatuses["scheduler"].conditions[0].status == "False" && !has(pods.second.spec.nodeName)
   solution: |
-    sed -i s/NODE/simulated-2/ binding.yaml
+    sed -i '$s/name: .*/name: simulated-2/' binding.yaml
     kubectl create -f binding.yaml -v=6
+  mistakes:
+  - commands: sed s/NODE/node-2/ binding.yaml | kubectl create -f -
+  - commands: |
+      kajitori component start scheduler
+      sleep 2
+      kajitori component stop scheduler
+  accept:
+    number 7 for v 6: It only prints more about the request.
   outcome:
     en: The kubelet started the pod without asking who chose its node. The hard part of scheduling is the choice, for which you compared neither free resources nor taints.
     ja: kubeletは、誰がノードを選んだかに関係なくPodを起動しました。スケジューリングで難しいのは選び方です。今回は、空きリソースもTaintも確認していません。
@@ -71,12 +101,24 @@ steps:
   hint:
     en: Run `kajitori component start scheduler`, or press **Start** on its card in the overview.
     ja: "`kajitori component start scheduler`を実行するか、概要ページでスケジューラーの**起動**ボタンを押します。"
+  start:
+    when: "!has(pods.second.spec.nodeName)"
+    remember: pods.second.metadata.uid
+    advice:
+      en: This step needs the pod `second` without a node. Run `kajitori component stop scheduler`, `kubectl delete pod second --force --ignore-not-found` and `kubectl run second --image=nginx`. Then only start the scheduler.
+      ja: このステップには、ノードが未定のPod `second`が必要です。`kajitori component stop scheduler`、`kubectl delete pod second --force --ignore-not-found`、`kubectl run second --image=nginx`を順に実行します。その後、スケジューラーの起動だけを行ってください。
   checks:
   - text: {en: The scheduler runs, ja: スケジューラーが動いている}
     expression: componentstatuses["scheduler"].conditions[0].status == "True"
   - text: {en: "The pod `second` is ready", ja: "Pod `second`がReadyになっている"}
     expression: readyPods.exists(p, p.metadata.name == "second")
+  - text: {en: The same pod gets its node from the scheduler, ja: 同じPodのノードを、スケジューラーが決める}
+    during: >-
+      pods.second.metadata.uid == before && (!has(pods.second.spec.nodeName) ||
+      componentstatuses["scheduler"].conditions[0].status == "True")
   solution: kajitori component start scheduler
+  mistakes:
+  - commands: sed s/first/second/ binding.yaml | kubectl create -f -
   outcome:
-    en: An outage of the scheduler delays new pods, and disturbs no running one. In `kubectl events`, only `second` has the event `Scheduled`.
-    ja: スケジューラーが止まっても、新しいPodが待たされるだけで、実行中のPodには影響しません。`kubectl events`を見ると、`Scheduled`イベントがあるのは`second`だけです。
+    en: An outage of the scheduler delays new pods, and disturbs no running one. In `kubectl events`, only a pod that the scheduler has bound gets the event `Scheduled`.
+    ja: スケジューラーが止まっても、新しいPodが待たされるだけで、実行中のPodには影響しません。`kubectl events`に`Scheduled`イベントが記録されるのは、スケジューラーが割り当てたPodだけです。

@@ -154,6 +154,8 @@ steps:
         image: nginx:1.27
         volumeMounts: [{name: pages, mountPath: /usr/share/nginx/html}]
     EOF
+  accept:
+    image alpine *: The task names no image for the init container.
 - title: {en: Persistent storage, ja: 永続ストレージ}
   task:
     en: Create the PersistentVolumeClaim `archive` with 2 GiB and the access mode `ReadWriteOnce`. Run the pod `archiver` with the image `nginx:1.27`, and mount the claim at `/archive`.
@@ -194,12 +196,14 @@ steps:
     ja: Deployment `billing`の最新のリリースが起動しません。1つ前のリリースに戻してください。さらに、ローリングアップデート中に利用できないPodが出ないように設定します。
   checks:
   - text: {en: The previous release is ready, ja: 1つ前のリリースがReadyになっている}
-    expression: deployments.billing.spec.template.spec.containers[0].image == "billing:1.8.3" && deployments.billing.status.readyReplicas >= 1
+    expression: deployments.billing.spec.template.spec.containers[0].image == "billing:1.8.3" && size(deployments.billing.readyPods) >= 1
   - text: {en: An update leaves no pod unavailable, ja: アップデート中に利用できないPodが出ない}
     expression: string(deployments.billing.spec.strategy.rollingUpdate.maxUnavailable) in ["0", "0%"]
   solution: |
     kubectl rollout undo deployment/billing
     kubectl patch deployment billing -p '{"spec": {"strategy": {"rollingUpdate": {"maxUnavailable": 0}}}}'
+  accept:
+    "* created again": The task asks only for the result, which a new object has too.
 - title: {en: A canary, ja: カナリアリリース}
   task:
     en: The Service `search` leads to four pods of the image `search:1`. Add the Deployment `search-canary` with the image `search:2`, so that it gets a quarter of the requests. The Service must still have four pods in all.
@@ -226,6 +230,9 @@ steps:
         metadata: {labels: {app: search, track: canary}}
         spec: {containers: [{name: search, image: "search:2"}]}
     EOF
+  accept:
+    "* created again": The task asks only for the result, which a new object has too.
+    "without replicas: 1": One replica is the default.
 - title: {en: An outdated manifest in a kustomization, ja: Kustomizeと古いマニフェスト}
   task:
     en: The kustomization in `reports` was written for an API version that no longer exists. Fix it, make it add the prefix `eu-` to names, and apply it.
@@ -264,7 +271,7 @@ steps:
     ja: Deployment `portal`のPodには、ポート80の`/`へのHTTPリクエストが成功している間だけ、リクエストが届くようにしてください。また、ポート80にTCPで接続できるかを20秒ごとに確認し、できなければ再起動されるようにします。
   checks:
   - text: {en: A ready pod has the readiness probe, ja: ReadyなPodにReadiness Probeがある}
-    expression: readyPods.exists(p, p.metadata.labels.app == "portal" && p.spec.containers[0].readinessProbe.httpGet.path == "/")
+    expression: deployments.portal.readyPods.exists(p, p.spec.containers[0].readinessProbe.httpGet.path == "/")
   - text: {en: The liveness probe checks port 80 every 20 seconds, ja: Liveness Probeが20秒ごとにポート80を確認する}
     expression: >-
       deployments.portal.spec.template.spec.containers.exists(c, c.livenessProbe.periodSeconds == 20 &&
@@ -273,6 +280,8 @@ steps:
     kubectl patch deployment portal -p '{"spec": {"template": {"spec": {"containers": [{"name": "portal",
       "readinessProbe": {"httpGet": {"path": "/", "port": 80}},
       "livenessProbe": {"tcpSocket": {"port": 80}, "periodSeconds": 20}}]}}}}'
+  accept:
+    "* created again": The task asks only for the result, which a new object has too.
 - title: {en: A crashing application, ja: 異常終了するアプリケーション}
   task:
     en: The pod of the Deployment `mailer` keeps crashing. Find the cause, and fix it without changing the container's image, command or probe.
@@ -280,12 +289,14 @@ steps:
   checks:
   - text: {en: "A pod with the same image, command and probe is ready", ja: イメージ、コマンド、Probeが同じPodがReadyになっている}
     expression: >-
-      readyPods.exists(p, p.metadata.labels.app == "mailer" && p.spec.containers.exists(c, c.image == "busybox:1.37" &&
+      deployments.mailer.readyPods.exists(p, p.spec.containers.exists(c, c.image == "busybox:1.37" &&
       c.command == ["sh", "-c", 'test "$QUEUE" = outbox || { echo "no queue $QUEUE: the only one is outbox"; exit 1; }; sleep 86400'] &&
       c.readinessProbe.exec.command == ["sh", "-c", 'test "$QUEUE" = outbox']))
   solution: |
     kubectl logs deployment/mailer
     kubectl set env deployment/mailer QUEUE=outbox
+  accept:
+    "* created again": The task asks only for the result, which a new object has too.
 # Application environment, configuration and security
 - title: {en: A ConfigMap and a Secret, ja: ConfigMapとSecret}
   task:
@@ -307,6 +318,8 @@ steps:
     kubectl create secret generic orders --from-literal=TOKEN=tiller
     kubectl set env deployment/orders --from=configmap/orders
     kubectl set env deployment/orders --from=secret/orders
+  accept:
+    "* created again": The task asks only for the result, which a new object has too.
 - title: {en: Requests and limits, ja: リソースの要求と制限}
   task:
     en: The container of the Deployment `thumbnails` must reserve a quarter of a CPU core and 128 MiB of memory. It may use twice that memory at most.
@@ -319,6 +332,8 @@ steps:
   - text: {en: The memory limit is right, ja: メモリのlimitsが正しい}
     expression: deployments.thumbnails.spec.template.spec.containers.all(c, quantity(c.resources.limits.memory).compareTo(quantity("256Mi")) == 0)
   solution: kubectl set resources deployment thumbnails --requests=cpu=250m,memory=128Mi --limits=memory=256Mi
+  accept:
+    "* created again": The task asks only for the result, which a new object has too.
 - title: {en: A ServiceAccount, ja: ServiceAccountの権限}
   task:
     en: Create the ServiceAccount `auditor`. It must be able to list the ConfigMaps of this namespace, but neither delete them nor read Secrets.
@@ -340,6 +355,8 @@ steps:
     kubectl create serviceaccount auditor
     kubectl create role auditor --verb=list --resource=configmaps
     kubectl create rolebinding auditor --role=auditor --serviceaccount=lesson-ckad-practice:auditor
+  accept:
+    name other-auditor for rolebinding *: The task names no RoleBinding.
 - title: {en: A restricted container, ja: 権限を絞ったコンテナ}
   task:
     en: Run the pod `vault` with the image `busybox:1.37` and the command `sleep 86400`. It must run as the user 2000, must be unable to gain privileges, and must have no Linux capabilities.
@@ -377,9 +394,11 @@ steps:
   checks:
   - text: {en: The pods of `catalog` respond, ja: "`catalog`のPodが応答する"}
     url: http://catalog
-    expression: responses.all(r, r.status == 200 && r.pod.startsWith("catalog-"))
+    expression: responses.all(r, r.status == 200 && deployments.catalog.readyPods.exists(p, p.metadata.name == r.pod))
   solution: |
     kubectl patch service catalog -p '{"spec": {"selector": {"app": "catalog"}, "ports": [{"port": 80, "targetPort": 80}]}}'
+  accept:
+    "* created again": The task asks only for the result, which a new object has too.
 - title: {en: An Ingress, ja: Ingressで公開する}
   task:
     en: Publish the pod `docs` at `http://docs.localhost/manual`, including all paths below it. Other paths of that host must not reach the pod.
@@ -394,6 +413,8 @@ steps:
   solution: |
     kubectl expose pod docs --port=80 --target-port=8080
     kubectl create ingress docs --rule='docs.localhost/manual*=docs:80'
+  accept:
+    name other-docs for ingress *: The task names no Ingress.
 - title: {en: A NetworkPolicy, ja: NetworkPolicyで通信を絞る}
   task:
     en: The pod `ledger` must accept connections only from pods with the label `role=cashier`, and only on TCP port 80. Connections to other pods must stay possible.
@@ -426,3 +447,5 @@ steps:
       - from: [{podSelector: {matchLabels: {role: cashier}}}]
         ports: [{port: 80}]
     EOF
+  accept:
+    name other-ledger *: The task names no NetworkPolicy.

@@ -45,9 +45,15 @@ steps:
   - text: {en: "The ConfigMap `hello` exists", ja: "ConfigMap `hello`が存在する"}
     expression: '"hello" in configmaps'
   solution: kubectl create configmap hello
+  mistakes:
+  - commands: kubectl create secret generic hello
+    when: '"hello" in secrets'
+    advice:
+      en: You have created a Secret, which is another kind of object. Run `kubectl create configmap hello`.
+      ja: 作成されたのはSecretで、ConfigMapとは別の種類のオブジェクトです。`kubectl create configmap hello`を実行してください。
   outcome:
-    en: The invalid request changed nothing. The valid one is now on the page **History**.
-    ja: 不正なリクエストでは、何も変更されませんでした。受理された書き込みは、**変更履歴**ページで確認できます。
+    en: An invalid request changes nothing. Your valid one is now on the page **History**.
+    ja: 不正なリクエストでは、何も変更されません。受理された書き込みは、**変更履歴**ページで確認できます。
 - title: {en: Find it in the store, ja: 保存されたオブジェクトを見る}
   explanation:
     en: |
@@ -80,14 +86,20 @@ steps:
     en: "`kubectl get pods -o wide` has a column NODE."
     ja: "`kubectl get pods -o wide`のNODE列を見てください。"
   checks:
-  - text: {en: "The pod `hello` is ready", ja: "Pod `hello`がReadyになっている"}
-    expression: readyPods.exists(p, p.metadata.name == "hello")
+  - text: {en: The pod `hello` is ready with the image `web:1`, ja: イメージ`web:1`のPod `hello`がReadyになっている}
+    expression: pods.hello.spec.containers[0].image == "web:1" && readyPods.exists(p, p.metadata.name == "hello")
   - text: {en: The name of its node, ja: ノードの名前}
     input: pods.hello.spec.nodeName
   solution: |
     kubectl run hello --image=web:1
     sleep 1
     kubectl get pods -o wide
+  mistakes:
+  - commands: kubectl run hello --image=web1
+    when: pods.hello.spec.containers[0].image != "web:1"
+    advice:
+      en: The pod has another image. Run `kubectl delete pod hello`, and create it again.
+      ja: Podのイメージが違います。`kubectl delete pod hello`を実行してから、作り直してください。
   outcome:
     en: You, the scheduler and a kubelet each wrote to the API server. Open **Journey** to replay these writes one by one.
     ja: ユーザー、スケジューラー、kubeletが、順にAPIサーバーへ書き込みました。**書き込みの流れ**を開くと、1つずつ再生できます。

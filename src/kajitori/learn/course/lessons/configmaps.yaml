@@ -60,10 +60,18 @@ steps:
   - text: {en: Both pods respond with its value, ja: 2つのPodがその値を返す}
     url: http://web
     expression: >-
+      responses.all(r, r.status == 200 && r.body.startsWith(configmaps.settings.data.GREETING + " (pod ")) &&
       size(responses) >= 2 &&
-      responses.all(r, r.status == 200 && r.body.startsWith(configmaps.settings.data.GREETING + " (pod "))
-  remember: configmaps.settings.data.GREETING
+      !deployments.web.spec.template.spec.containers[0].?env.orValue([]).exists(e, e.name == "GREETING" &&
+      has(e.value))
+  remember: "null"
   solution: kubectl create configmap settings --from-literal=GREETING=Welcome
+  mistakes:
+  - commands: kubectl create configmap settings --from-literal=greeting=Hello
+    when: '!("GREETING" in configmaps.settings.?data.orValue({}))'
+    advice:
+      en: "The key must be `GREETING`, in upper case. Add it with `kubectl patch configmap settings -p '{\"data\": {\"GREETING\": \"Hello\"}}'`. Pods read it only when they start, so then run `kubectl rollout restart deployment/web`."
+      ja: "キーは、大文字の`GREETING`です。`kubectl patch configmap settings -p '{\"data\": {\"GREETING\": \"Hello\"}}'`で追加します。Podが値を読むのは起動時だけなので、その後`kubectl rollout restart deployment/web`を実行してください。"
   outcome:
     en: The pods have started, and respond with your greeting. The image has not changed.
     ja: Podが起動し、設定した挨拶を返すようになりました。イメージは変更していません。
@@ -75,11 +83,30 @@ steps:
     en: Open the ConfigMap under **Resources** and edit its YAML, or use `kubectl patch`.
     ja: "**リソース**ページでConfigMapを開いてYAMLを編集するか、`kubectl patch`を使います。"
   traffic: http://web
+  start:
+    when: deployments.web.rolledOut && size(deployments.web.readyPods) > 0
+    remember: >-
+      {"value": configmaps.settings.data.GREETING, "pods": dyn(deployments.web.readyPods.map(p, p.metadata.name))}
+    advice:
+      en: Wait until the pods are ready. Then change the value, and leave the pods as they are.
+      ja: PodがReadyになるまで待ってください。その後、Podはそのままにして、値だけを変更します。
   checks:
   - text: {en: "`GREETING` has a new value", ja: "`GREETING`が新しい値になっている"}
-    expression: configmaps.settings.data.GREETING != remembered
+    expression: '!(configmaps.settings.data.GREETING in [before.value, dyn("")])'
+  - text: {en: The same pods keep running, ja: 同じPodが動き続けている}
+    during: deployments.web.rolledOut && deployments.web.readyPods.map(p, p.metadata.name) == before.pods
   solution: |
     kubectl patch configmap settings -p '{"data": {"GREETING": "Konnichiwa"}}'
+  mistakes:
+  - commands: kubectl set env deployment/web GREETING=Hello
+    when: >-
+      deployments.web.spec.template.spec.containers[0].?env.orValue([]).exists(e, e.name == "GREETING" &&
+      has(e.value))
+    advice:
+      en: The Deployment now has a value of its own, which hides that of the ConfigMap. Remove it with `kubectl set env deployment/web GREETING-`, and change the ConfigMap.
+      ja: Deploymentに直接書いた値が、ConfigMapの値より優先されています。`kubectl set env deployment/web GREETING-`で削除してから、ConfigMapを変更してください。
+  accept:
+    "* created again": The task asks only for the result, which a new object has too.
   outcome:
     en: They do not. A container gets its environment variables only when it starts. **History** lists the pods that still use an old value.
     ja: レスポンスは変わりません。環境変数は、コンテナの起動時にしか読み込まれないためです。古い値のまま動いているPodは、**変更履歴**ページで確認できます。
@@ -91,11 +118,41 @@ steps:
     en: "`kubectl rollout` has a subcommand `restart`."
     ja: "`kubectl rollout`のサブコマンド`restart`を使います。"
   traffic: http://web
-  checks:
-  - text: {en: All pods respond with the new value, ja: すべてのPodが新しい値を返す}
+  start:
     url: http://web
-    expression: responses.all(r, r.status == 200 && r.body.startsWith(configmaps.settings.data.GREETING + " (pod "))
+    when: >-
+      deployments.web.rolledOut && responses.all(r, !r.body.startsWith(configmaps.settings.data.GREETING + " (pod "))
+    remember: configmaps.settings.data.GREETING
+    advice:
+      en: "The old pods must serve until new ones are ready. To try again, wait until the pods are ready, and give them something to catch up on with `kubectl patch configmap settings -p '{\"data\": {\"GREETING\": \"Hello {{ configmaps.settings.metadata.resourceVersion }}\"}}'`."
+      ja: "新しいPodがReadyになるまで、古いPodが応答を続ける必要があります。やり直すには、PodがReadyになるのを待ってから、`kubectl patch configmap settings -p '{\"data\": {\"GREETING\": \"Hello {{ configmaps.settings.metadata.resourceVersion }}\"}}'`で、もう一度値を変更してください。"
+  checks:
+  - text: {en: All pods respond with the new value from the ConfigMap, ja: すべてのPodが、ConfigMapの新しい値を返す}
+    url: http://web
+    expression: >-
+      responses.all(r, r.status == 200 && r.body.startsWith(configmaps.settings.data.GREETING + " (pod ")) &&
+      deployments.web.rolledOut &&
+      !deployments.web.spec.template.spec.containers[0].?env.orValue([]).exists(e, e.name == "GREETING" &&
+      has(e.value))
+  - text: {en: The ConfigMap keeps that value, ja: ConfigMapは、新しい値のままである}
+    during: configmaps.settings.data.GREETING == before
+  - text: {en: Requests succeed all the time, ja: リクエストが成功し続けている}
+    url: http://web
+    during: responses.all(r, r.status == 200)
   solution: kubectl rollout restart deployment/web
+  mistakes:
+  - commands: kubectl delete pods --all
+  - commands: |
+      kubectl scale deployment web --replicas=0
+      sleep 1
+      kubectl scale deployment web --replicas=2
+  - commands: kubectl set env deployment/web GREETING=Konnichiwa
+    when: >-
+      deployments.web.spec.template.spec.containers[0].?env.orValue([]).exists(e, e.name == "GREETING" &&
+      has(e.value))
+    advice:
+      en: The Deployment now has a value of its own, which hides that of the ConfigMap. Remove it with `kubectl set env deployment/web GREETING-`.
+      ja: Deploymentに直接書いた値が、ConfigMapの値より優先されています。`kubectl set env deployment/web GREETING-`で削除してください。
   outcome:
     en: A ConfigMap can also be mounted as a volume. Its files then change without a restart, but the application has to read them again.
     ja: ConfigMapは、ボリュームとしてマウントすることもできます。その場合は再起動しなくてもファイルが更新されますが、アプリケーション側で読み込み直す必要があります。

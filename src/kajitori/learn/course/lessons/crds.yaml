@@ -79,6 +79,12 @@ steps:
   solution: |
     echo 'spec: {database: shop, copies: 7}' >> nightly.yaml
     kubectl apply -f nightly.yaml
+  mistakes:
+  - commands: kubectl apply -f nightly.yaml
+    when: '!has(objects["backups.lesson.kajitori.dev"].nightly.spec)'
+    advice:
+      en: The Backup has no `spec` yet. Add the two fields to `nightly.yaml`, and apply it again.
+      ja: このBackupには、まだ`spec`がありません。`nightly.yaml`に2つのフィールドを追加して、もう一度適用してください。
   outcome:
     en: No backup is made, because the object is only data. A controller that watches a custom kind and acts on it is called an **operator**.
     ja: オブジェクトはデータにすぎないため、バックアップは実行されません。カスタムリソースをwatchして実際の作業を行うコントローラーを、**オペレーター**と呼びます。
@@ -95,11 +101,23 @@ steps:
   checks:
   - text: {en: The least allowed number of copies is 1, ja: "`copies`に指定できる最小の値が1である"}
     expression: >-
-      [customresourcedefinitions["backups.lesson.kajitori.dev"].spec.versions[0].schema.openAPIV3Schema.properties.spec.properties.copies]
-      .all(copies, copies.minimum == (copies.?exclusiveMinimum.orValue(false) ? 0 : 1))
+      [customresourcedefinitions["backups.lesson.kajitori.dev"].spec.versions[0].schema.openAPIV3Schema.properties.spec.properties.copies].all(copies, copies.minimum == (copies.?exclusiveMinimum.orValue(false) ? 0 : 1))
+    found:
+      en: In the CRD, the `minimum` of `copies` is {{ customresourcedefinitions["backups.lesson.kajitori.dev"].spec.versions[0].schema.openAPIV3Schema.properties.spec.properties.copies.minimum }}.
+      ja: CRDでは、`copies`の`minimum`が{{ customresourcedefinitions["backups.lesson.kajitori.dev"].spec.versions[0].schema.openAPIV3Schema.properties.spec.properties.copies.minimum }}になっています。
+  - text: {en: The Backup `nightly` still exists, ja: Backup `nightly`は残っている}
+    expression: '"nightly" in objects["backups.lesson.kajitori.dev"]'
   solution: |
     echo '                minimum: 1' >> crd.yaml
     kubectl apply -f crd.yaml
+  mistakes:
+  - commands: |
+      kubectl delete -f crd.yaml
+      kubectl apply -f crd.yaml
+    when: '!("nightly" in objects["backups.lesson.kajitori.dev"])'
+    advice:
+      en: Deleting a CRD deletes all its objects, so change it with `apply` instead. Bring the Backup back with `kubectl apply -f nightly.yaml`.
+      ja: CRDを削除すると、そのオブジェクトもすべて削除されます。変更には`apply`を使います。`kubectl apply -f nightly.yaml`でBackupを作り直してください。
   outcome:
     en: "Set `copies: 0` in `nightly.yaml` and apply it, to see the error. Deleting a CRD deletes all its objects, as the end of this lesson does."
     ja: "`nightly.yaml`を`copies: 0`にして適用すると、エラーを確認できます。CRDを削除すると、その種類のオブジェクトもすべて削除されます。このレッスンのクリーンアップでも同様です。"

@@ -36,11 +36,23 @@ steps:
             - name: agent
               image: agent:1
   checks:
-  - text: {en: The DaemonSet `agent` has a ready pod on every node, ja: DaemonSet `agent`のPodが全ノードでReadyになっている}
-    expression: daemonsets.agent.status.numberReady == size(nodes)
+  - text:
+      en: The DaemonSet `agent` has a ready pod of `agent:1` on every node
+      ja: DaemonSet `agent`で、`agent:1`のPodが全ノードでReadyになっている
+    expression: >-
+      daemonsets.agent.spec.template.spec.containers[0].image == "agent:1" &&
+      size(daemonsets.agent.readyPods) == size(nodes)
+  - text: {en: No Deployment runs the agent, ja: エージェントを動かすDeploymentがない}
+    expression: '!("agent" in deployments)'
   solution: |
     sed -i -e s/Deployment/DaemonSet/ -e /replicas/d agent.yaml
     kubectl apply -f agent.yaml
+  mistakes:
+  - commands: kubectl apply -f agent.yaml
+    when: '"agent" in deployments'
+    advice:
+      en: This is still a Deployment, and changing `kind` creates a second object beside it. Run `kubectl delete deployment agent`.
+      ja: Deploymentのまま適用されています。`kind`を書き換えても、別のオブジェクトが増えるだけです。`kubectl delete deployment agent`を実行してください。
   outcome:
     en: A Deployment with as many replicas could put two pods on one node. A DaemonSet never does, and gives a new node its pod by itself.
     ja: 同じレプリカ数のDeploymentでは、1台のノードにPodが2つ載ることもあります。DaemonSetではそれが起こらず、ノードを追加すればPodも自動で作られます。
@@ -55,11 +67,27 @@ steps:
     en: Use `kubectl taint node NAME lesson/gpu:NoExecute`.
     ja: "`kubectl taint node ノード名 lesson/gpu:NoExecute`を使います。"
   checks:
-  - text: {en: A node has the taint and no agent, ja: Taintの付いたノードにエージェントがない}
+  - text: {en: One node has the taint, ja: 1台のノードにTaintが付いている}
     expression: >-
-      nodes.exists(n, nodes[n].spec.?taints.orValue([]).exists(t, t.key == "lesson/gpu" && t.effect == "NoExecute") &&
-      !readyPods.exists(p, p.spec.nodeName == n))
+      size(nodes.filter(name, nodes[name].spec.?taints.orValue([]).exists(t, t.key == "lesson/gpu" &&
+      t.effect == "NoExecute"))) == 1
+    found:
+      en: 'Nodes with `lesson/gpu:NoExecute`: {{ size(nodes.filter(name, nodes[name].spec.?taints.orValue([]).exists(t, t.key == "lesson/gpu" && t.effect == "NoExecute"))) }}.'
+      ja: '`lesson/gpu:NoExecute`の付いたノードは{{ size(nodes.filter(name, nodes[name].spec.?taints.orValue([]).exists(t, t.key == "lesson/gpu" && t.effect == "NoExecute"))) }}台です。'
+  - text: {en: "The agent runs on all other nodes, but not there", ja: エージェントが、そのノード以外で動いている}
+    expression: >-
+      size(daemonsets.agent.readyPods) == size(nodes) - 1 &&
+      !daemonsets.agent.readyPods.exists(p, p.spec.nodeName in nodes.filter(name, nodes[name].spec.?taints.orValue([]).exists(t, t.key == "lesson/gpu" &&
+      t.effect == "NoExecute"))) && daemonsets.agent.status.desiredNumberScheduled == size(nodes) - 1
   solution: kubectl taint node {{ readyPods[0].spec.nodeName }} lesson/gpu:NoExecute
+  mistakes:
+  - commands: kubectl taint nodes --all lesson/gpu:NoExecute
+    when: >-
+      size(nodes.filter(name, nodes[name].spec.?taints.orValue([]).exists(t, t.key == "lesson/gpu" &&
+      t.effect == "NoExecute"))) > 1
+    advice:
+      en: Several nodes have the taint. Remove it from all but one with `kubectl taint node {{ nodes.filter(name, nodes[name].spec.?taints.orValue([]).exists(t, t.key == "lesson/gpu" && t.effect == "NoExecute")).filter(name, name != nodes.filter(name, nodes[name].spec.?taints.orValue([]).exists(t, t.key == "lesson/gpu" && t.effect == "NoExecute"))[0]).join(" ") }} lesson/gpu-`.
+      ja: 複数のノードにTaintが付いています。`kubectl taint node {{ nodes.filter(name, nodes[name].spec.?taints.orValue([]).exists(t, t.key == "lesson/gpu" && t.effect == "NoExecute")).filter(name, name != nodes.filter(name, nodes[name].spec.?taints.orValue([]).exists(t, t.key == "lesson/gpu" && t.effect == "NoExecute"))[0]).join(" ") }} lesson/gpu-`で、1台を残して外してください。
   outcome:
     en: "`kubectl get daemonset agent` now wants one pod less. Nobody collects the logs of that node."
     ja: "`kubectl get daemonset agent`のDESIREDが1つ減りました。このままでは、そのノードのログを誰も収集しません。"
@@ -75,12 +103,32 @@ steps:
     ja: "`containers`と同じ階層に`tolerations: [{key: lesson/gpu, operator: Exists}]`を追加して、適用します。"
   checks:
   - text: {en: A node still has the taint, ja: Taintが残っている}
-    expression: nodes.exists(n, nodes[n].spec.taints.exists(t, t.key == "lesson/gpu" && t.effect == "NoExecute"))
+    expression: >-
+      size(nodes.filter(name, nodes[name].spec.?taints.orValue([]).exists(t, t.key == "lesson/gpu" &&
+      t.effect == "NoExecute"))) > 0
+    found:
+      en: No node has the taint `lesson/gpu:NoExecute`.
+      ja: Taint `lesson/gpu:NoExecute`の付いたノードはありません。
   - text: {en: The agent is ready on every node, ja: エージェントが全ノードでReadyになっている}
-    expression: daemonsets.agent.status.numberReady == size(nodes)
+    expression: >-
+      size(daemonsets.agent.readyPods) == size(nodes) &&
+      daemonsets.agent.spec.template.spec.containers[0].image == "agent:1" &&
+      daemonsets.agent.status.desiredNumberScheduled == size(nodes) &&
+      daemonsets.agent.readyPods.exists(p, p.spec.nodeName in nodes.filter(name, nodes[name].spec.?taints.orValue([]).exists(t, t.key == "lesson/gpu" &&
+      t.effect == "NoExecute")))
   solution: |
     echo '      tolerations: [{key: lesson/gpu, operator: Exists}]' >> agent.yaml
     kubectl apply -f agent.yaml
+  mistakes:
+  - commands: kubectl taint node {{ nodes.filter(name, nodes[name].spec.?taints.orValue([]).exists(t, t.key == "lesson/gpu" && t.effect == "NoExecute"))[0] }} lesson/gpu-
+    when: >-
+      size(nodes.filter(name, nodes[name].spec.?taints.orValue([]).exists(t, t.key == "lesson/gpu" &&
+      t.effect == "NoExecute"))) == 0
+    advice:
+      en: Without the taint, any pod may use that node. Put it back with `kubectl taint node {{ nodes.map(name, name).max() }} lesson/gpu:NoExecute`, and change the DaemonSet.
+      ja: Taintを外すと、どのPodでもそのノードを使えてしまいます。`kubectl taint node {{ nodes.map(name, name).max() }} lesson/gpu:NoExecute`で付け直してから、DaemonSetを変更してください。
+  accept:
+    "* created again": The task asks only for the result, which a new object has too.
   outcome:
-    en: The template changed, so the DaemonSet also replaces the other pods, one node at a time. To run on only some nodes, give it a `nodeSelector`.
-    ja: テンプレートが変わったため、ほかのノードのPodも1台ずつ入れ替わります。一部のノードだけで動かしたいときは、`nodeSelector`を指定します。
+    en: When its template changes, a DaemonSet also replaces the other pods, one node at a time. To run on only some nodes, give it a `nodeSelector`.
+    ja: テンプレートが変わると、DaemonSetはほかのノードのPodも1台ずつ入れ替えます。一部のノードだけで動かしたいときは、`nodeSelector`を指定します。

@@ -47,15 +47,20 @@ steps:
   checks:
   - text: {en: "The ConfigMap `sky` is gone", ja: "ConfigMap `sky`が削除されている"}
     expression: '!("sky" in configmaps)'
+  - text: {en: The Secret `login` stays, ja: Secret `login`は残っている}
+    expression: '"login" in secrets'
   solution: |
     etcdctl watch /registry/core/configmaps/lesson-etcd/sky &
     sleep 1
     kubectl delete configmap sky -v=6
     sleep 1
     kill $!
+  accept:
+    without kill $!: A watch changes nothing in the cluster, so no check can see it.
+    number 7 for v 6: It only prints more about the request.
   outcome:
-    en: One HTTP request became one event of the store. A creation or an update appears as `PUT`.
-    ja: 1つのHTTPリクエストが、ストアの1つのイベントになりました。作成と更新は、`PUT`として表示されます。
+    en: A deletion is one HTTP request, and one event of the store. A creation or an update appears as `PUT`.
+    ja: 削除は、1つのHTTPリクエストであり、ストアの1つのイベントです。作成と更新は、`PUT`として表示されます。
 - title: {en: Read the past, ja: 過去を読む}
   explanation:
     en: The store keeps old revisions for some minutes, until **compaction**. So a watcher that lost its connection can continue where it stopped.
@@ -67,11 +72,20 @@ steps:
     en: Use `etcdctl get KEY --rev=NUMBER`. If that revision is already compacted, the data was `color=blue`.
     ja: "`etcdctl get KEY --rev=NUMBER`を使います。すでにコンパクションされていた場合、データは`color=blue`でした。"
   checks:
-  - text: {en: "`sky` has its old color", ja: "`sky`の色が元に戻っている"}
-    expression: configmaps.sky.data.color == "blue"
+  - text: {en: "`sky` has its old data, and nothing else", ja: "`sky`のデータが、元どおりになっている"}
+    expression: 'configmaps.sky.data == {"color": "blue"}'
+    found:
+      en: No ConfigMap `sky` has the data of revision {{ remembered }}, which you found in the first step.
+      ja: 最初のステップで調べたリビジョンは{{ remembered }}です。その時点のデータを持つConfigMap `sky`は、まだありません。
   solution: |
     etcdctl get /registry/core/configmaps/lesson-etcd/sky --rev={{ remembered }}
     kubectl create configmap sky --from-literal=color=blue
+  mistakes:
+  - commands: kubectl create configmap sky --from-literal=color=red
+    when: 'configmaps.sky.?data.orValue({}) != {"color": "blue"}'
+    advice:
+      en: This `sky` has other data. Run `kubectl delete configmap sky`, and read the old value again.
+      ja: この`sky`は、データが違います。`kubectl delete configmap sky`を実行してから、以前の値をもう一度読んでください。
   outcome:
     en: A watcher that asks for a compacted revision gets `410 Gone` from the API server, and lists everything again.
     ja: コンパクション済みのリビジョンを要求したwatchは、APIサーバーから`410 Gone`を受け取り、全体を取得し直します。

@@ -89,10 +89,15 @@ steps:
   - text: {en: "`shop.localhost` reaches the shop", ja: "`shop.localhost`が`shop`に届く"}
     url: http://shop.localhost/
     expression: responses.all(r, r.status == 200 && r.pod.startsWith("shop-"))
+  - text: {en: The Ingress has a rule for this host, ja: Ingressに、このホスト名のルールがある}
+    expression: ingresses.exists(name, ingresses[name].spec.rules.exists(r, r.host == "shop.localhost"))
+    found:
+      en: No Ingress names the host `shop.localhost`.
+      ja: ホスト名`shop.localhost`を指定したIngressはありません。
   solution: kubectl apply -f ingress.yaml
   outcome:
-    en: Without a rule, the proxy responded with 404. Now it passes the requests to the Service's pods in turn.
-    ja: ルールがない間は、プロキシが404を返していました。今は、ServiceのPodへ順番にリクエストを転送しています。
+    en: Without a rule, the proxy responds with 404. Now it passes the requests to the Service's pods in turn.
+    ja: ルールがないと、プロキシは404を返します。今は、ServiceのPodへ順番にリクエストを転送しています。
 - title: {en: Add a path, ja: パスを追加する}
   explanation:
     en: One host can lead to several Services. If several paths match a request, the longest one wins.
@@ -105,11 +110,14 @@ steps:
     ja: "`- path: /`から始まる7行をコピーして、パスとServiceの名前を変更します。"
   traffic: http://shop.localhost/api/items
   checks:
+  - text: {en: "`/api` reaches the API", ja: "`/api`が`api`に届く"}
+    url: http://shop.localhost/api
+    expression: responses.all(r, r.status == 200 && r.pod.startsWith("api-"))
   - text: {en: "`/api/items` reaches the API", ja: "`/api/items`が`api`に届く"}
     url: http://shop.localhost/api/items
     expression: responses.all(r, r.status == 200 && r.pod.startsWith("api-"))
-  - text: {en: "`/cart` still reaches the shop", ja: "`/cart`は引き続き`shop`に届く"}
-    url: http://shop.localhost/cart
+  - text: {en: "`/apidocs` still reaches the shop, like all other paths", ja: "`/apidocs`など、ほかのパスは引き続き`shop`に届く"}
+    url: http://shop.localhost/apidocs
     expression: responses.all(r, r.status == 200 && r.pod.startsWith("shop-"))
   solution: |
     kubectl apply -f - <<EOF
@@ -137,6 +145,17 @@ steps:
                 port:
                   number: 80
     EOF
+  mistakes:
+  - commands: |
+      sed 's|path: /|path: /api|; s/^\( \{10,\}name:\) shop/\1 api/' ingress.yaml | kubectl apply -f -
+    url: http://shop.localhost/
+    when: size(ingresses) > 0 && responses.exists(r, r.status == 404)
+    advice:
+      en: The path `/` is gone, so the shop gets no requests. Keep it, and write `/api` as a second entry of `paths`.
+      ja: パス`/`がなくなったため、`shop`にリクエストが届きません。`/`は残したまま、`paths`の2つ目の項目として`/api`を追加してください。
+  accept:
+    "* created again": The task asks only for the result, which a new object has too.
+    name other-shop *: The rules of all Ingresses for a host add up.
   outcome:
     en: Both applications share one address. `Prefix` compares whole path elements, so `/apidocs` would still go to the shop.
     ja: 2つのアプリケーションを、1つのアドレスで公開できました。`Prefix`は`/`で区切った単位で比較するため、`/apidocs`は`shop`に届きます。
@@ -150,12 +169,21 @@ steps:
   hint:
     en: Run `kubectl scale deployment api --replicas=0`. The code is the three-digit number in the response's first line.
     ja: "`kubectl scale deployment api --replicas=0`を実行します。レスポンスの1行目にある3桁の数字が、ステータスコードです。"
+  start:
+    when: deployments.api.spec.replicas > 0
+    remember: deployments.api.metadata.uid
+    advice:
+      en: This step changes the existing Deployment `api`. Return to its start with `kubectl scale deployment api --replicas=2`, and then do the task without deleting it.
+      ja: このステップでは、既存のDeployment `api`を変更します。`kubectl scale deployment api --replicas=2`で最初の状態に戻してから、削除せずに課題に取り組んでください。
   checks:
-  - text: {en: The API has no pods, ja: "`api`のPodがなくなっている"}
-    expression: '!readyPods.exists(p, p.metadata.name.startsWith("api-"))'
+  - text: {en: The Deployment `api` has no replicas, ja: Deployment `api`のレプリカ数が0になっている}
+    expression: deployments.api.spec.replicas == 0 && size(deployments.api.readyPods) == 0 && "api" in services
   - text: {en: The status code, ja: ステータスコード}
     url: http://shop.localhost/api
-    input: responses[0].status
+    input: >-
+      responses.all(r, r.status == 503) ? ["503", "503 Service Unavailable", "HTTP/1.1 503", "HTTP/1.1 503 Service Unavailable"] : []
+  - text: {en: It is still the same Deployment, ja: Deploymentを作り直していない}
+    during: deployments.api.metadata.uid == before
   solution: |
     kubectl scale deployment api --replicas=0
     sleep 1

@@ -44,11 +44,20 @@ steps:
         literals:
         - COLOR=blue
   checks:
-  - text: {en: The Deployment `web` uses the generated ConfigMap, ja: Deployment `web`が、生成されたConfigMapを使っている}
+  - text:
+      en: The Deployment `web` is ready, and uses the generated ConfigMap
+      ja: Deployment `web`が、生成されたConfigMapを使ってReadyになっている
     expression: >-
-      deployments.web.spec.template.spec.containers[0].envFrom[0].configMapRef.name.startsWith("settings-") &&
-      deployments.web.status.readyReplicas == 1
+      deployments.web.spec.template.spec.containers[0].envFrom[0].configMapRef.name.matches("^settings-[a-z0-9]{10}$") &&
+      deployments.web.spec.template.spec.containers[0].image == "web:1" && deployments.web.spec.replicas == 1 &&
+      size(deployments.web.readyPods) == 1 && deployments.web.rolledOut
   solution: kubectl apply -k base
+  mistakes:
+  - commands: kubectl apply -f base/deployment.yaml
+    when: deployments.web.spec.template.spec.containers[0].envFrom[0].configMapRef.name == "settings"
+    advice:
+      en: With `-f`, kubectl sent the file as it is, and generated no ConfigMap. Run `kubectl apply -k base`.
+      ja: "`-f`ではファイルがそのまま送信され、ConfigMapは生成されません。`kubectl apply -k base`を実行してください。"
   outcome:
     en: Kustomize added a hash of the content to the ConfigMap's name, and changed the Deployment's reference to match.
     ja: Kustomizeは、ConfigMapの名前に内容のハッシュを付け、Deploymentからの参照もそれに合わせて書き換えました。
@@ -74,9 +83,19 @@ steps:
   - text: {en: "`staging-web` has three ready replicas of `web:2`", ja: "`staging-web`で`web:2`のレプリカが3つReadyになっている"}
     expression: >-
       deployments["staging-web"].spec.template.spec.containers[0].image == "web:2" &&
-      deployments["staging-web"].spec.replicas == 3 && deployments["staging-web"].status.readyReplicas == 3
+      deployments["staging-web"].spec.replicas == 3 && size(deployments["staging-web"].readyPods) == 3 &&
+      deployments["staging-web"].rolledOut
+  - text: {en: Both values come from the overlay, ja: どちらの値も、オーバーレイで指定している}
+    expression: >-
+      (!deployments["staging-web"].metadata.annotations[?"kubectl.kubernetes.io/last-applied-configuration"].hasValue() ||
+      deployments["staging-web"].metadata.annotations[?"kubectl.kubernetes.io/last-applied-configuration"].value().matches(r'"replicas": ?3') &&
+      deployments["staging-web"].metadata.annotations[?"kubectl.kubernetes.io/last-applied-configuration"].value().contains("web:2"))
+    found:
+      en: The overlay has not been applied with both values.
+      ja: 両方の値を書いたオーバーレイは、まだ適用されていません。
   - text: {en: "`web` still has one replica of `web:1`", ja: "`web`は`web:1`のレプリカ1つのままである"}
-    expression: deployments.web.spec.replicas == 1 && deployments.web.spec.template.spec.containers[0].image == "web:1"
+    expression: >-
+      deployments.web.spec.replicas == 1 && deployments.web.spec.template.spec.containers[0].image == "web:1"
   remember: deployments.map(name, deployments[name].spec.template.spec.containers[0].envFrom[0].configMapRef.name)
   solution: |
     cat >> staging/kustomization.yaml <<EOF
@@ -84,6 +103,20 @@ steps:
     images: [{name: web, newTag: "2"}]
     EOF
     kubectl apply -k staging
+  mistakes:
+  - commands: |
+      kubectl apply -k staging
+      kubectl scale deployment staging-web --replicas=3
+      kubectl set image deployment/staging-web web=web:2
+    when: >-
+      deployments["staging-web"].spec.replicas == 3 &&
+      deployments["staging-web"].spec.template.spec.containers[0].image == "web:2" &&
+      !(!deployments["staging-web"].metadata.annotations[?"kubectl.kubernetes.io/last-applied-configuration"].hasValue() ||
+      deployments["staging-web"].metadata.annotations[?"kubectl.kubernetes.io/last-applied-configuration"].value().matches(r'"replicas": ?3') &&
+      deployments["staging-web"].metadata.annotations[?"kubectl.kubernetes.io/last-applied-configuration"].value().contains("web:2"))
+    advice:
+      en: The next apply would undo changes that were made by hand. Write them into `staging/kustomization.yaml`.
+      ja: 手で加えた変更は、次の適用で元に戻ってしまいます。`staging/kustomization.yaml`に書いてください。
   outcome:
     en: For a field that has no such shortcut, an overlay lists `patches`.
     ja: 専用の書き方がないフィールドは、`patches`で変更します。
@@ -100,13 +133,25 @@ steps:
   checks:
   - text: {en: All four pods were started with `green`, ja: 4つのPodすべてが`green`の設定で起動している}
     expression: >-
-      size(readyPods) == 4 && readyPods.all(p,
-      configmaps[p.spec.containers[0].envFrom[0].configMapRef.name].data.COLOR == "green" &&
-      !(p.spec.containers[0].envFrom[0].configMapRef.name in remembered))
+      readyPods.all(p, configmaps[p.spec.containers[0].envFrom[0].configMapRef.name].data.COLOR == "green" &&
+      !(p.spec.containers[0].envFrom[0].configMapRef.name in remembered)) && deployments.web.spec.replicas == 1 &&
+      size(deployments.web.readyPods) == 1 && deployments.web.rolledOut &&
+      size(deployments["staging-web"].readyPods) == 3
+  - text: {en: The old ConfigMaps keep their value, ja: 古いConfigMapは、元の値のままである}
+    expression: remembered.all(name, configmaps[name].?data.?COLOR.orValue("") != "green" || !(name in configmaps))
   solution: |
     sed -i s/blue/green/ base/kustomization.yaml
     kubectl apply -k base
     kubectl apply -k staging
+  mistakes:
+  - commands: |
+      kubectl patch configmap {{ remembered[0] }} -p 'data: {COLOR: green}'
+    when: remembered.exists(name, configmaps[name].data.COLOR == "green")
+    advice:
+      en: "Running pods do not see an edited ConfigMap. Restore it with `kubectl patch configmap {{ remembered.filter(name, configmaps[name].data.COLOR == \"green\")[0] }} -p 'data: {COLOR: blue}'`, and change the base."
+      ja: "ConfigMapを直接書き換えても、実行中のPodには反映されません。`kubectl patch configmap {{ remembered.filter(name, configmaps[name].data.COLOR == \"green\")[0] }} -p 'data: {COLOR: blue}'`で元に戻してから、ベースを変更してください。"
+  accept:
+    "* created again": The task asks only for the result, which a new object has too.
   outcome:
-    en: One edit reached both environments. The old ConfigMaps stay, so `kubectl rollout undo` would also bring back the old value.
-    ja: 1か所の変更が、両方の環境に反映されました。古いConfigMapは残っているので、`kubectl rollout undo`で設定ごと元に戻せます。
+    en: One edit reached both environments. Kustomize does not delete the old ConfigMaps, so `kubectl rollout undo` can also bring back the old value.
+    ja: 1か所の変更が、両方の環境に反映されました。Kustomizeは古いConfigMapを削除しないので、`kubectl rollout undo`で設定ごと元に戻せます。

@@ -64,11 +64,24 @@ steps:
         podSelector: {}
         policyTypes: [Ingress]
   checks:
+  - text: {en: A policy denies incoming connections for all pods, ja: すべてのPodへの接続を拒否するポリシーがある}
+    expression: >-
+      networkpolicies.exists(name, size(networkpolicies[name].spec.podSelector) == 0 &&
+      networkpolicies[name].spec.policyTypes == ["Ingress"] && !has(networkpolicies[name].spec.ingress))
+    found:
+      en: No policy selects all pods, with only the type `Ingress` and without rules.
+      ja: すべてのPodを対象とし、タイプが`Ingress`だけで、ルールのないポリシーはありません。
   - &guest-is-blocked
-    text: {en: "A policy keeps `guest` from reaching `api`", ja: "ポリシーにより、`guest`は`api`に接続できない"}
+    text: {en: "`api` runs, but `guest` cannot reach it", ja: "`api`は動いているが、`guest`からは接続できない"}
     url: http://api
     from: guest
-    expression: responses.all(r, r.status == 0) && size(networkpolicies) > 0
+    expression: >-
+      "api" in pods && "api" in services && readyPods.exists(p, p.metadata.?labels.?app.orValue("") == "api") &&
+      responses.all(r, r.status == 0)
+  - text: {en: Neither can `frontend`, ja: "`frontend`からも接続できない"}
+    url: http://api
+    from: frontend
+    expression: responses.all(r, r.status == 0)
   solution: kubectl apply -f deny-all.yaml
   outcome:
     en: The packets are dropped, so the client sees a timeout. For now, `frontend` is locked out too.
@@ -105,14 +118,32 @@ steps:
           ports:
           - port: 80
   checks:
-  - text: {en: "`frontend` reaches `api`", ja: "`frontend`は`api`に接続できる"}
+  - text: {en: "`frontend` reaches `api` with its label `app=frontend`", ja: ラベル`app=frontend`の`frontend`は、`api`に接続できる}
     url: http://api
     from: frontend
-    expression: responses.all(r, r.status == 200)
+    expression: responses.all(r, r.status == 200) && pods.frontend.metadata.labels.app == "frontend"
   - *guest-is-blocked
+  - text: {en: All other connections stay denied, ja: それ以外の接続は、拒否されたままである}
+    expression: >-
+      networkpolicies.exists(name, size(networkpolicies[name].spec.podSelector) == 0 &&
+      networkpolicies[name].spec.policyTypes == ["Ingress"] && !has(networkpolicies[name].spec.ingress)) &&
+      networkpolicies.all(name, !has(networkpolicies[name].spec.ingress) ||
+      networkpolicies[name].spec.podSelector.?matchLabels.orValue({}) == {"app": "api"} ||
+      has(networkpolicies[name].spec.podSelector.matchExpressions))
+    found:
+      en: The policy `deny-all` is gone, or one that allows connections protects other pods than `api`.
+      ja: ポリシー`deny-all`がないか、接続を許可するポリシーの対象が`api`になっていません。
   solution: |
     sed -i 's/SERVER/api/; s/CLIENT/frontend/' allow.yaml
     kubectl apply -f allow.yaml
+  mistakes:
+  - commands: kubectl delete networkpolicy deny-all
+    when: >-
+      !networkpolicies.exists(name, size(networkpolicies[name].spec.podSelector) == 0 &&
+      networkpolicies[name].spec.policyTypes == ["Ingress"] && !has(networkpolicies[name].spec.ingress))
+    advice:
+      en: Policies add up, so the denial can stay while another policy allows one client. Run `kubectl apply -f deny-all.yaml`.
+      ja: ポリシーの許可は足し合わされるため、拒否のポリシーは残したままでかまいません。`kubectl apply -f deny-all.yaml`を実行してください。
   outcome:
     en: Responses need no rule of their own. The type `Egress` limits outgoing connections in the same way; remember to allow DNS then.
     ja: 応答のための許可は要りません。タイプを`Egress`にすると、Podから出ていく通信も同じように制限できます。その場合は、DNSの許可を忘れないでください。
@@ -126,12 +157,28 @@ steps:
   hint:
     en: "`kubectl label` needs `--overwrite` to change a value."
     ja: "`kubectl label`で値を変更するには、`--overwrite`が必要です。"
+  start:
+    url: http://api
+    from: guest
+    when: responses.all(r, r.status == 0)
+    remember: networkpolicies.map(name, networkpolicies[name].spec)
+    advice:
+      en: Leave the policies as they were, and change only a label. To try again, run `kubectl label pod guest app=guest --overwrite`, `kubectl delete networkpolicies --all` and `kubectl apply -f deny-all.yaml -f allow.yaml`, in which only `frontend` is a client.
+      ja: ポリシーは元のままにして、ラベルだけを変更します。やり直すには、`allow.yaml`の接続元を`frontend`だけにして、`kubectl label pod guest app=guest --overwrite`、`kubectl delete networkpolicies --all`、`kubectl apply -f deny-all.yaml -f allow.yaml`を順に実行してください。
   checks:
   - text: {en: "`guest` reaches `api` because of its label", ja: "ラベルによって、`guest`が`api`に接続できる"}
     url: http://api
     from: guest
     expression: responses.all(r, r.status == 200) && pods.guest.metadata.labels.app == "frontend"
+  - text: {en: No policy changes, ja: ポリシーを変更していない}
+    during: networkpolicies.map(name, networkpolicies[name].spec) == before
   solution: kubectl label pod guest app=frontend --overwrite
+  mistakes:
+  - commands: |
+      kubectl delete networkpolicies --all
+      kubectl label pod guest app=frontend --overwrite
+  accept:
+    pod/guest created again: Creating a pod with the label passes the policy too, as the outcome says.
   outcome:
     en: Whoever may create or label pods can pass this policy. NetworkPolicies therefore depend on RBAC.
     ja: Podの作成やラベルの変更ができる人は、このポリシーを通過できてしまいます。NetworkPolicyは、RBACと組み合わせて使いましょう。

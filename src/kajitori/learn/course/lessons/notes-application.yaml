@@ -206,6 +206,10 @@ steps:
       USER 1000:1000
       CMD ["node", "server.js"]
   checks:
+  - text: {en: The Deployment `web` has 2 ready pods of `notes-web:1`, ja: Deployment `web`で、`notes-web:1`の2つのPodがReadyになっている}
+    expression: >-
+      deployments.web.spec.template.spec.containers[0].image == "notes-web:1" &&
+      deployments.web.spec.replicas == 2 && size(deployments.web.readyPods) == 2 && deployments.web.rolledOut
   - text: {en: The server runs behind the Service `web`, ja: Service `web`の先でサーバーが動いている}
     url: http://web/healthz
     expression: responses.all(r, r.body == "ok")
@@ -213,6 +217,15 @@ steps:
     docker build -t notes-web:1 .
     kind load docker-image notes-web:1
     kubectl apply -f notes-web.yaml
+  mistakes:
+  - commands: |
+      docker build -t notes-web:1 .
+      kubectl apply -f notes-web.yaml
+    when: >-
+      pods.exists(name, pods[name].status.containerStatuses.exists(c, c.state.waiting.reason == "ErrImageNeverPull"))
+    advice:
+      en: The nodes do not have the image. After the build, give it to them with `kind load docker-image notes-web:1`.
+      ja: イメージがノードにありません。ビルドしてから、`kind load docker-image notes-web:1`でノードに読み込んでください。
   outcome:
     en: The pods run, but `curl web` shows that they cannot find the host `database`.
     ja: Podは起動しましたが、`curl web`を実行すると、ホスト`database`が見つからないことがわかります。
@@ -278,6 +291,8 @@ steps:
   - text: {en: The pods reach the database, ja: Podがデータベースに接続できる}
     url: http://web/readyz
     expression: responses.all(r, r.status == 200)
+  - text: {en: The StatefulSet `database` has a ready pod with a claim, ja: StatefulSet `database`のPodが、PVCを使ってReadyになっている}
+    expression: size(statefulsets.database.readyPods) == 1 && "data-database-0" in persistentvolumeclaims
   solution: kubectl apply -f notes-database.yaml
   outcome:
     en: The application finds the database by the name of its Service.
@@ -293,10 +308,17 @@ steps:
   - text: {en: "`notes.localhost` has a note", ja: "`notes.localhost`にメモがある"}
     url: http://notes.localhost/notes
     expression: responses.all(r, r.body.startsWith("[{"))
+  - text: {en: The Ingress has a rule for this host, ja: Ingressに、このホスト名のルールがある}
+    expression: ingresses.exists(name, ingresses[name].spec.rules.exists(r, r.host == "notes.localhost"))
+    found:
+      en: No Ingress names the host `notes.localhost`.
+      ja: ホスト名`notes.localhost`を指定したIngressはありません。
   remember: pods["database-0"].metadata.uid
   solution: |
     kubectl create ingress notes --rule='notes.localhost/*=web:80'
     curl notes.localhost/notes -d text=Hello
+  accept:
+    name other-*: The task names no Ingress.
   outcome:
     en: Reload the browser pane a few times. Different pods respond, and all show the same notes.
     ja: ブラウザーペインを何度か再読み込みしてみましょう。応答するPodが変わっても、同じメモが表示されます。
@@ -353,11 +375,13 @@ steps:
   checks:
   - text: {en: The application works without a database in the cluster, ja: クラスター内にデータベースがなくても動いている}
     url: http://notes.localhost/notes
-    expression: '!("database-0" in pods) && !has(services.database.spec.selector) && responses.all(r, r.status == 200)'
+    expression: >-
+      !("database" in statefulsets) && !("database-0" in pods) && !has(services.database.spec.selector) &&
+      responses.all(r, r.status == 200)
   solution: |
     kubectl delete -f notes-database.yaml --cascade=foreground
     docker run -d -p 5432:5432 -e POSTGRES_PASSWORD=steering postgres:17
     kubectl apply -f notes-outside.yaml
   outcome:
-    en: The application knows only the name `database`, so none of its pods was restarted. The page is empty, because the old notes are still on the claim. `docker rm -f $(docker ps -q)` stops the server outside.
-    ja: アプリケーションが知っているのは`database`という名前だけなので、Podの再起動は不要でした。ページが空なのは、以前のメモがPersistentVolumeClaimの側に残っているためです。外部のサーバーは`docker rm -f $(docker ps -q)`で停止できます。
+    en: "The application knows only the name `database`, so its pods need no restart. The new database has no notes: the old ones stay on the claim until you delete that. `docker rm -f $(docker ps -q)` stops the server outside."
+    ja: アプリケーションが知っているのは`database`という名前だけなので、Podの再起動は不要です。新しいデータベースにメモはありません。以前のメモは、PersistentVolumeClaimを削除するまで、そちらに残ります。外部のサーバーは`docker rm -f $(docker ps -q)`で停止できます。

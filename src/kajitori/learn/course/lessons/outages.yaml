@@ -46,11 +46,26 @@ steps:
     ja: "`kajitori status`はAPIサーバーがなくても使え、何が停止しているかを表示します。"
   checks:
   - text: {en: The API server is stopped, ja: APIサーバーが停止している}
-    expression: nodes.exists(name, nodes[name].metadata.?annotations[?"kajitori.io/stopped-components"].orValue("").contains("apiserver"))
+    expression: >-
+      nodes.exists(name, nodes[name].metadata.?annotations[?"kajitori.io/stopped-components"].orValue("").contains("apiserver"))
+    found:
+      en: The API server is running.
+      ja: APIサーバーは動いています。
+  - text: {en: The application still responds, ja: アプリケーションは応答を続けている}
+    url: http://outages.localhost
+    expression: responses.all(r, r.status == 200)
   solution: |
     kubectl rollout status deployment/web
     kajitori component stop apiserver
     curl outages.localhost
+  mistakes:
+  - commands: kajitori component stop controller-manager
+    when: >-
+      componentstatuses["controller-manager"].conditions[0].status == "False" ||
+      componentstatuses["scheduler"].conditions[0].status == "False"
+    advice:
+      en: You have stopped another component, which the next step needs. Run `kajitori component start controller-manager` and `kajitori component start scheduler`.
+      ja: 別のコンポーネントが停止しています。次のステップで必要になるため、`kajitori component start controller-manager`と`kajitori component start scheduler`を実行してください。
   outcome:
     en: kubectl fails, but the application responds. The containers and the routing rules are already on the nodes. Nobody can change them now, and nothing would replace a lost pod.
     ja: kubectlは失敗しますが、アプリケーションは応答します。コンテナもルーティングのルールも、すでにノード上にあるからです。ただし、変更はできず、Podが失われても補充されません。
@@ -68,15 +83,31 @@ steps:
   - text: {en: A pod is being evicted from a stopped node, ja: 停止したノードからPodが退避されている}
     expression: >-
       pods.exists(name, has(pods[name].metadata.deletionTimestamp) &&
-      nodes[pods[name].spec.nodeName].status.conditions.exists(c, c.type == "Ready" && c.status != "True"))
-  - text: {en: Two pods are ready on other nodes, ja: ほかのノードで2つのPodがReadyになっている}
-    expression: size(readyPods) == 2 && size(pods) > 2
+      pods[name].metadata.?labels.?app.orValue("") == "web" &&
+      nodes[pods[name].spec.nodeName].metadata.?annotations[?"kajitori.dev/simulated-failure"].orValue("") == "NodeStopped")
+    found:
+      en: No pod is being evicted from a stopped node.
+      ja: 停止したノードから退避中のPodはありません。
+  - text: {en: Two pods of the Deployment are ready on other nodes, ja: ほかのノードで、Deploymentの2つのPodがReadyになっている}
+    expression: >-
+      deployments.web.spec.replicas == 2 && size(deployments.web.readyPods) == 2 &&
+      deployments.web.readyPods.all(p, nodes[p.spec.nodeName].metadata.?annotations[?"kajitori.dev/simulated-failure"].orValue("") == "") &&
+      size(pods) > 2
   solution: |
     kajitori component start apiserver
     kajitori component stop node {{ readyPods[0].spec.nodeName }}
+  mistakes:
+  - commands: |
+      kajitori component start apiserver
+      kajitori component stop kubelet {{ readyPods[0].spec.nodeName }}
+    when: >-
+      nodes.exists(name, nodes[name].metadata.?annotations[?"kajitori.dev/simulated-failure"].orValue("") == "KubeletStopped")
+    advice:
+      en: Only a kubelet is stopped, and its containers keep running. Stop the whole node with `kajitori component stop node {{ nodes.filter(name, nodes[name].metadata.?annotations[?"kajitori.dev/simulated-failure"].orValue("") != "")[0] }}`.
+      ja: 停止しているのはkubeletだけで、コンテナは動き続けています。`kajitori component stop node {{ nodes.filter(name, nodes[name].metadata.?annotations[?"kajitori.dev/simulated-failure"].orValue("") != "")[0] }}`で、ノード全体を停止してください。
   outcome:
-    en: The pod on the other node kept responding, and the ReplicaSet replaced the lost one. This is **self-healing**, and it needs the control plane.
-    ja: もう一方のノードのPodは応答を続け、失われたPodはReplicaSetが補充しました。これが**セルフヒーリング**で、コントロールプレーンが動いていることが前提です。
+    en: The ReplicaSet replaced what was lost on another node. This is **self-healing**, and it needs the control plane.
+    ja: 失われたPodは、ReplicaSetが別のノードに補充しました。これが**自己修復**で、コントロールプレーンが動いていることが前提です。
 - title: {en: Start the node, ja: ノードを起動する}
   explanation:
     en: The old pod stays Terminating, because only its kubelet can confirm that its containers have ended.
@@ -87,14 +118,31 @@ steps:
   hint:
     en: "`kajitori status` prints the command."
     ja: "`kajitori status`を実行すると、起動するコマンドが表示されます。"
+  start:
+    when: >-
+      size(nodes.filter(name, nodes[name].metadata.?annotations[?"kajitori.dev/simulated-failure"].orValue("") != "")) > 0 &&
+      pods.exists(name, has(pods[name].metadata.deletionTimestamp) &&
+      pods[name].spec.nodeName in nodes.filter(name, nodes[name].metadata.?annotations[?"kajitori.dev/simulated-failure"].orValue("") != ""))
+    remember: >-
+      pods.filter(name, has(pods[name].metadata.deletionTimestamp) &&
+      pods[name].spec.nodeName in nodes.filter(name, nodes[name].metadata.?annotations[?"kajitori.dev/simulated-failure"].orValue("") != "")).map(name, {"pod": name, "node": pods[name].spec.nodeName})
+    advice:
+      en: This step needs a Terminating pod on a stopped node. Run `kubectl annotate nodes --all kajitori.dev/simulated-failure-` to start all nodes, and then `kajitori component stop node {{ readyPods[0].spec.nodeName }}`. After ten seconds, start that node again.
+      ja: このステップには、停止したノード上のTerminatingのPodが必要です。`kubectl annotate nodes --all kajitori.dev/simulated-failure-`ですべてのノードを起動してから、`kajitori component stop node {{ readyPods[0].spec.nodeName }}`を実行します。10秒ほど待ってから、そのノードを起動してください。
   checks:
   - text: {en: All nodes are ready, ja: すべてのノードがReadyになっている}
     expression: nodes.all(name, nodes[name].status.conditions.exists(c, c.type == "Ready" && c.status == "True"))
   - text: {en: The old pod is gone, ja: 元のPodが消えている}
-    expression: size(pods) == 2
+    expression: before.all(old, !(old.pod in pods))
+  - text: {en: Neither the node nor its pod is deleted by hand, ja: ノードもPodも、手で削除していない}
+    during: >-
+      before.all(old, old.node in nodes && (old.pod in pods ||
+      nodes[old.node].metadata.?annotations[?"kajitori.dev/simulated-failure"].orValue("") == ""))
   solution: >-
     kajitori component start node
     {{ nodes.filter(name, nodes[name].status.conditions.exists(c, c.type == "Ready" && c.status != "True"))[0] }}
+  mistakes:
+  - commands: kubectl delete pod --force {{ pods.filter(name, has(pods[name].metadata.deletionTimestamp))[0] }}
   outcome:
     en: The kubelet has cleaned up, and the node takes new pods again. Running pods do not move back to it.
     ja: kubeletが後片付けをし、ノードは再び新しいPodを受け入れます。実行中のPodがこのノードに戻ることはありません。

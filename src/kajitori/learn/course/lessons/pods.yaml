@@ -38,8 +38,13 @@ steps:
           ports:
           - containerPort: 8080
   checks:
-  - text: {en: "The pod `web` has a container `logger` with the image `logger:1`", ja: "Pod `web`に、イメージが`logger:1`のコンテナ`logger`がある"}
-    expression: pods.web.spec.containers.exists(c, c.name == "logger" && c.image == "logger:1")
+  - text:
+      en: The pod `web` has the containers `web` (`web:1`) and `logger` (`logger:1`)
+      ja: Pod `web`に、コンテナ`web`（`web:1`）と`logger`（`logger:1`）がある
+    expression: >-
+      pods.web.spec.containers.exists(c, c.name == "logger" && c.image == "logger:1") &&
+      pods.web.spec.containers.exists(c, c.name == "web" && c.image == "web:1" &&
+      c.?ports.orValue([]).all(p, p.containerPort == 8080)) && size(pods.web.spec.containers) == 2
   - text: {en: The pod is ready, ja: PodがReadyになっている}
     expression: readyPods.exists(p, p.metadata.name == "web")
   solution: |
@@ -59,6 +64,16 @@ steps:
     EOF
     kubectl delete pod web --ignore-not-found
     kubectl apply -f pod.yaml
+  mistakes:
+  - commands: kubectl apply -f pod.yaml
+    when: >-
+      pods.web.spec.containers.map(c, c.name) in [["web"], ["logger"]] ||
+      pods.web.spec.containers.exists(c, !(c.name in ["web", "logger"]))
+    advice:
+      en: The containers of an existing pod cannot be added, removed or renamed. Run `kubectl delete pod web`, correct `pod.yaml`, and apply it again.
+      ja: 作成済みのPodでは、コンテナの追加、削除、名前の変更ができません。`kubectl delete pod web`を実行し、`pod.yaml`を直してから、もう一度適用してください。
+  accept:
+    "without kubectl delete *": It is needed only after an earlier try.
   outcome:
     en: "`kubectl get pods` shows `2/2`: both containers of the pod are ready."
     ja: "`kubectl get pods`のREADY列の`2/2`は、Pod内の2つのコンテナがどちらも準備できたことを表します。"
@@ -99,9 +114,15 @@ steps:
     en: The command is `kubectl delete KIND NAME`.
     ja: コマンドの形式は`kubectl delete 種類 名前`です。
   checks:
-  - text: {en: The pod is gone, ja: Podがなくなっている}
-    expression: pods.all(name, pods[name].metadata.uid != remembered.uid)
+  - text: {en: The pod `web` is gone, ja: Pod `web`がなくなっている}
+    expression: '!("web" in pods)'
   solution: kubectl delete pod web
+  mistakes:
+  - commands: kubectl replace --force -f pod.yaml
+    when: pods.web.metadata.uid != remembered.uid
+    advice:
+      en: You have created a new pod with the same name. Run `kubectl delete pod web`, and see whether it comes back by itself.
+      ja: 同じ名前のPodが新しく作成されています。`kubectl delete pod web`を実行して、自動で復活するかどうかを確かめてください。
   outcome:
     en: It does not come back, and its address is free for other pods.
     ja: Podは復活しません。使っていたIPアドレスは解放され、ほかのPodで再利用されます。
@@ -116,14 +137,30 @@ steps:
     en: Press ↑ in the terminal to repeat earlier commands.
     ja: ターミナルで↑キーを押すと、以前のコマンドを呼び出せます。
   checks:
-  - text: {en: "A new pod `web` is ready", ja: "新しいPod `web`がReadyになっている"}
-    expression: readyPods.exists(p, p.metadata.name == "web" && p.metadata.uid != remembered.uid)
+  - text: {en: A new pod `web` with both containers is ready, ja: 2つのコンテナを持つ新しいPod `web`がReadyになっている}
+    expression: >-
+      pods.web.spec.containers.exists(c, c.name == "logger" && c.image == "logger:1") &&
+      pods.web.spec.containers.exists(c, c.name == "web" && c.image == "web:1" &&
+      c.?ports.orValue([]).all(p, p.containerPort == 8080)) && size(pods.web.spec.containers) == 2 &&
+      readyPods.exists(p, p.metadata.name == "web" && p.metadata.uid != remembered.uid)
   - text: {en: Its IP address, ja: 新しいIPアドレス}
     input: pods.web.status.podIP
   solution: |
     kubectl apply -f pod.yaml
     sleep 2
     kubectl get pods -o wide
+  mistakes:
+  - commands: kubectl run web --image=web:1
+    when: >-
+      !(pods.web.spec.containers.exists(c, c.name == "logger" && c.image == "logger:1") &&
+      pods.web.spec.containers.exists(c, c.name == "web" && c.image == "web:1" &&
+      c.?ports.orValue([]).all(p, p.containerPort == 8080)) && size(pods.web.spec.containers) == 2)
+    advice:
+      en: This pod differs from the first one. Run `kubectl delete pod web`, and apply `pod.yaml` with both containers.
+      ja: このPodは、最初のPodと内容が違います。`kubectl delete pod web`を実行してから、2つのコンテナを書いた`pod.yaml`を適用してください。
+  observed:
+    en: The address was `{{ remembered.ip }}`, and is now `{{ pods.web.status.podIP }}`.
+    ja: 以前のIPアドレスは`{{ remembered.ip }}`で、現在は`{{ pods.web.status.podIP }}`です。
   outcome:
     en: Pods disappear, and their addresses change. ReplicaSets solve the first problem, and Services the second.
     ja: Podはなくなることがあり、IPアドレスも変わります。前者はReplicaSetが、後者はServiceが解決します。

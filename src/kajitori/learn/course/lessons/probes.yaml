@@ -50,11 +50,21 @@ steps:
                 httpGet: {path: /index.html, port: 8080}
                 periodSeconds: 2
   checks:
-  - text: {en: Two pods pass their readiness probe, ja: 2つのPodがReadiness Probeに成功している}
-    expression: size(readyPods) == 2 && size(pods) == 2 && readyPods.all(p, has(p.spec.containers[0].readinessProbe.httpGet))
+  - text: {en: Two pods of nginx pass the readiness probe for their page, ja: nginxの2つのPodが、ページを調べるReadiness Probeに成功している}
+    expression: >-
+      deployments.web.spec.template.spec.containers[0].image.matches("(^|/)nginx(:|$)") &&
+      deployments.web.spec.template.spec.containers[0].readinessProbe.httpGet.path in ["/", "/index.html"] &&
+      deployments.web.spec.replicas == 2 && size(deployments.web.readyPods) == 2 && deployments.web.rolledOut &&
+      size(pods) == 2
   solution: |
     sed -i s/8080/80/ probes.yaml
     kubectl apply -f probes.yaml
+  mistakes:
+  - commands: sed '/readinessProbe/,$d' probes.yaml | kubectl apply -f -
+    when: '"web" in deployments && !has(deployments.web.spec.template.spec.containers[0].readinessProbe)'
+    advice:
+      en: Without a probe, a pod counts as ready whether it works or not. Keep the probe, and correct its port.
+      ja: Probeがないと、正常かどうかにかかわらず、PodはReadyとみなされます。Probeは残して、ポートを直してください。
   outcome:
     en: A rolling update waits for this probe too, so a broken version never replaces all working pods.
     ja: ローリングアップデートも、このProbeの成功を待って進みます。そのため、正常なPodがすべて壊れたバージョンに置き換わることはありません。
@@ -70,17 +80,31 @@ steps:
     ja: コンテナの中で実行するコマンドは`rm ファイル名`です。Podの名前はTabキーで補完できます。
   traffic: http://web
   checks:
-  - text: {en: "Both pods run, but only one is ready", ja: Podは2つとも動いているが、Readyなのは1つだけ}
+  - text: {en: "One pod runs without its page, and is not ready", ja: 片方のPodは、ページがないまま動いていて、Readyではない}
+    url: "http://{{ pods.map(name, pods[name]).filter(p, !has(p.metadata.deletionTimestamp) && !(p in readyPods))[0].status.podIP }}/index.html"
     expression: >-
-      size(readyPods) == 1 && size(pods) == 2 &&
-      pods.all(name, pods[name].status.phase == "Running" && !has(pods[name].metadata.deletionTimestamp))
-  - text: {en: All requests succeed, ja: リクエストはすべて成功する}
+      responses.all(r, r.status == 404) &&
+      size(pods.map(name, pods[name]).filter(p, !has(p.metadata.deletionTimestamp) && !(p in readyPods))) == 1
+    found:
+      en: "Pods that are not ready: {{ size(pods.map(name, pods[name]).filter(p, !has(p.metadata.deletionTimestamp) && !(p in readyPods))) }}."
+      ja: ReadyでないPodは{{ size(pods.map(name, pods[name]).filter(p, !has(p.metadata.deletionTimestamp) && !(p in readyPods))) }}個です。
+  - text: {en: The other pod serves all requests, ja: もう片方のPodが、すべてのリクエストに応答する}
     url: http://web
-    expression: responses.all(r, r.status == 200)
+    expression: >-
+      responses.all(r, r.status == 200) && size(responses) == 1 && size(pods) == 2 &&
+      deployments.web.spec.replicas == 2
   solution: kubectl exec {{ readyPods[0].metadata.name }} -- rm /usr/share/nginx/html/index.html
+  mistakes:
+  - commands: for pod in $(kubectl get pods -o name); do kubectl exec $pod -- rm /usr/share/nginx/html/index.html; done
+    when: >-
+      size(pods) == 2 && size(pods.map(name, pods[name]).filter(p, !has(p.metadata.deletionTimestamp) &&
+      !(p in readyPods))) == 2
+    advice:
+      en: Both pods are broken, so nothing serves the requests. Replace one with `kubectl delete pod {{ pods.map(name, pods[name]).filter(p, !has(p.metadata.deletionTimestamp) && !(p in readyPods))[0].metadata.name }}`.
+      ja: 2つとも壊れているため、リクエストに応答できません。`kubectl delete pod {{ pods.map(name, pods[name]).filter(p, !has(p.metadata.deletionTimestamp) && !(p in readyPods))[0].metadata.name }}`で、片方を入れ替えてください。
   outcome:
-    en: After three failures in a row, the Service stopped using the pod. But nothing repairs it.
-    ja: Probeが3回続けて失敗すると、そのPodはServiceの転送先から外れました。ただし、Podは壊れたままです。
+    en: After its probe had failed, the Service stopped using the pod. But nothing repairs it.
+    ja: Probeに失敗したPodは、Serviceの転送先から外れました。ただし、Podは壊れたままです。
 - title: {en: Add a liveness probe, ja: Liveness Probeを追加する}
   explanation:
     en: When a **liveness probe** fails, the kubelet restarts the container. It has the same fields as a readiness probe.
@@ -92,8 +116,16 @@ steps:
     en: Copy the three lines of `readinessProbe`, and rename the copy.
     ja: "`readinessProbe`の3行をコピーして、名前を書き換えます。"
   checks:
-  - text: {en: Two ready pods have the liveness probe, ja: Readyな2つのPodにLiveness Probeがある}
-    expression: readyPods.all(p, p.spec.containers[0].livenessProbe.httpGet.path in ["/", "/index.html"]) && size(readyPods) == 2
+  - text: {en: The liveness probe requests the page on port 80, ja: Liveness Probeが、ポート80のページを調べている}
+    expression: >-
+      deployments.web.spec.template.spec.containers[0].livenessProbe.httpGet.path in ["/", "/index.html"] &&
+      (deployments.web.spec.template.spec.containers[0].livenessProbe.httpGet.port == 80 ||
+      deployments.web.spec.template.spec.containers[0].ports.exists(p, p.containerPort == 80 &&
+      p.name == deployments.web.spec.template.spec.containers[0].livenessProbe.httpGet.port))
+  - text: {en: "Two pods are ready, and keep their readiness probe", ja: 2つのPodが、Readiness Probeを残したままReadyになっている}
+    expression: >-
+      deployments.web.spec.template.spec.containers[0].readinessProbe.httpGet.path in ["/", "/index.html"] &&
+      deployments.web.spec.replicas == 2 && size(deployments.web.readyPods) == 2 && deployments.web.rolledOut
   solution: |
     cat >> probes.yaml <<EOF
             livenessProbe:
@@ -101,6 +133,18 @@ steps:
               periodSeconds: 2
     EOF
     kubectl apply -f probes.yaml
+  mistakes:
+  - commands: |
+      kubectl patch deployment web -p 'spec: {template: {spec: {containers: [{name: web, livenessProbe: {httpGet: {port: 8080}}}]}}}'
+    when: >-
+      ![deployments.web.spec.template.spec.containers[0]].all(c, c.livenessProbe.httpGet.port == 80 ||
+      c.?ports.orValue([]).exists(p, p.containerPort == 80 && p.name == c.livenessProbe.httpGet.port))
+    advice:
+      en: Nothing listens on the port of this liveness probe, so the kubelet would restart healthy containers again and again. Write port 80, and apply the file again.
+      ja: このLiveness Probeのポートでは何も待ち受けていないため、正常なコンテナが再起動を繰り返してしまいます。ポートを80にして、もう一度適用してください。
+  accept:
+    "* created again": The task asks only for the result, which a new object has too.
+    "*periodSeconds*": The task names no period.
   outcome:
     en: For an application that starts slowly, add a **startup probe**. The other two wait until it has succeeded.
     ja: 起動に時間がかかるアプリケーションには、**Startup Probe**も設定します。これが成功するまで、ほかの2つのProbeは始まりません。
@@ -116,8 +160,24 @@ steps:
     ja: Podの名前は先ほどと変わっています。監視はCtrl-Cで終了します。
   traffic: http://web
   checks:
-  - text: {en: A pod is ready again after a restart, ja: 再起動したPodがReadyに戻っている}
-    expression: readyPods.exists(p, p.status.containerStatuses[0].restartCount > 0)
+  - text: {en: The liveness probe has found the page missing, ja: Liveness Probeが、ページがないことを検出した}
+    expression: >-
+      deployments.web.spec.template.spec.containers[0].livenessProbe.httpGet.path in ["/", "/index.html"] &&
+      [deployments.web.spec.template.spec.containers[0]].all(c, c.livenessProbe.httpGet.port == 80 ||
+      c.?ports.orValue([]).exists(p, p.containerPort == 80 && p.name == c.livenessProbe.httpGet.port)) &&
+      pods.map(name, pods[name]).exists(p, events.exists(name, events[name].involvedObject.uid == p.metadata.uid &&
+      events[name].message.matches("^Liveness probe failed.* 40[34]")))
+    found:
+      en: No pod has failed its liveness probe for a missing page.
+      ja: ページがないためにLiveness Probeに失敗したPodは、まだありません。
+  - text: {en: That pod is ready again after a restart, ja: そのPodが、再起動してReadyに戻っている}
+    expression: >-
+      readyPods.exists(p, p.status.containerStatuses[0].restartCount > 0 &&
+      events.exists(name, events[name].involvedObject.uid == p.metadata.uid &&
+      events[name].message.matches("^Liveness probe failed.* 40[34]")))
+    found:
+      en: No such pod has been restarted and become ready.
+      ja: 再起動してReadyに戻ったPodは、まだありません。
   solution: kubectl exec {{ readyPods[0].metadata.name }} -- rm /usr/share/nginx/html/index.html
   outcome:
     en: Let a liveness probe check only what a restart can fix. If it checks the database, an outage there restarts every pod.

@@ -25,7 +25,7 @@ steps:
     input: etcd.leader
   - text: {en: "The ConfigMap `first` exists", ja: "ConfigMap `first`が存在する"}
     expression: '"first" in configmaps'
-  remember: etcd.term
+  remember: "null"
   solution: kubectl create configmap first
   outcome:
     en: The leader appended the write to its log, and sent it to the followers. It was **committed** as soon as a majority, two of three, had it on disk.
@@ -40,15 +40,26 @@ steps:
   hint:
     en: Press **Stop** on the leader's card on the page **etcd**. It kills the process, as a power failure would.
     ja: "**etcd**ページで、リーダーの**停止**ボタンを押します。停電のときと同じように、プロセスが即座に終了します。"
+  start:
+    when: '!("second" in configmaps) && etcd.leader != "" && etcd.members.all(m, m.responds)'
+    remember: etcd.term
+    advice:
+      en: The write has to follow the election. Start all members, and run `kubectl delete configmap second --ignore-not-found`. Then stop the leader first.
+      ja: 書き込みは、選挙の後に行います。すべてのメンバーを起動し、`kubectl delete configmap second --ignore-not-found`を実行します。その後、先にリーダーを停止してください。
   checks:
   - text: {en: Two members have a leader in a new term, ja: 残った2つのメンバーが新しいタームのリーダーを選んだ}
-    expression: etcd.leader != "" && etcd.term > remembered && etcd.members.exists(m, !m.responds)
-  - text: {en: "The ConfigMap `second` exists", ja: "ConfigMap `second`が存在する"}
+    expression: etcd.leader != "" && etcd.term > before && etcd.members.exists(m, !m.responds)
+    found:
+      en: "The term is {{ etcd.term }}, and was {{ before }} at the start. Members that respond: {{ size(etcd.members.filter(m, m.responds)) }}."
+      ja: タームは、開始時が{{ before }}で、現在は{{ etcd.term }}です。応答するメンバーは{{ size(etcd.members.filter(m, m.responds)) }}つです。
+  - text: {en: The ConfigMap `second` exists, ja: ConfigMap `second`が存在する}
     expression: '"second" in configmaps'
+  - text: {en: It is created only after the election, ja: ConfigMapは、選挙の後に作成する}
+    during: '!("second" in configmaps) || etcd.term > before'
   solution: kubectl create configmap second
   outcome:
-    en: Two of three are still a majority, the **quorum**. Writes paused only during the election.
-    ja: 3つのうち2つが残っていれば、過半数（**クォーラム**）を満たします。書き込みが止まったのは、選挙の間だけでした。
+    en: Two of three are still a majority, the **quorum**. Writes pause only during an election.
+    ja: 3つのうち2つが残っていれば、過半数（**クォーラム**）を満たします。書き込みが止まるのは、選挙の間だけです。
 - title: {en: Lose the quorum, ja: クォーラムを失う}
   explanation:
     en: A single member cannot know whether the others have failed, or are only cut off and continue without it. So it commits nothing, and there are never two versions of the data.
@@ -60,8 +71,11 @@ steps:
     en: Stop either of the two that still run.
     ja: 動いている2つのうち、どちらを停止してもかまいません。
   checks:
-  - text: {en: There is no quorum and no leader, ja: クォーラムが失われ、リーダーがいない}
-    expression: '!etcd.quorum && etcd.leader == ""'
+  - text: {en: "One member is left, without a quorum or a leader", ja: メンバーが1つだけ残り、クォーラムもリーダーも失われている}
+    expression: '!etcd.quorum && etcd.leader == "" && size(etcd.members.filter(m, m.responds)) == 1'
+    found:
+      en: "Members that respond: {{ size(etcd.members.filter(m, m.responds)) }}."
+      ja: 応答するメンバーは{{ size(etcd.members.filter(m, m.responds)) }}つです。
   outcome:
     en: The commit index stands still. Running pods would keep running, but nothing can be scheduled, scaled or healed.
     ja: コミットインデックスが止まりました。実行中のPodは動き続けますが、スケジューリングもスケーリングも自己修復もできません。
@@ -76,10 +90,13 @@ steps:
     en: Press **Start**, and wait for a leader before you write.
     ja: "**起動**ボタンを押し、リーダーが選ばれてから書き込んでください。"
   checks:
-  - text: {en: "The ConfigMap `fourth` exists", ja: "ConfigMap `fourth`が存在する"}
-    expression: '"fourth" in configmaps'
+  - text: {en: "The ConfigMaps `first`, `second` and `fourth` exist", ja: ConfigMap `first`、`second`、`fourth`が存在する}
+    expression: '"fourth" in configmaps && "first" in configmaps && "second" in configmaps'
   - text: {en: All three members follow one leader, ja: 3つのメンバーが同じリーダーを認識している}
     expression: etcd.leader != "" && etcd.members.all(m, m.leader == etcd.leader)
+    found:
+      en: 'Members that follow a leader: {{ size(etcd.members.filter(m, m.leader != "" && m.leader == etcd.leader)) }}.'
+      ja: リーダーを認識しているメンバーは{{ size(etcd.members.filter(m, m.leader != "" && m.leader == etcd.leader)) }}つです。
   solution: kubectl create configmap fourth
   outcome:
     en: |

@@ -53,12 +53,27 @@ steps:
     en: "`kubectl create role pod-reader` takes `--verb` and `--resource`. Separate verbs with a comma."
     ja: "`kubectl create role pod-reader`に、`--verb`と`--resource`を指定します。複数の操作はカンマで区切ります。"
   checks:
-  - text: {en: The Role allows both verbs on pods, ja: RoleがPodへの2つの操作を許可している}
-    expression: '["get", "list"].all(verb, roles["pod-reader"].rules.exists(r, "pods" in r.resources && verb in r.verbs))'
+  - text: {en: "The Role allows both verbs on pods, and nothing else", ja: RoleがPodへの2つの操作だけを許可している}
+    expression: >-
+      ["get", "list"].all(verb, roles["pod-reader"].rules.exists(r, verb in r.verbs)) &&
+      roles["pod-reader"].rules.all(r, r.resources == ["pods"] && r.apiGroups == [""] && !has(r.resourceNames) &&
+      r.verbs.all(verb, verb in ["get", "list"]))
+    found:
+      en: The Role allows `{{ roles["pod-reader"].rules.map(r, r.verbs.join(",")).join(",") }}` on `{{ roles["pod-reader"].rules.map(r, r.resources.join(",")).join(",") }}`.
+      ja: このRoleは、`{{ roles["pod-reader"].rules.map(r, r.resources.join(",")).join(",") }}`に対する`{{ roles["pod-reader"].rules.map(r, r.verbs.join(",")).join(",") }}`を許可しています。
   solution: kubectl create role pod-reader --verb=get,list --resource=pods
+  mistakes:
+  - commands: kubectl create role pod-reader --verb=get,list,delete --resource=pods
+    when: >-
+      !roles["pod-reader"].rules.all(r, r.resources == ["pods"] && r.apiGroups == [""] && !has(r.resourceNames) &&
+      r.verbs.all(verb, verb in ["get", "list"])) ||
+      !["get", "list"].all(verb, roles["pod-reader"].rules.exists(r, verb in r.verbs))
+    advice:
+      en: This Role allows more or less than the task says. Run `kubectl delete role pod-reader`, and create it again.
+      ja: このRoleの権限は、課題より多いか、足りません。`kubectl delete role pod-reader`を実行してから、作り直してください。
   outcome:
-    en: Nobody has this Role yet, so `monitor` still may not list pods.
-    ja: このRoleはまだ誰にも与えていないので、`monitor`の権限は変わっていません。
+    en: A Role alone allows nobody anything. It first has to be granted.
+    ja: Roleを作っただけでは、誰の権限も変わりません。権限を使えるのは、Roleを与えられてからです。
 - title: {en: Grant it, ja: Roleを与える}
   explanation:
     en: |
@@ -76,13 +91,42 @@ steps:
     en: "`kubectl create rolebinding NAME` takes `--role` and `--serviceaccount=lesson-rbac:monitor`."
     ja: "`kubectl create rolebinding 名前`に、`--role`と`--serviceaccount=lesson-rbac:monitor`を指定します。"
   checks:
+  - text: {en: "A RoleBinding grants it `pod-reader`, and no other role", ja: RoleBindingで、`pod-reader`だけを与えている}
+    expression: >-
+      rolebindings.exists(name, rolebindings[name].?subjects.orValue([]).exists(s, s.name in ["monitor", "system:serviceaccount:lesson-rbac:monitor"])) &&
+      size(rolebindings.filter(name, rolebindings[name].?subjects.orValue([]).exists(s, s.name in ["monitor", "system:serviceaccount:lesson-rbac:monitor"]) &&
+      (rolebindings[name].roleRef.kind != "Role" || rolebindings[name].roleRef.name != "pod-reader" ||
+      rolebindings[name].subjects.exists(s, s.?namespace.orValue("lesson-rbac") != "lesson-rbac")))) == 0
+    found:
+      en: No RoleBinding names `monitor`, or one has another role or namespace.
+      ja: "`monitor`を指定したRoleBindingがないか、RoleかNamespaceの違うものがあります。"
   - text: {en: "`monitor` may list pods", ja: "`monitor`はPodを一覧できる"}
     access: {serviceAccount: monitor, verb: list, resource: pods}
-    expression: allowed
+    expression: allowed && "monitor" in serviceaccounts
   - text: {en: It may not delete them, ja: Podの削除はできない}
     access: {serviceAccount: monitor, verb: delete, resource: pods}
     expression: "!allowed"
+  - text: {en: It may not list those of other namespaces, ja: ほかのNamespaceのPodは一覧できない}
+    access: {serviceAccount: monitor, verb: list, resource: pods, namespace: default}
+    expression: "!allowed"
   solution: kubectl create rolebinding monitor --role=pod-reader --serviceaccount=lesson-rbac:monitor
+  mistakes:
+  - commands: kubectl create clusterrolebinding all --clusterrole=view --serviceaccount=lesson-rbac:monitor
+    when: >-
+      size(clusterrolebindings.filter(name, clusterrolebindings[name].?subjects.orValue([]).exists(s, s.name in ["monitor", "system:serviceaccount:lesson-rbac:monitor"]))) > 0
+    advice:
+      en: A ClusterRoleBinding grants a role in every namespace. Run `kubectl delete clusterrolebinding {{ clusterrolebindings.filter(name, clusterrolebindings[name].?subjects.orValue([]).exists(s, s.name in ["monitor", "system:serviceaccount:lesson-rbac:monitor"]))[0] }}`, and create a RoleBinding.
+      ja: ClusterRoleBindingは、すべてのNamespaceで権限を与えます。`kubectl delete clusterrolebinding {{ clusterrolebindings.filter(name, clusterrolebindings[name].?subjects.orValue([]).exists(s, s.name in ["monitor", "system:serviceaccount:lesson-rbac:monitor"]))[0] }}`を実行してから、RoleBindingを作成してください。
+  - commands: kubectl create rolebinding monitor --role=pod-reader --serviceaccount=default:monitor
+    when: >-
+      size(rolebindings.filter(name, rolebindings[name].?subjects.orValue([]).exists(s, s.name in ["monitor", "system:serviceaccount:lesson-rbac:monitor"]) &&
+      (rolebindings[name].roleRef.kind != "Role" || rolebindings[name].roleRef.name != "pod-reader" ||
+      rolebindings[name].subjects.exists(s, s.?namespace.orValue("lesson-rbac") != "lesson-rbac")))) > 0
+    advice:
+      en: This binding needs `--role=pod-reader` and `--serviceaccount=lesson-rbac:monitor`. Run `kubectl delete rolebinding {{ rolebindings.filter(name, rolebindings[name].?subjects.orValue([]).exists(s, s.name in ["monitor", "system:serviceaccount:lesson-rbac:monitor"]) && (rolebindings[name].roleRef.kind != "Role" || rolebindings[name].roleRef.name != "pod-reader" || rolebindings[name].subjects.exists(s, s.?namespace.orValue("lesson-rbac") != "lesson-rbac")))[0] }}`, and create it again.
+      ja: RoleBindingには、`--role=pod-reader`と`--serviceaccount=lesson-rbac:monitor`を指定します。`kubectl delete rolebinding {{ rolebindings.filter(name, rolebindings[name].?subjects.orValue([]).exists(s, s.name in ["monitor", "system:serviceaccount:lesson-rbac:monitor"]) && (rolebindings[name].roleRef.kind != "Role" || rolebindings[name].roleRef.name != "pod-reader" || rolebindings[name].subjects.exists(s, s.?namespace.orValue("lesson-rbac") != "lesson-rbac")))[0] }}`を実行してから、作り直してください。
+  accept:
+    name other-*: The task names no RoleBinding.
   outcome:
     en: "A pod with `serviceAccountName: monitor` now has these permissions. For all namespaces, use a ClusterRole and a ClusterRoleBinding."
     ja: "`serviceAccountName: monitor`を指定したPodは、この権限で動きます。すべてのNamespaceを対象にするには、ClusterRoleとClusterRoleBindingを使います。"
@@ -97,13 +141,26 @@ steps:
     en: Look at `kubectl get rolebindings -o wide`. The built-in role `view` excludes Secrets, and `admin` includes them.
     ja: "`kubectl get rolebindings -o wide`を見てみましょう。組み込みのロールのうち、`view`ではSecretを読めませんが、`admin`では読めます。"
   checks:
-  - text: {en: "`reports` may not read Secrets", ja: "`reports`はSecretを読めない"}
+  - text: {en: "`reports` may not read a Secret", ja: "`reports`はSecretを読めない"}
     access: {serviceAccount: reports, verb: get, resource: secrets}
     expression: "!allowed"
-  - text: {en: It may still list Deployments, ja: Deploymentは引き続き一覧できる}
+  - text: {en: It may not list Secrets either, ja: Secretの一覧もできない}
+    access: {serviceAccount: reports, verb: list, resource: secrets}
+    expression: "!allowed"
+  - text: {en: It may not delete Deployments, ja: Deploymentの削除はできない}
+    access: {serviceAccount: reports, verb: delete, resource: deployments}
+    expression: "!allowed"
+  - text: {en: It may still list them, ja: Deploymentは引き続き一覧できる}
     access: {serviceAccount: reports, verb: list, resource: deployments}
-    expression: allowed
+    expression: '"reports" in serviceaccounts && allowed'
   solution: kubectl delete rolebinding migration
+  mistakes:
+  - commands: kubectl delete rolebinding reports migration
+    access: {serviceAccount: reports, verb: list, resource: deployments}
+    when: "!allowed"
+    advice:
+      en: Now `reports` cannot look at workloads either. Give that back with `kubectl create rolebinding viewer --clusterrole=view --serviceaccount=lesson-rbac:reports`.
+      ja: "`reports`が、ワークロードも閲覧できなくなりました。`kubectl create rolebinding viewer --clusterrole=view --serviceaccount=lesson-rbac:reports`で、閲覧の権限を戻してください。"
   outcome:
     en: This is the **principle of least privilege**. The less a program may do, the less harm a bug or an intruder can cause.
     ja: これが**最小権限の原則**です。権限を必要な分だけに絞っておけば、バグや侵入による被害も小さく抑えられます。

@@ -47,12 +47,23 @@ steps:
               effect: NoExecute
               tolerationSeconds: 5
   checks:
-  - text: {en: "The ReplicaSet `web` has 3 ready pods", ja: "ReplicaSet `web`の3つのPodがReadyになっている"}
-    expression: replicasets.web.spec.replicas == 3 && replicasets.web.status.readyReplicas == 3 && size(readyPods) >= 3
-  remember: readyPods.map(p, p.metadata.name)
+  - text: {en: The ReplicaSet `web` has 3 ready pods of `web:1`, ja: ReplicaSet `web`で、`web:1`の3つのPodがReadyになっている}
+    expression: >-
+      replicasets.web.spec.template.spec.containers[0].image == "web:1" &&
+      replicasets.web.spec.selector.matchLabels.app == "web" && replicasets.web.spec.replicas == 3 &&
+      size(replicasets.web.readyPods) == 3 && replicasets.web.readyPods.all(p, p.spec.containers[0].image == "web:1")
+  remember: "null"
   solution: |
+    sed -i 's/replicas: .*/replicas: 3/' replicaset.yaml
     kubectl apply -f replicaset.yaml
-    kubectl scale replicaset web --replicas=3
+  mistakes:
+  - commands: sed s/web:1/nginx/ replicaset.yaml | kubectl apply -f -
+    when: >-
+      pods.exists(name, pods[name].metadata.?labels.?app.orValue("") == "web" &&
+      pods[name].spec.containers[0].image != "web:1")
+    advice:
+      en: A pod has another image, and a ReplicaSet does not update its pods. Write `web:1` in the file, run `kubectl delete replicasets,pods --all`, and apply the file again.
+      ja: イメージの違うPodがあります。ReplicaSetは、作成済みのPodを更新しません。ファイルのイメージを`web:1`にして、`kubectl delete replicasets,pods --all`を実行してから、もう一度適用してください。
   outcome:
     en: You created one object, and the controller created three pods from its `template`.
     ja: 作成したオブジェクトは1つだけです。3つのPodは、コントローラーが`template`をもとに作成しました。
@@ -63,12 +74,34 @@ steps:
   hint:
     en: "`kubectl get pods` shows the names for `kubectl delete pod NAME`."
     ja: "`kubectl get pods`で名前を調べて、`kubectl delete pod 名前`を実行します。"
+  start:
+    when: replicasets.web.spec.replicas == 3 && size(replicasets.web.readyPods) == 3
+    remember: >-
+      {"uid": replicasets.web.metadata.uid, "generation": replicasets.web.metadata.generation, "pods": dyn(replicasets.web.readyPods.map(p, p.metadata.name))}
+    advice:
+      en: This step needs the ReplicaSet with three ready pods. Run `kubectl apply -f replicaset.yaml` and `kubectl scale replicaset web --replicas=3`. Then delete only one pod.
+      ja: このステップには、3つのPodがReadyなReplicaSetが必要です。`kubectl apply -f replicaset.yaml`と`kubectl scale replicaset web --replicas=3`を実行してから、Podを1つだけ削除してください。
   checks:
   - text: {en: One of the original pods is gone, ja: 元のPodが1つなくなっている}
-    expression: remembered.exists(name, !(name in pods))
-  - text: {en: A new pod is ready, ja: 新しいPodがReadyになっている}
-    expression: readyPods.exists(p, !(p.metadata.name in remembered))
-  solution: kubectl delete pod {{ readyPods[0].metadata.name }}
+    expression: before.pods.exists(name, !(name in pods))
+    found:
+      en: All three original pods exist.
+      ja: 元のPodは、3つとも残っています。
+  - text: {en: "The ReplicaSet has created a new one, which is ready", ja: ReplicaSetが作成した新しいPodがReadyになっている}
+    expression: >-
+      replicasets.web.spec.replicas == 3 && size(replicasets.web.readyPods) == 3 &&
+      replicasets.web.readyPods.exists(p, has(p.metadata.generateName) && !(p.metadata.name in before.pods))
+  - text: {en: The ReplicaSet and its other two pods stay as they are, ja: ReplicaSetと残りの2つのPodは、そのままである}
+    during: >-
+      replicasets.web.metadata.uid == before.uid && replicasets.web.metadata.generation == before.generation &&
+      size(before.pods.filter(name, name in pods)) >= 2
+  solution: kubectl delete pod {{ replicasets.web.readyPods[0].metadata.name }}
+  mistakes:
+  - commands: |
+      kubectl delete replicaset web
+      kubectl run mine --image=web:1
+  - commands: kubectl delete pods --all
+  - commands: kubectl scale replicaset web --replicas=2
   outcome:
     en: "The controller counted two pods where you had declared three, and created another. This is **self-healing**: not a repair, but a replacement."
     ja: 宣言した3つに対して2つしかないことをコントローラーが検知し、新しいPodを作成しました。これが**自己修復**です。壊れたものを直すのではなく、新しいものに置き換えます。
@@ -83,14 +116,30 @@ steps:
     en: Use `kubectl label pod NAME app=debug --overwrite`, and then `kubectl get pods --show-labels`.
     ja: "`kubectl label pod 名前 app=debug --overwrite`の後、`kubectl get pods --show-labels`で確認します。"
   checks:
-  - text: {en: "A pod has the label `app=debug`", ja: "ラベルが`app=debug`のPodがある"}
-    expression: readyPods.exists(p, p.metadata.?labels.?app.orValue("") == "debug")
-  - text: {en: "3 pods with `app=web` are ready", ja: "`app=web`の3つのPodがReadyになっている"}
-    expression: size(readyPods.filter(p, p.metadata.?labels.?app.orValue("") == "web")) == 3
-  solution: kubectl label pod {{ readyPods[0].metadata.name }} app=debug --overwrite
+  - text: {en: One pod that the ReplicaSet created has the label `app=debug`, ja: ReplicaSetが作成したPodの1つが、ラベル`app=debug`になっている}
+    expression: >-
+      size(readyPods.filter(p, p.metadata.?labels.?app.orValue("") == "debug" &&
+      p.metadata.?generateName.orValue("") == "web-")) == 1
+    found:
+      en: 'Ready pods from the ReplicaSet with this label: {{ size(readyPods.filter(p, p.metadata.?labels.?app.orValue("") == "debug" && p.metadata.?generateName.orValue("") == "web-")) }}.'
+      ja: ReplicaSetが作成したPodのうち、このラベルを持つReadyなPodは{{ size(readyPods.filter(p, p.metadata.?labels.?app.orValue("") == "debug" && p.metadata.?generateName.orValue("") == "web-")) }}個です。
+  - text: {en: The ReplicaSet has 3 ready pods, ja: ReplicaSetの3つのPodがReadyになっている}
+    expression: replicasets.web.spec.replicas == 3 && size(replicasets.web.readyPods) == 3
+  solution: kubectl label pod {{ replicasets.web.readyPods[0].metadata.name }} app=debug --overwrite
+  mistakes:
+  - commands: kubectl label pods --all app=debug --overwrite
+    when: >-
+      size(readyPods.filter(p, p.metadata.?labels.?app.orValue("") == "debug" &&
+      p.metadata.?generateName.orValue("") == "web-")) > 1
+    advice:
+      en: Several pods have the new label. Run `kubectl delete pods -l app=debug`, and change only one pod.
+      ja: 複数のPodのラベルが変更されています。`kubectl delete pods -l app=debug`を実行してから、1つのPodだけを変更してください。
+  observed:
+    en: There are now {{ size(readyPods) }} ready pods.
+    ja: ReadyなPodは{{ size(readyPods) }}つになりました。
   outcome:
-    en: There are four. The changed pod still runs, but no longer counts, so it was replaced.
-    ja: 4つになりました。ラベルを変えたPodは動き続けますが、数に含まれなくなったため、1つ補充されました。
+    en: The changed pod still runs, but no longer counts, so it was replaced.
+    ja: ラベルを変えたPodは動き続けますが、数に含まれなくなったため、1つ補充されました。
 - title: {en: Lose a node, ja: ノード障害を起こす}
   explanation:
     en: |
@@ -104,17 +153,25 @@ steps:
     en: "`kubectl get pods -o wide -l app=web` shows the nodes. Then wait about ten seconds."
     ja: "`kubectl get pods -o wide -l app=web`でノードを確認できます。実行したら、10秒ほど待ってください。"
   checks:
-  - text: {en: A pod is being evicted from a lost node, ja: 障害中のノードからPodが退避されている}
+  - text: {en: A pod of the ReplicaSet is being evicted from a lost node, ja: 障害中のノードから、ReplicaSetのPodが退避されている}
     expression: >-
       pods.exists(name, has(pods[name].metadata.deletionTimestamp) &&
-      nodes[pods[name].spec.nodeName].status.conditions.exists(c, c.type == "Ready" && c.status != "True"))
+      pods[name].metadata.?labels.?app.orValue("") == "web" &&
+      nodes[pods[name].spec.nodeName].status.conditions.exists(c, c.type == "Ready" && c.status == "Unknown"))
+    found:
+      en: No pod of the ReplicaSet is being evicted from an unreachable node.
+      ja: 到達できないノードから退避中の、ReplicaSetのPodはありません。
   - text: {en: 3 pods are ready on other nodes, ja: ほかのノードで3つのPodがReadyになっている}
     expression: >-
-      size(readyPods.filter(p, p.metadata.?labels.?app.orValue("") == "web")) == 3 &&
+      replicasets.web.spec.replicas == 3 && size(replicasets.web.readyPods) == 3 &&
       nodes.exists(name, nodes[name].status.conditions.exists(c, c.type == "Ready" && c.status != "True"))
-  solution: >-
-    kubectl annotate node {{ readyPods.filter(p, has(p.metadata.ownerReferences))[0].spec.nodeName }}
-    kajitori.dev/simulated-failure=Unreachable
+  solution: kubectl annotate node {{ replicasets.web.readyPods[0].spec.nodeName }} kajitori.dev/simulated-failure=Unreachable
+  mistakes:
+  - commands: kubectl annotate nodes --all kajitori.dev/simulated-failure=Unreachable
+    when: nodes.all(name, !nodes[name].status.conditions.exists(c, c.type == "Ready" && c.status == "True"))
+    advice:
+      en: No node is left for new pods. Run `kubectl annotate nodes --all kajitori.dev/simulated-failure-`, and let only one node fail.
+      ja: 新しいPodを配置できるノードがありません。`kubectl annotate nodes --all kajitori.dev/simulated-failure-`を実行してから、1台だけに障害を起こしてください。
   outcome:
     en: The application has survived. The old pod stays Terminating, because no kubelet can confirm that it has stopped.
     ja: ノードが失われても、アプリケーションは動き続けています。停止を確認できるkubeletがいないため、元のPodはTerminatingのまま残ります。
@@ -125,10 +182,20 @@ steps:
   hint:
     en: "A minus sign after the key removes it: `kajitori.dev/simulated-failure-`."
     ja: "`kajitori.dev/simulated-failure-`のように、キーの末尾に`-`を付けると削除できます。"
+  start:
+    when: nodes.exists(name, !nodes[name].status.conditions.exists(c, c.type == "Ready" && c.status == "True"))
+    remember: nodes.map(name, name)
+    advice:
+      en: This step needs a failed node, and a deleted one cannot return. Run `kubectl annotate node {{ nodes.map(name, name).max() }} kajitori.dev/simulated-failure=Unreachable`, and then remove that annotation.
+      ja: このステップには、障害中のノードが必要です。削除したノードは復旧できません。`kubectl annotate node {{ nodes.map(name, name).max() }} kajitori.dev/simulated-failure=Unreachable`を実行してから、そのアノテーションを削除してください。
   checks:
   - text: {en: All nodes are ready, ja: すべてのノードがReadyになっている}
     expression: nodes.all(name, nodes[name].status.conditions.exists(c, c.type == "Ready" && c.status == "True"))
+  - text: {en: No node is deleted, ja: ノードを削除していない}
+    during: before.all(name, name in nodes)
   solution: kubectl annotate nodes --all kajitori.dev/simulated-failure-
+  mistakes:
+  - commands: kubectl delete node {{ nodes.filter(name, !nodes[name].status.conditions.exists(c, c.type == "Ready" && c.status == "True"))[0] }}
   outcome:
     en: "Running pods do not move back: the scheduler places only new ones."
     ja: スケジューラーが配置するのは新しいPodだけなので、実行中のPodが元のノードに戻ることはありません。

@@ -50,8 +50,18 @@ steps:
   load: web
   checks:
   - text: {en: The load is 100 or more, ja: 負荷が毎秒100リクエスト以上になっている}
-    expression: int(services.web.metadata.annotations["kajitori.dev/simulated-load"]) >= 100
+    expression: >-
+      services.web.metadata.?annotations[?"kajitori.dev/simulated-load"].orValue("0").matches("^[1-9][0-9]{2,}$")
+    found:
+      en: The load is {{ services.web.metadata.?annotations[?"kajitori.dev/simulated-load"].orValue("0") }} requests per second.
+      ja: 現在の負荷は、毎秒{{ services.web.metadata.?annotations[?"kajitori.dev/simulated-load"].orValue("0") }}リクエストです。
+  - text: {en: One pod serves it, ja: 1つのPodが処理している}
+    expression: >-
+      deployments.web.spec.replicas == 1 && size(deployments.web.readyPods) == 1 && deployments.web.rolledOut &&
+      size(readyPods) == 1
   solution: kubectl annotate service web kajitori.dev/simulated-load=100 --overwrite
+  accept:
+    number 101 *: A higher load shows the same.
   outcome:
     en: Within half a minute, the metrics show that the pod uses far more than it has requested. Near its limit, requests queue up and the latency rises. Above 120 per second, it cannot keep up.
     ja: 30秒ほどでメトリクスが更新され、Podが要求量を大きく超えるCPUを使っているとわかります。上限に近づくとリクエストが待たされ、レイテンシーが上がります。毎秒120件を超えると、処理が追いつきません。
@@ -66,10 +76,31 @@ steps:
     en: "`kubectl scale deployment web` takes `--replicas`."
     ja: "`kubectl scale deployment web`に、`--replicas`を指定します。"
   load: web
+  start:
+    when: deployments.web.spec.replicas == 1
+    remember: deployments.web.metadata.uid
+    advice:
+      en: This step changes the existing Deployment `web`. Return to its start with `kubectl scale deployment web --replicas=1`, and then do the task without deleting it.
+      ja: このステップでは、既存のDeployment `web`を変更します。`kubectl scale deployment web --replicas=1`で最初の状態に戻してから、削除せずに課題に取り組んでください。
   checks:
-  - text: {en: At least 2 pods are ready, ja: 2つ以上のPodがReadyになっている}
-    expression: size(readyPods) >= 2
+  - text: {en: The Deployment has 2 ready pods, ja: Deploymentの2つのPodがReadyになっている}
+    expression: >-
+      deployments.web.spec.replicas == 2 && size(deployments.web.readyPods) == 2 && deployments.web.rolledOut
+  - text: {en: The load is still 100 or more, ja: 負荷は毎秒100リクエスト以上のままである}
+    expression: >-
+      services.web.metadata.?annotations[?"kajitori.dev/simulated-load"].orValue("0").matches("^[1-9][0-9]{2,}$")
+    found:
+      en: The load is {{ services.web.metadata.?annotations[?"kajitori.dev/simulated-load"].orValue("0") }} requests per second.
+      ja: 現在の負荷は、毎秒{{ services.web.metadata.?annotations[?"kajitori.dev/simulated-load"].orValue("0") }}リクエストです。
+  - text: {en: It is still the same Deployment, ja: Deploymentを作り直していない}
+    during: deployments.web.metadata.uid == before
   solution: kubectl scale deployment web --replicas=2
+  mistakes:
+  - commands: kubectl run extra --image=web:1
+    when: pods.exists(name, !has(pods[name].metadata.ownerReferences) && !has(pods[name].metadata.deletionTimestamp))
+    advice:
+      en: A pod that you create yourself is no replica of the Deployment. Run `kubectl delete pod {{ pods.filter(name, !has(pods[name].metadata.ownerReferences))[0] }}`, and change the Deployment's number of replicas.
+      ja: 直接作成したPodは、Deploymentのレプリカではありません。`kubectl delete pod {{ pods.filter(name, !has(pods[name].metadata.ownerReferences))[0] }}`を実行してから、Deploymentのレプリカ数を変更してください。
   outcome:
     en: Two pods halve the usage of each, and the latency falls. But nobody wants to watch the load all day.
     ja: Podが2つになると、1つあたりの使用量は半分になり、レイテンシーも下がります。とはいえ、負荷を一日中見張っているわけにはいきません。
@@ -87,14 +118,52 @@ steps:
     ja: "`kubectl autoscale deployment web`に、`--cpu=50%`、`--min`、`--max`を指定します。経過は`kubectl get hpa -w`で確認できます。"
   load: web
   checks:
-  - text: {en: "The HPA `web` exists", ja: "HPA `web`が存在する"}
-    expression: '"web" in horizontalpodautoscalers'
-  - text: {en: It has scaled to 5 pods or more, ja: HPAがPodを5つ以上に増やした}
-    expression: horizontalpodautoscalers.web.status.desiredReplicas >= 5 && size(readyPods) >= 5
+  - text:
+      en: The HPA `web` keeps the Deployment at 50% CPU, with 1 to 10 replicas
+      ja: HPA `web`が、目標CPU使用率50%、レプリカ数1〜10でDeploymentを管理している
+    expression: >-
+      horizontalpodautoscalers.web.spec.scaleTargetRef.kind == "Deployment" &&
+      horizontalpodautoscalers.web.spec.scaleTargetRef.name == "web" &&
+      horizontalpodautoscalers.web.spec.metrics.all(m, m.resource.name == "cpu" &&
+      m.resource.target.averageUtilization == 50) && horizontalpodautoscalers.web.spec.minReplicas == 1 &&
+      horizontalpodautoscalers.web.spec.maxReplicas == 10
+  - text: {en: The load is still 100 or more, ja: 負荷は毎秒100リクエスト以上のままである}
+    expression: >-
+      services.web.metadata.?annotations[?"kajitori.dev/simulated-load"].orValue("0").matches("^[1-9][0-9]{2,}$")
+    found:
+      en: The load is {{ services.web.metadata.?annotations[?"kajitori.dev/simulated-load"].orValue("0") }} requests per second.
+      ja: 現在の負荷は、毎秒{{ services.web.metadata.?annotations[?"kajitori.dev/simulated-load"].orValue("0") }}リクエストです。
+  - text: {en: The HPA has scaled to 5 pods or more, ja: HPAがPodを5つ以上に増やした}
+    expression: >-
+      horizontalpodautoscalers.web.status.desiredReplicas >= 5 && size(deployments.web.readyPods) >= 5 &&
+      has(horizontalpodautoscalers.web.status.lastScaleTime)
   solution: kubectl autoscale deployment web --cpu=50% --min=1 --max=10
+  mistakes:
+  - commands: kubectl autoscale deployment web --cpu=5% --min=1 --max=10
+    when: >-
+      "web" in horizontalpodautoscalers && !(horizontalpodautoscalers.web.spec.scaleTargetRef.kind == "Deployment" &&
+      horizontalpodautoscalers.web.spec.scaleTargetRef.name == "web" &&
+      horizontalpodautoscalers.web.spec.metrics.all(m, m.resource.name == "cpu" &&
+      m.resource.target.averageUtilization == 50) && horizontalpodautoscalers.web.spec.minReplicas == 1 &&
+      horizontalpodautoscalers.web.spec.maxReplicas == 10)
+    advice:
+      en: The HPA has other settings than the task, and a second one cannot have the same name. Run `kubectl delete hpa web` and `kubectl scale deployment web --replicas=2`, and create it again.
+      ja: HPAの設定が課題と違います。同じ名前のHPAは、2つ作れません。`kubectl delete hpa web`と`kubectl scale deployment web --replicas=2`を実行してから、作り直してください。
+  - commands: |
+      kubectl scale deployment web --replicas=5
+      kubectl autoscale deployment web --cpu=50% --min=1 --max=10
+    when: >-
+      horizontalpodautoscalers.web.status.currentReplicas >= 5 &&
+      !has(horizontalpodautoscalers.web.status.lastScaleTime)
+    advice:
+      en: The pods were added by hand, so the HPA has nothing to do. Run `kubectl scale deployment web --replicas=2`, and wait.
+      ja: Podを手で増やしたため、HPAの出番がありません。`kubectl scale deployment web --replicas=2`を実行して、しばらく待ってください。
+  observed:
+    en: At {{ services.web.metadata.?annotations[?"kajitori.dev/simulated-load"].orValue("0") }} requests per second, the HPA asks for {{ horizontalpodautoscalers.web.status.desiredReplicas }} pods.
+    ja: 毎秒{{ services.web.metadata.?annotations[?"kajitori.dev/simulated-load"].orValue("0") }}リクエストの負荷に対して、HPAは{{ horizontalpodautoscalers.web.status.desiredReplicas }}個のPodを求めています。
   outcome:
-    en: 100 requests per second need `500m`. At 50% of `200m` each, that makes five pods. Try a higher load.
-    ja: 毎秒100リクエストには`500m`が必要です。1つのPodが`200m`の50%を受け持つので、Podは5つになります。負荷をさらに上げて試してみましょう。
+    en: Each 100 requests per second need `500m`. At 50% of `200m` for each pod, that takes five. Try a higher load.
+    ja: 毎秒100リクエストごとに`500m`が必要です。1つのPodが`200m`の50%を受け持つので、Pod 5つ分にあたります。負荷をさらに上げて試してみましょう。
 - title: {en: Scale down, ja: スケールダウンする}
   explanation:
     en: So that the number of pods does not flap, an HPA scales down only after the load has been low for 5 minutes. This is its **stabilization window**.
@@ -129,12 +198,41 @@ steps:
           scaleDown:
             stabilizationWindowSeconds: 10
   load: web
+  start:
+    when: deployments.web.spec.replicas > 1
+    advice:
+      en: The HPA has to remove the pods itself. Run `kubectl scale deployment web --replicas=5`, and then only lower the load and apply the file.
+      ja: Podは、HPAに減らさせます。`kubectl scale deployment web --replicas=5`を実行してから、負荷を下げてファイルを適用するだけにしてください。
   checks:
+  - text: {en: The load is 20 or less, ja: 負荷が毎秒20リクエスト以下になっている}
+    expression: >-
+      services.web.metadata.?annotations[?"kajitori.dev/simulated-load"].orValue("0").matches("^(1?[0-9]|20)$")
+    found:
+      en: The load is {{ services.web.metadata.?annotations[?"kajitori.dev/simulated-load"].orValue("0") }} requests per second.
+      ja: 現在の負荷は、毎秒{{ services.web.metadata.?annotations[?"kajitori.dev/simulated-load"].orValue("0") }}リクエストです。
   - text: {en: The HPA has scaled to one pod, ja: HPAがPodを1つに減らした}
-    expression: horizontalpodautoscalers.web.status.desiredReplicas == 1 && size(readyPods) == 1
+    expression: >-
+      horizontalpodautoscalers.web.spec.scaleTargetRef.kind == "Deployment" &&
+      horizontalpodautoscalers.web.spec.scaleTargetRef.name == "web" &&
+      horizontalpodautoscalers.web.spec.metrics.all(m, m.resource.name == "cpu" &&
+      m.resource.target.averageUtilization == 50) && horizontalpodautoscalers.web.spec.minReplicas == 1 &&
+      horizontalpodautoscalers.web.spec.maxReplicas == 10 &&
+      horizontalpodautoscalers.web.status.desiredReplicas == 1 && deployments.web.spec.replicas == 1 &&
+      size(deployments.web.readyPods) == 1 && deployments.web.rolledOut
+  - text: {en: Nobody else scales the Deployment down, ja: Podを手で減らしていない}
+    during: >-
+      deployments.web.spec.replicas > 1 || horizontalpodautoscalers.web.status.desiredReplicas == 1 &&
+      events.exists(name, events[name].reason == "SuccessfulRescale" &&
+      events[name].message.startsWith("New size: 1;"))
   solution: |
     kubectl annotate service web kajitori.dev/simulated-load=20 --overwrite
     kubectl apply -f hpa.yaml
+  mistakes:
+  - commands: |
+      kubectl annotate service web kajitori.dev/simulated-load=20 --overwrite
+      kubectl scale deployment web --replicas=1
+  accept:
+    horizontalpodautoscaler/web created again: A new HPA with the same settings scales down too.
   outcome:
     en: The HPA changed only `replicas`. The Deployment, the ReplicaSet, the scheduler and the Service did the rest, each on its own.
     ja: HPAが変更したのは`replicas`だけです。残りの処理は、Deployment、ReplicaSet、スケジューラー、Serviceが、それぞれ独立に行いました。

@@ -33,11 +33,21 @@ steps:
         - name: database
           image: database:1
   checks:
-  - text: {en: "The scheduler has examined the pod `ssd`", ja: "スケジューラーがPod `ssd`を処理した"}
-    expression: pods.ssd.status.conditions.exists(c, c.type == "PodScheduled")
+  - text:
+      en: The scheduler has found no node with an nodes.filter(name, nodes[name].metadata.labels[?"lesson/disk"].orValue("") == "ssd") for the pod `ssd`
+      ja: nodes.filter(name, nodes[name].metadata.labels[?"lesson/disk"].orValue("") == "ssd")を要求するPod `ssd`を、スケジューラーが配置できずにいる
+    expression: >-
+      pods.ssd.spec.?nodeSelector[?"lesson/disk"].orValue("") == "ssd" && !has(pods.ssd.spec.nodeName) &&
+      pods.ssd.status.conditions.exists(c, c.type == "PodScheduled" && c.status == "False")
   solution: |
     kubectl apply -f ssd.yaml
     kubectl describe pod ssd
+  mistakes:
+  - commands: kubectl run ssd --image=database:1
+    when: has(pods.ssd.spec.nodeName) || !(pods.ssd.spec.?nodeSelector[?"lesson/disk"].orValue("") == "ssd")
+    advice:
+      en: This pod does not wait for an nodes.filter(name, nodes[name].metadata.labels[?"lesson/disk"].orValue("") == "ssd"). Run `kubectl delete pod ssd` and `kubectl label nodes --all lesson/disk-`, and apply the original file.
+      ja: このPodは、nodes.filter(name, nodes[name].metadata.labels[?"lesson/disk"].orValue("") == "ssd")のあるノードを待っていません。`kubectl delete pod ssd`と`kubectl label nodes --all lesson/disk-`を実行してから、元のファイルを適用してください。
   outcome:
     en: No node has the label in its `nodeSelector`, so the filter removed them all. The pod stays **Pending**.
     ja: "`nodeSelector`のラベルを持つノードがないため、すべてのノードが除外されました。Podは**Pending**のまま待ち続けます。"
@@ -48,10 +58,29 @@ steps:
   hint:
     en: The command is `kubectl label node NAME KEY=VALUE`.
     ja: コマンドの形式は`kubectl label node 名前 キー=値`です。
+  start:
+    when: pods.ssd.spec.?nodeSelector[?"lesson/disk"].orValue("") == "ssd" && !has(pods.ssd.spec.nodeName)
+    remember: pods.ssd.metadata.uid
+    advice:
+      en: This step needs the waiting pod. Run `kubectl label nodes --all lesson/disk-`, `kubectl delete pod ssd --ignore-not-found` and `kubectl apply -f ssd.yaml`. Then label one node, and leave the pod as it is.
+      ja: このステップには、待機中のPodが必要です。`kubectl label nodes --all lesson/disk-`、`kubectl delete pod ssd --ignore-not-found`、`kubectl apply -f ssd.yaml`を順に実行します。その後、Podはそのままにして、ノード1台にラベルを付けてください。
   checks:
-  - text: {en: The pod runs on that node, ja: Podがそのノードで動いている}
+  - text: {en: One node has the label, ja: 1台のノードにラベルが付いている}
+    expression: size(nodes.filter(name, nodes[name].metadata.labels[?"lesson/disk"].orValue("") == "ssd")) == 1
+    found:
+      en: 'Nodes with `lesson/disk=ssd`: {{ size(nodes.filter(name, nodes[name].metadata.labels[?"lesson/disk"].orValue("") == "ssd")) }}.'
+      ja: '`lesson/disk=ssd`の付いたノードは{{ size(nodes.filter(name, nodes[name].metadata.labels[?"lesson/disk"].orValue("") == "ssd")) }}台です。'
+  - text: {en: The pod is on that node, ja: Podがそのノードに配置されている}
     expression: nodes[pods.ssd.spec.nodeName].metadata.labels["lesson/disk"] == "ssd"
+  - text: {en: It is still the same pod, ja: Podを作り直していない}
+    during: pods.ssd.metadata.uid == before
   solution: kubectl label node {{ nodes.map(name, name).max() }} lesson/disk=ssd
+  mistakes:
+  - commands: kubectl label nodes --all lesson/disk=ssd
+    when: size(nodes.filter(name, nodes[name].metadata.labels[?"lesson/disk"].orValue("") == "ssd")) > 1
+    advice:
+      en: Several nodes have the label. Run `kubectl label nodes --all lesson/disk-` and `kubectl label node {{ pods.ssd.spec.nodeName }} lesson/disk=ssd`.
+      ja: 複数のノードにラベルが付いています。`kubectl label nodes --all lesson/disk-`と`kubectl label node {{ pods.ssd.spec.nodeName }} lesson/disk=ssd`を実行してください。
   outcome:
     en: The scheduler saw the node change, and tried the waiting pod again.
     ja: スケジューラーがノードの変更を検知し、待機していたPodの配置をやり直しました。
@@ -79,23 +108,24 @@ steps:
             requests:
               cpu: "100"
   checks:
-  - text: {en: "The pod `big` requests CPU and is ready", ja: "CPUを要求するPod `big`がReadyになっている"}
-    expression: readyPods.exists(p, p.metadata.name == "big" && has(p.spec.containers[0].resources.requests.cpu))
+  - text: {en: The pod `big` of `batch:1` requests CPU and is ready, ja: CPUを要求する`batch:1`のPod `big`がReadyになっている}
+    expression: >-
+      pods.big.spec.containers[0].image == "batch:1" &&
+      quantity(pods.big.spec.containers[0].resources.requests.cpu).isGreaterThan(quantity("0")) &&
+      readyPods.exists(p, p.metadata.name == "big")
   solution: |
     kubectl delete pod big --ignore-not-found
-    kubectl apply -f - <<EOF
-    apiVersion: v1
-    kind: Pod
-    metadata:
-      name: big
-    spec:
-      containers:
-      - name: batch
-        image: batch:1
-        resources:
-          requests:
-            cpu: "1"
-    EOF
+    sed -i 's/cpu: .*/cpu: "1"/' big.yaml
+    kubectl apply -f big.yaml
+  mistakes:
+  - commands: kubectl run big --image=batch:1
+    when: "!pods.big.spec.containers[0].?resources.?requests.?cpu.hasValue()"
+    advice:
+      en: Without a request, the scheduler reserves nothing. Run `kubectl delete pod big`, and keep a smaller request in `big.yaml`.
+      ja: 要求量がないと、スケジューラーは何も確保しません。`kubectl delete pod big`を実行し、`big.yaml`には小さな要求量を残してください。
+  accept:
+    "without kubectl delete *": It is needed only if the large pod was applied, which leaves no result.
+    number 2 for cpu 1: Any request that fits is right.
   outcome:
     en: The request is now reserved on that node, whether or not the pod uses it.
     ja: 要求した分のCPUは、実際に使うかどうかにかかわらず、そのノードで確保されます。
@@ -110,8 +140,14 @@ steps:
     en: "`kubectl create deployment NAME` takes `--image` and `--replicas`."
     ja: "`kubectl create deployment 名前`に、`--image`と`--replicas`を指定します。"
   checks:
-  - text: {en: "`spread` has 6 ready pods", ja: "`spread`の6つのPodがReadyになっている"}
-    expression: deployments.spread.status.readyReplicas == 6
+  - text: {en: "`spread` has 6 ready pods of `web:1`", ja: "`spread`で、`web:1`の6つのPodがReadyになっている"}
+    expression: >-
+      deployments.spread.spec.template.spec.containers[0].image == "web:1" &&
+      deployments.spread.spec.replicas == 6 && size(deployments.spread.readyPods) == 6 &&
+      deployments.spread.rolledOut
+  - text: {en: They are on several nodes, ja: 複数のノードに配置されている}
+    expression: >-
+      deployments.spread.readyPods.exists(p, p.spec.nodeName != deployments.spread.readyPods[0].spec.nodeName)
   solution: kubectl create deployment spread --image=web:1 --replicas=6
   outcome:
     en: The pods are spread over the nodes, so the loss of one node takes only some of them.
@@ -139,12 +175,25 @@ steps:
       def score(pod, node):
           return min(100, len(node.pods))
   checks:
-  - text: {en: "`packed` has 6 ready pods", ja: "`packed`の6つのPodがReadyになっている"}
-    expression: deployments.packed.status.readyReplicas == 6
+  - text: {en: "`packed` has 6 ready pods of `web:1`", ja: "`packed`で、`web:1`の6つのPodがReadyになっている"}
+    expression: >-
+      deployments.packed.spec.template.spec.containers[0].image == "web:1" &&
+      deployments.packed.spec.replicas == 6 && size(deployments.packed.readyPods) == 6 &&
+      deployments.packed.rolledOut
   - text: {en: They are all on one node, ja: すべてが同じノードに配置されている}
     expression: >-
-      [readyPods.filter(p, p.metadata.name.startsWith("packed-"))].all(packed,
-      size(packed) == 6 && packed.all(p, p.spec.nodeName == packed[0].spec.nodeName))
+      size(deployments.packed.readyPods) > 0 &&
+      deployments.packed.readyPods.all(p, p.spec.nodeName == deployments.packed.readyPods[0].spec.nodeName)
+    found:
+      en: "Ready pods on the node `{{ deployments.packed.readyPods[0].spec.nodeName }}`: {{ size(deployments.packed.readyPods.filter(p, p.spec.nodeName == deployments.packed.readyPods[0].spec.nodeName)) }}."
+      ja: ノード`{{ deployments.packed.readyPods[0].spec.nodeName }}`にあるReadyなPodは{{ size(deployments.packed.readyPods.filter(p, p.spec.nodeName == deployments.packed.readyPods[0].spec.nodeName)) }}個です。
+  - text: {en: "Only the scores decide, and no filter excludes a node", ja: フィルターでノードを除外せず、スコアだけで決まっている}
+    expression: >-
+      [deployments.packed.spec.template.spec].all(s, !has(s.nodeName) && !has(s.nodeSelector) && !has(s.affinity)) &&
+      size(nodes.filter(name, !has(nodes[name].spec.taints) && !has(nodes[name].spec.unschedulable))) > 1
+    found:
+      en: Either `packed` is missing or chooses its node, or the other nodes accept no pods.
+      ja: "`packed`がないか、`packed`がノードを指定しているか、ほかのノードがPodを受け付けない状態です。"
   solution: |
     kubectl delete deployment packed --ignore-not-found
     kubectl create deployment packed --image=web:1 --replicas=6

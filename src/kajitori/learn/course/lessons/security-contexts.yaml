@@ -44,10 +44,18 @@ steps:
   checks:
   - text: {en: The application runs as the user 1000, ja: アプリケーションがユーザー1000で動いている}
     url: http://app
-    expression: responses.all(r, r.body.trim() == "1000")
+    expression: >-
+      responses.all(r, r.body.trim() == "1000") && deployments.app.rolledOut &&
+      deployments.app.spec.template.spec.containers[0].?securityContext.?runAsUser.orValue(deployments.app.spec.template.spec.securityContext.?runAsUser.orValue(0)) == 1000
   solution: |
     echo '          runAsUser: 1000' >> app.yaml
     kubectl apply -f app.yaml
+  mistakes:
+  - commands: sed 's/id -u/echo 1000/' app.yaml | kubectl apply -f -
+    when: '!deployments.app.spec.template.spec.containers[0].command.join(" ").contains("id -u")'
+    advice:
+      en: The page no longer shows the real user. Keep the command as it was, and change the security context.
+      ja: ページに、実際のユーザーが表示されなくなっています。コマンドは元のままにして、セキュリティコンテキストを変更してください。
   outcome:
     en: "`kubectl exec deployment/app -- touch /etc/test` is now denied."
     ja: "`kubectl exec deployment/app -- touch /etc/test`を実行すると、権限がないため拒否されます。"
@@ -63,10 +71,12 @@ steps:
     ja: "`emptyDir`のボリュームを`/tmp`にマウントします。"
   checks:
   - text: {en: The root file system is read-only, ja: ルートファイルシステムが読み取り専用になっている}
-    expression: size(pods) > 0 && pods.all(name, pods[name].spec.containers[0].securityContext.readOnlyRootFilesystem)
+    expression: deployments.app.spec.template.spec.containers[0].securityContext.readOnlyRootFilesystem
   - text: {en: The application responds as before, ja: アプリケーションがこれまでどおり応答する}
     url: http://app
-    expression: responses.all(r, r.body.trim() == "1000")
+    expression: >-
+      responses.all(r, r.body.trim() == "1000") && deployments.app.rolledOut &&
+      deployments.app.spec.template.spec.containers[0].?securityContext.?runAsUser.orValue(deployments.app.spec.template.spec.securityContext.?runAsUser.orValue(0)) == 1000
   solution: |
     cat >> app.yaml <<EOF
               readOnlyRootFilesystem: true
@@ -76,6 +86,8 @@ steps:
           - {name: scratch, emptyDir: {}}
     EOF
     kubectl apply -f app.yaml
+  accept:
+    "* created again": The task asks only for the result, which a new object has too.
   outcome:
     en: The manifest now says exactly where the application may write.
     ja: アプリケーションが書き込める場所が、マニフェストを見ればわかるようになりました。
@@ -91,18 +103,21 @@ steps:
     ja: "コンテナには、`runAsNonRoot: true`、`allowPrivilegeEscalation: false`、`capabilities: {drop: [ALL]}`、`seccompProfile: {type: RuntimeDefault}`が必要です。Podが拒否された理由は、`kubectl events`で確認できます。"
   checks:
   - text: {en: The namespace enforces `restricted`, ja: Namespaceで`restricted`が強制されている}
-    expression: namespaces["lesson-security-contexts"].metadata.labels["pod-security.kubernetes.io/enforce"] == "restricted"
-  - text: {en: A ready pod meets that level, ja: そのレベルを満たすPodがReadyになっている}
     expression: >-
-      readyPods.exists(p, p.metadata.labels.app == "app" && p.spec.containers.all(c,
-      !c.securityContext.allowPrivilegeEscalation && "ALL" in c.securityContext.capabilities.drop &&
-      [c, p.spec].exists(each, each.securityContext.runAsNonRoot) &&
+      namespaces["lesson-security-contexts"].metadata.labels["pod-security.kubernetes.io/enforce"] == "restricted"
+  - text: {en: A ready pod of the Deployment meets that level, ja: そのレベルを満たすDeploymentのPodがReadyになっている}
+    expression: >-
+      size(deployments.app.readyPods) > 0 && deployments.app.rolledOut &&
+      deployments.app.readyPods.all(p, p.spec.containers.all(c, !c.securityContext.allowPrivilegeEscalation &&
+      "ALL" in c.securityContext.capabilities.drop && [c, p.spec].exists(each, each.securityContext.runAsNonRoot) &&
       [c, p.spec].exists(each, each.securityContext.seccompProfile.type == "RuntimeDefault")))
   solution: |
     kubectl label namespace lesson-security-contexts pod-security.kubernetes.io/enforce=restricted --overwrite
     kubectl patch deployment app -p '{"spec": {"template": {"spec": {"containers": [{"name": "app", "securityContext": {
       "runAsNonRoot": true, "allowPrivilegeEscalation": false,
       "capabilities": {"drop": ["ALL"]}, "seccompProfile": {"type": "RuntimeDefault"}}}]}}}}'
+  accept:
+    "* created again": The task asks only for the result, which a new object has too.
   outcome:
     en: "`kubectl run test --image=nginx` is now rejected. The admission is real here; capabilities and seccomp take effect only on a real node."
     ja: "`kubectl run test --image=nginx`は、拒否されるようになりました。ここでのアドミッションは本物ですが、ケーパビリティとseccompが実際に働くのは、本物のノードだけです。"

@@ -33,10 +33,18 @@ steps:
     ja: "`kubectl expose deployment web`に、`--port`と`--target-port`を指定します。間違えた場合は、`kubectl delete service web`でやり直せます。"
   traffic: http://web
   checks:
-  - text: {en: "Three pods respond at `http://web`", ja: "`http://web`に3つのPodが応答する"}
+  - text: {en: The three pods respond at `http://web`, ja: "`http://web`に3つのPodが応答する"}
     url: http://web
-    expression: size(responses) >= 3 && responses.all(r, r.status == 200)
+    expression: >-
+      responses.all(r, r.status == 200 && deployments.web.readyPods.exists(p, p.metadata.name == r.pod)) &&
+      size(responses) >= 3
   solution: kubectl expose deployment web --port=80 --target-port=8080
+  mistakes:
+  - commands: kubectl expose deployment web --port=80
+    when: "!services.web.spec.ports.exists(p, p.port == 80 && p.targetPort == 8080)"
+    advice:
+      en: The Service needs `--port=80` for its clients, and `--target-port=8080` for the pods. Run `kubectl delete service web`, and create it again.
+      ja: クライアント側のポートは`--port=80`、Pod側のポートは`--target-port=8080`です。`kubectl delete service web`を実行してから、作り直してください。
   outcome:
     en: The requests now spread over the pods. This is **load balancing**.
     ja: リクエストが3つのPodに振り分けられるようになりました。これが**負荷分散**です。
@@ -62,8 +70,8 @@ steps:
     input: responses.map(r, r.pod)
   solution: curl --repeat 30 web | sort | uniq -c
   outcome:
-    en: The counts differ a little, because the choice is random. They even out over many requests.
-    ja: ランダムに選ばれるため、回数には多少の偏りがあります。リクエストが増えるほど、均等に近づきます。
+    en: The choice is random, so the counts differ. They even out over many requests.
+    ja: 転送先はランダムに選ばれるため、回数には偏りが出ます。リクエストが増えるほど、均等に近づきます。
 - title: {en: Add pods, ja: Podを増やす}
   explanation:
     en: A controller lists the addresses of a Service's pods in **EndpointSlices**. Only pods that are **ready** get requests.
@@ -75,14 +83,24 @@ steps:
     en: "`kubectl scale deployment web` takes `--replicas`."
     ja: "`kubectl scale deployment web`に、`--replicas`を指定します。"
   traffic: http://web
+  start:
+    when: deployments.web.spec.replicas < 5
+    remember: deployments.web.metadata.uid
+    advice:
+      en: This step changes the existing Deployment `web`. Return to its start with `kubectl scale deployment web --replicas=3`, and then do the task without deleting it.
+      ja: このステップでは、既存のDeployment `web`を変更します。`kubectl scale deployment web --replicas=3`で最初の状態に戻してから、削除せずに課題に取り組んでください。
   checks:
-  - text: {en: Five pods respond, ja: 5つのPodが応答する}
+  - text: {en: Five pods of the Deployment respond, ja: Deploymentの5つのPodが応答する}
     url: http://web
-    expression: size(responses) == 5 && responses.all(r, r.status == 200)
+    expression: >-
+      deployments.web.spec.replicas == 5 && responses.all(r, r.status == 200 &&
+      deployments.web.readyPods.exists(p, p.metadata.name == r.pod)) && size(responses) == 5
+  - text: {en: It is still the same Deployment, ja: Deploymentを作り直していない}
+    during: deployments.web.metadata.uid == before
   solution: kubectl scale deployment web --replicas=5
   outcome:
-    en: Neither the Service nor its clients had to change. Delete a pod, and the requests still succeed.
-    ja: Serviceにもクライアントにも、変更は必要ありませんでした。Podを1つ削除しても、リクエストは成功し続けます。
+    en: Neither a Service nor its clients have to change for new pods. Delete one, and the others take its requests.
+    ja: Podが増えても、Serviceやクライアントの変更は必要ありません。Podを1つ削除しても、残りのPodがリクエストを引き受けます。
 - title: {en: Open it to the outside, ja: クラスターの外に公開する}
   explanation:
     en: A cluster IP works only inside the cluster. A Service of the type **NodePort** also opens the same port on every node.
@@ -94,14 +112,25 @@ steps:
     en: Add `--name=public --type=NodePort` to the first step's command. In `kubectl get services`, the node port follows the colon under PORT(S).
     ja: 最初のステップのコマンドに、`--name=public --type=NodePort`を追加します。`kubectl get services`で、PORT(S)列のコロンの後ろに表示される番号がノードのポートです。
   checks:
-  - text: {en: "The Service `public` reaches the pods", ja: "Service `public`からPodに到達できる"}
+  - text: {en: The Service `public` of the type `NodePort` reaches the pods, ja: タイプが`NodePort`のService `public`からPodに到達できる}
     url: "http://localhost:{{ services.public.spec.ports[0].nodePort }}"
-    expression: responses.all(r, r.status == 200)
+    expression: >-
+      services.public.spec.type == "NodePort" && responses.all(r, r.status == 200 &&
+      deployments.web.readyPods.exists(p, p.metadata.name == r.pod)) &&
+      size(responses) == size(deployments.web.readyPods)
   - text: {en: The node port, ja: ノードのポート番号}
     input: services.public.spec.ports[0].nodePort
   solution: |
     kubectl expose deployment web --name=public --type=NodePort --port=80 --target-port=8080
     kubectl get services
+  mistakes:
+  - commands: kubectl expose deployment web --name=public --type=LoadBalancer
+    when: services.public.spec.type != "NodePort" || services.public.spec.ports[0].targetPort != 8080
+    advice:
+      en: The Service needs `--type=NodePort` and `--target-port=8080`. Run `kubectl delete service public`, and create it again.
+      ja: Serviceには、`--type=NodePort`と`--target-port=8080`が必要です。`kubectl delete service public`を実行してから、作り直してください。
+  accept:
+    number 81 for port 80: The task names no port within the cluster.
   outcome:
     en: Any node forwards this port to any of the pods. The type `LoadBalancer` adds one external address in front of the nodes.
     ja: どのノードにアクセスしても、いずれかのPodに転送されます。タイプを`LoadBalancer`にすると、さらにノードの手前に外部向けのアドレスが1つ用意されます。

@@ -52,13 +52,16 @@ steps:
               volumeMounts:
               - {name: pages, mountPath: /usr/share/nginx/html}
   checks:
-  - text: {en: An init container of `site` has succeeded, ja: "`site`のInitコンテナが正常に終了している"}
+  - text: {en: An init container of `site` with `busybox:1.37` has succeeded, ja: "`site`の、イメージが`busybox:1.37`のInitコンテナが正常に終了している"}
     expression: >-
-      readyPods.exists(p, p.metadata.labels.app == "site" &&
-      p.status.initContainerStatuses.exists(c, c.state.terminated.exitCode == 0))
-  - text: {en: The page says `hello`, ja: ページに`hello`と表示される}
+      deployments.site.spec.template.spec.initContainers.exists(c, c.image.matches(r"(^|/)busybox:1\.37$") &&
+      has(c.volumeMounts)) && size(deployments.site.readyPods) > 0 && deployments.site.rolledOut
+  - text: {en: "nginx serves its page, which says `hello`", ja: nginxが配信するページに、`hello`と表示される}
     url: http://site
-    expression: responses.all(r, r.body.trim() == "hello")
+    expression: >-
+      responses.all(r, r.body.trim() == "hello") &&
+      deployments.site.spec.template.spec.containers[0].image.matches("(^|/)nginx(:|$)") &&
+      deployments.site.spec.template.spec.initContainers.exists(c, (c.?command.orValue([]) + c.?args.orValue([])).join(" ").contains("hello"))
   solution: |
     cat >> site.yaml <<EOF
           initContainers:
@@ -84,13 +87,19 @@ steps:
     ja: "`kubectl logs shop -c wait`のように、`-c`でコンテナを選びます。Serviceは`kubectl create service clusterip 名前 --tcp=80`で作成できます。"
   checks:
   - text: {en: The pod `shop` has got past its init container, ja: Pod `shop`のInitコンテナが完了している}
-    expression: readyPods.exists(p, p.metadata.name == "shop" && has(p.spec.initContainers))
+    expression: >-
+      readyPods.exists(p, p.metadata.name == "shop") &&
+      pods.shop.spec.initContainers.exists(c, c.image == "busybox:1.37" &&
+      (c.?command.orValue([]) + c.?args.orValue([])).join(" ").contains("until nslookup stock.")) &&
+      "stock" in services
   solution: |
     kubectl logs shop -c wait
     kubectl create service clusterip stock --tcp=80
+  accept:
+    number 81 *: The init container asks only for the name.
   outcome:
-    en: The Service has no pods, but its name resolves, and the init container asked for nothing more. A real one would wait for a response.
-    ja: このServiceにはPodがありませんが、名前は解決できます。Initコンテナが確認していたのは、それだけでした。実際の運用では、応答が返るまで待つようにします。
+    en: The init container asked only whether the name resolves, which it does even for a Service without pods. A real one would wait for a response.
+    ja: Initコンテナが確認していたのは、名前を解決できるかどうかだけです。PodのないServiceでも、名前は解決できます。実際の運用では、応答が返るまで待つようにします。
 - title: {en: Turn a helper into a sidecar, ja: 補助コンテナをサイドカーにする}
   explanation:
     en: "A **sidecar** is an init container with `restartPolicy: Always`. It starts before the application, keeps running beside it, and is stopped when the application has ended. Log shippers and proxies run this way."
@@ -127,14 +136,27 @@ steps:
               volumeMounts:
               - {name: logs, mountPath: /logs}
   checks:
-  - text: {en: "`shipper` is a sidecar", ja: "`shipper`がサイドカーになっている"}
-    expression: jobs.report.spec.template.spec.initContainers.exists(c, c.name == "shipper" && c.restartPolicy == "Always")
-  - text: {en: The Job has succeeded, ja: Jobが成功している}
-    expression: jobs.report.status.succeeded == 1
+  - text: {en: "`shipper` is a sidecar that still follows the log", ja: "`shipper`が、ログを追い続けるサイドカーになっている"}
+    expression: >-
+      jobs.report.spec.template.spec.initContainers.exists(c, c.name == "shipper" && c.restartPolicy == "Always" &&
+      (c.?command.orValue([]) + c.?args.orValue([])).join(" ").contains("tail -f /logs/report.log"))
+  - text: {en: "The Job has written its report, and succeeded", ja: Jobがレポートを書き込み、成功している}
+    expression: >-
+      jobs.report.status.succeeded == 1 &&
+      jobs.report.spec.template.spec.containers.exists(c, (c.?command.orValue([]) + c.?args.orValue([])).join(" ").contains("/logs/report.log"))
   solution: |
     sed -i 's/^      - name: shipper/      initContainers:\n&\n        restartPolicy: Always/' report.yaml
     kubectl delete job report --ignore-not-found
     kubectl apply -f report.yaml
+  mistakes:
+  - commands: |
+      sed 's/^      - name: shipper/      initContainers:\n&/' report.yaml | kubectl apply -f -
+    when: jobs.report.spec.template.spec.initContainers.exists(c, c.name == "shipper" && !has(c.restartPolicy))
+    advice:
+      en: "An ordinary init container has to end before the application starts, and this one never does. Give it `restartPolicy: Always`, and create the Job again."
+      ja: "通常のInitコンテナは、終了するまでアプリケーションの起動を待たせますが、このコンテナは終了しません。`restartPolicy: Always`を追加して、Jobを作り直してください。"
+  accept:
+    "without kubectl delete *": It is needed only if the original file was applied, which leaves no result.
   outcome:
     en: "`kubectl logs job/report -c shipper` shows the line that the sidecar read from the shared volume."
     ja: "`kubectl logs job/report -c shipper`で、サイドカーが共有ボリュームから読んだ行を確認できます。"

@@ -62,8 +62,11 @@ steps:
             resources:
               requests: {storage: 100Mi}
   checks:
-  - text: {en: Both pods are ready, ja: 2つのPodがReadyになっている}
-    expression: statefulsets.db.status.readyReplicas == 2
+  - text: {en: "Both pods are ready, each with a claim", ja: 2つのPodが、それぞれのPVCを使ってReadyになっている}
+    expression: >-
+      statefulsets.db.spec.replicas == 2 && size(statefulsets.db.readyPods) == 2 &&
+      statefulsets.db.spec.template.spec.containers[0].image.matches("(^|/)nginx(:|$)") &&
+      "data-db-0" in persistentvolumeclaims && "data-db-1" in persistentvolumeclaims
   - text: {en: The name of the claim, ja: PVCの名前}
     input: '["data-db-1", "persistentvolumeclaim/data-db-1"]'
   solution: |
@@ -71,8 +74,8 @@ steps:
     kubectl rollout status statefulset db
     kubectl get pvc
   outcome:
-    en: The pods started in order. `db-1` was created only after `db-0` was ready.
-    ja: Podは番号順に起動します。`db-1`は、`db-0`がReadyになってから作成されました。
+    en: A StatefulSet starts its pods in order. By default, it creates `db-1` only after `db-0` is ready.
+    ja: StatefulSetは、Podを番号順に起動します。デフォルトでは、`db-0`がReadyになってから`db-1`を作成します。
 - title: {en: Write some data, ja: データを書き込む}
   explanation:
     en: The volume is mounted at the container's working directory. Anything outside it, such as `/tmp`, belongs to the container.
@@ -88,8 +91,18 @@ steps:
     text: {en: "The volume of `db-1` has the note", ja: "`db-1`のボリュームに`note.txt`がある"}
     url: 'http://{{ pods["db-1"].status.podIP }}/note.txt'
     expression: responses.all(r, r.body.lowerAscii().contains("hello"))
-  remember: pods["db-1"].metadata.uid
+  - text: {en: That of `db-0` does not, ja: "`db-0`のボリュームにはない"}
+    url: 'http://{{ pods["db-0"].status.podIP }}/note.txt'
+    expression: responses.all(r, r.status == 404)
+  remember: "null"
   solution: kubectl exec db-1 -- sh -c 'echo hello > note.txt; echo hello > /tmp/note.txt'
+  mistakes:
+  - commands: kubectl exec db-0 -- sh -c 'echo hello > note.txt'
+    url: 'http://{{ pods["db-0"].status.podIP }}/note.txt'
+    when: responses.all(r, r.status == 200)
+    advice:
+      en: The note is on the volume of `db-0`. Run `kubectl exec db-0 -- rm note.txt`, and write it in `db-1`.
+      ja: "`db-0`のボリュームに書き込まれています。`kubectl exec db-0 -- rm note.txt`を実行してから、`db-1`に書き込んでください。"
   outcome:
     en: "`db-0` has no such file. Kubernetes does not copy data between replicas; that is the database's job."
     ja: "`db-0`には、このファイルはありません。レプリカ間でデータを複製するのは、Kubernetesではなくデータベースの役目です。"
@@ -103,14 +116,30 @@ steps:
   hint:
     en: "`kubectl exec db-1 -- ls . /tmp` lists both directories."
     ja: "`kubectl exec db-1 -- ls . /tmp`で、両方のディレクトリを確認できます。"
+  start:
+    url: 'http://{{ pods["db-1"].status.podIP }}/note.txt'
+    when: responses.all(r, r.body.lowerAscii().contains("hello"))
+    remember: >-
+      {"set": statefulsets.db.metadata.uid, "claim": persistentvolumeclaims["data-db-1"].metadata.uid, "pod": pods["db-1"].metadata.uid}
+    advice:
+      en: Delete only the pod. To try again, run `kubectl delete pod db-1 --ignore-not-found` and `kubectl apply -f db.yaml`. When the pod is ready, write the note with `kubectl exec db-1 -- sh -c 'echo hello > note.txt'`.
+      ja: 削除するのは、Podだけです。やり直すには、`kubectl delete pod db-1 --ignore-not-found`と`kubectl apply -f db.yaml`を実行します。PodがReadyになったら、`kubectl exec db-1 -- sh -c 'echo hello > note.txt'`でもう一度書き込んでください。
   checks:
   - text: {en: "`db-1` is a new pod", ja: "`db-1`が新しいPodになっている"}
-    expression: pods["db-1"].metadata.uid != remembered
+    expression: pods["db-1"].metadata.uid != before.pod
   - *note
+  - text: {en: The StatefulSet and the claim stay, ja: StatefulSetとPVCは、そのまま残っている}
+    during: >-
+      statefulsets.db.metadata.uid == before.set &&
+      persistentvolumeclaims["data-db-1"].metadata.uid == before.claim &&
+      !has(persistentvolumeclaims["data-db-1"].metadata.deletionTimestamp)
   solution: kubectl delete pod db-1
+  mistakes:
+  - commands: kubectl delete pvc data-db-1 --wait=false
+  - commands: kubectl delete statefulset db
   outcome:
-    en: The file on the volume is still there, and the one in `/tmp` is gone.
-    ja: ボリューム上のファイルは残り、`/tmp`のファイルは消えました。
+    en: The file on the volume is still there. Files elsewhere, such as in `/tmp`, went with the old container.
+    ja: ボリューム上のファイルは残りました。`/tmp`など、それ以外の場所のファイルは、元のコンテナと一緒に消えています。
 - title: {en: Scale down and clean up, ja: 縮小して片付ける}
   explanation:
     en: Scaling down removes the pod with the highest number. Its claim stays, so that a mistake loses no data.
@@ -121,14 +150,28 @@ steps:
   hint:
     en: "`kubectl describe pvc` shows each claim's pod under `Used By`."
     ja: "`kubectl describe pvc`の`Used By`に、そのPVCを使っているPodが表示されます。"
+  start:
+    when: statefulsets.db.spec.replicas == 2
+    remember: statefulsets.db.metadata.uid
+    advice:
+      en: This step changes the existing StatefulSet `db`. Return to its start with `kubectl apply -f db.yaml`, and then do the task without deleting it.
+      ja: このステップでは、既存のStatefulSet `db`を変更します。`kubectl apply -f db.yaml`で最初の状態に戻してから、削除せずに課題に取り組んでください。
   checks:
   - text: {en: One pod is left, ja: Podが1つになっている}
     expression: statefulsets.db.spec.replicas == 1 && size(pods) == 1
   - text: {en: Only its claim is left, ja: そのPodのPVCだけが残っている}
     expression: '!("data-db-1" in persistentvolumeclaims) && !has(persistentvolumeclaims["data-db-0"].metadata.deletionTimestamp)'
+  - text: {en: It is still the same StatefulSet, ja: StatefulSetを作り直していない}
+    during: statefulsets.db.metadata.uid == before
   solution: |
     kubectl scale statefulset db --replicas=1
     kubectl delete pvc data-db-1
+  mistakes:
+  - commands: kubectl delete pvc data-db-0 --wait=false
+    when: has(persistentvolumeclaims["data-db-0"].metadata.deletionTimestamp)
+    advice:
+      en: The claim of `db-0` is being deleted, and stays only while its pod uses it. Run `kubectl delete pod db-0`, which gets a new, empty one.
+      ja: 削除されたのは`db-0`のPVCで、Podが使っている間だけ残ります。`kubectl delete pod db-0`を実行すると、新しい空のPVCが作られます。
   outcome:
     en: The volume and its data are deleted too, because its reclaim policy is `Delete`. With `Retain`, they would stay.
     ja: このPVは回収ポリシー（reclaim policy）が`Delete`なので、データごと削除されます。`Retain`なら、PVCを削除してもPVは残ります。

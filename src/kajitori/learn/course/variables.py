@@ -1,0 +1,88 @@
+"""Reads the variables of a lesson's expressions from the cluster and the terminals."""
+
+from collections.abc import Callable, Mapping, Sequence
+from http import HTTPStatus
+from typing import Any
+
+import orjson
+
+from kajitori.api.kinds import core
+from kajitori.api.meta import Object, controller_uid_of, is_deleting, name_of, status_of, uid_of
+from kajitori.api.objects.pods import is_ready
+from kajitori.api.resource import Resource
+from kajitori.client.discovery import served_kinds
+from kajitori.client.interface import Client
+from kajitori.client.kinds import named
+from kajitori.client.verbs import error_of
+from kajitori.client.wire import WireResponse
+from kajitori.learn.course.expressions import KINDS, Expression
+from kajitori.learn.course.fields import WORKLOADS
+from kajitori.learn.course.lesson import Lesson
+
+ETCD_PATH = "/etcd/members"
+CACHED = "0"
+"""The resourceVersion of reads that the API server serves from memory, also while etcd has no quorum."""
+Scripts = Callable[[], Mapping[str, str]]
+"""Returns the texts of the scripts that run in a terminal, by their names."""
+
+
+async def read_variables(
+    client: Client, lesson: Lesson, expressions: Sequence[Expression], scripts: Scripts
+) -> dict[str, Any]:
+    """Only what the expressions use is read. Raises StatusError and Disconnected."""
+    used = {name for each in expressions for name in each.program.uses}
+    workloads = used.intersection(WORKLOADS)
+    if workloads or "readyPods" in used:
+        used.add("pods")
+    if "deployments" in used:
+        used.add("replicasets")
+    found: dict[str, Any] = {}
+    for name in sorted(KINDS.keys() & used):
+        found[name] = await _list_by_name(client, KINDS[name], lesson.namespace)
+    if "objects" in used:
+        served = await served_kinds(client)
+        kinds = {word: named(word, served) for each in expressions for word in each.other_kinds}
+        found["objects"] = {
+            word: await _list_by_name(client, kind, lesson.namespace) for word, kind in kinds.items() if kind
+        }
+    pods = found.get(core.POD.plural, {}).values()
+    found["readyPods"] = [pod for pod in pods if is_ready(pod) and not is_deleting(pod)]
+    for name in workloads:
+        found[name] = {key: _with_pods(each, found) for key, each in found[name].items()}
+    if "etcd" in used:
+        found["etcd"] = await etcd_members(client) or {}
+    if "scripts" in used:
+        found["scripts"] = dict(scripts())
+    return found
+
+
+def _with_pods(workload: Object, variables: Mapping[str, Any]) -> Object:
+    """Adds the fields `readyPods` and `rolledOut`."""
+    owners = {uid_of(workload)}
+    owners |= {uid_of(each) for each in variables.get("replicasets", {}).values() if controller_uid_of(each) in owners}
+    ready = [pod for pod in variables["readyPods"] if controller_uid_of(pod) in owners]
+    status = status_of(workload)
+    if workload["kind"] == "DaemonSet":
+        desired, updated = status.get("desiredNumberScheduled", 0), status.get("updatedNumberScheduled", 0)
+    else:
+        desired = workload["spec"]["replicas"]
+        updated = desired if workload["kind"] == "ReplicaSet" else status.get("updatedReplicas", 0)
+    is_observed = status.get("observedGeneration") == workload["metadata"]["generation"]
+    is_complete = desired == updated == len(ready) == status.get("replicas", len(ready))
+    return workload | {"readyPods": ready, "rolledOut": is_observed and is_complete}
+
+
+async def _list_by_name(client: Client, kind: Resource, namespace: str) -> dict[str, Object]:
+    listed = await client.list(kind, namespace if kind.namespaced else None, resource_version=CACHED)
+    return {name_of(each): each for each in sorted(listed.items, key=name_of)}
+
+
+async def etcd_members(client: Client) -> Object | None:
+    """None if the API server has no embedded etcd. Raises StatusError and Disconnected."""
+    status, headers, body = await client.raw("GET", ETCD_PATH)
+    if status == HTTPStatus.NOT_FOUND:
+        return None
+    if status != HTTPStatus.OK:
+        raise error_of(WireResponse(status, headers, body))
+    found: Object = orjson.loads(body)
+    return found

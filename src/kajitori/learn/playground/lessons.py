@@ -1,0 +1,62 @@
+"""What a lesson needs of the playground beyond its API: all of its nodes, and the programs of its terminals."""
+
+import posixpath
+from collections.abc import Iterable
+from contextlib import suppress
+
+from kajitori.api.errors import AlreadyExists
+from kajitori.api.kinds.core import NODE
+from kajitori.api.meta import labels_of, name_of
+from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
+from kajitori.client.interface import Client
+from kajitori.kit.clock import Clock
+from kajitori.learn.course.classroom import until
+from kajitori.learn.course.lesson import Lesson
+from kajitori.learn.course.variables import CACHED
+from kajitori.learn.shell.call import Machine
+from kajitori.learn.shell.components import CONTROL_PLANE_NODE
+from kajitori.learn.shell.session import HOME
+from kajitori.sim.groups import shapes_of
+from kajitori.sim.node import new_node, node_status
+
+NODES = 3
+_SHELLS = ("sh", "bash")
+
+
+async def restore_nodes(client: Client, clock: Clock) -> None:
+    """Registers the nodes that the learner has deleted, and gives the first one its role. Raises StatusError."""
+    nodes = {name_of(each): each for each in (await client.list(NODE)).items}
+    for number, shape in enumerate(shapes_of(NODES), 1):
+        if shape.name not in nodes:
+            with suppress(AlreadyExists):
+                node = new_node(number, tainted=False) | {"status": node_status(number, clock.now())}
+                nodes[shape.name] = await client.create(NODE, node)
+    if CONTROL_PLANE_NODE in nodes and LABEL_ROLE_CONTROL_PLANE not in labels_of(nodes[CONTROL_PLANE_NODE]):
+        await client.patch(NODE, CONTROL_PLANE_NODE, {"metadata": {"labels": {LABEL_ROLE_CONTROL_PLANE: ""}}})
+
+    async def are_listed() -> bool:
+        """A lesson reads its nodes from the cache, which follows a moment later."""
+        return len((await client.list(NODE, resource_version=CACHED)).items) >= NODES
+
+    await until(clock, are_listed, "the playground's deleted nodes do not return: reload the page")
+
+
+async def end_programs(terminals: Iterable[Machine]) -> None:
+    """A loop of an earlier lesson would go on to act on the objects of the next one."""
+    for machine in list(terminals):
+        await machine.halt()
+
+
+def running_scripts(lesson: Lesson, terminals: Iterable[Machine]) -> dict[str, str]:
+    """The texts of the scripts that a shell is running, by their names. A process does not record its working
+    directory, so a relative path is looked up in the lesson's folder, and then in the home directory."""
+    folders = (posixpath.join(HOME, lesson.namespace), HOME)
+    found: dict[str, str] = {}
+    for machine in terminals:
+        for process in machine.processes.values():
+            program, *arguments = process.command
+            path = next((each for each in arguments if not each.startswith("-")), "")
+            for folder in folders if path and posixpath.basename(program) in _SHELLS else ():
+                with suppress(OSError):
+                    found.setdefault(posixpath.basename(path), machine.files.read(posixpath.join(folder, path)))
+    return found
