@@ -104,7 +104,9 @@ def _explain(node: Node, scope: _Scope) -> Iterator[Reading]:
     if reading := _read_path(node, scope):
         yield reading
     elif isinstance(node, Fold):
-        yield from _explain_items(node, scope)
+        # Which pods respond says more than the objects with which the responses are compared.
+        is_request = isinstance(node.range, Ident) and node.range.name == "responses"
+        yield from (each for each in _explain_items(node, scope) if each.variable == "responses" or not is_request)
         yield from _explain(node.range, scope)
     elif isinstance(node, Select):
         yield from _explain(node.operand, scope)

@@ -63,6 +63,8 @@ field missing: {en: "The {kind} {name} does not have this yet.", ja: "{kind} {na
 .data.*: {en: "The key {key} of the {kind} {name} has the value {value}.", ja: "{kind} {name}のキー{key}の値は{value}です。"}
 .data.* missing: {en: "The {kind} {name} has no key {key}.", ja: "{kind} {name}にキー{key}はありません。"}
 .deletionTimestamp: {en: "The {kind} {name} is being deleted.", ja: "{kind} {name}は削除中です。"}
+.maxUnavailable: {en: "In the {kind} {name}, {key} is {value}.", ja: "{kind} {name}の{key}は{value}です。"}
+.minimum missing: {en: "The {kind} {name} sets no minimum.", ja: "{kind} {name}には、最小値の指定がありません。"}
 Pod.spec.nodeName: {en: "The pod {name} is on the node {value}.", ja: "Pod {name}は、ノード{value}に配置されています。"}
 Pod.spec.nodeName missing: {en: "The pod {name} has no node yet.", ja: "Pod {name}のノードは、まだ決まっていません。"}
 Pod.podIP missing: {en: "The pod {name} has no IP address yet.", ja: "Pod {name}には、まだIPアドレスがありません。"}

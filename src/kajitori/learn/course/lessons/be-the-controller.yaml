@@ -168,7 +168,16 @@ steps:
   hint:
     en: Run `kill $!`, and then `kajitori component start controller-manager`.
     ja: "`kill $!`の後、`kajitori component start controller-manager`を実行します。"
+  start:
+    when: readyPods.exists(p, p.metadata.?labels.?app.orValue("") == "web" && !has(p.metadata.generateName))
+    advice:
+      en: This step hands over pods that your loop has created. Run `kajitori component stop controller-manager`, `kubectl delete pods --all` and `kubectl run web-mine --image=nginx -l app=web`. Then start the controller manager without deleting anything.
+      ja: このステップでは、手作りのPodをコントローラーに引き渡します。`kajitori component stop controller-manager`、`kubectl delete pods --all`、`kubectl run web-mine --image=nginx -l app=web`を順に実行します。その後、何も削除せずに、コントローラーマネージャーを起動してください。
   checks:
+  - text: {en: Your own pods stay, ja: 手作りのPodが残っている}
+    during: >-
+      pods.exists(name, pods[name].metadata.?labels.?app.orValue("") == "web" &&
+      !has(pods[name].metadata.generateName))
   - text: {en: Your loop has ended, ja: ループが終了している}
     expression: '!scripts.exists(name, scripts[name].matches("kubectl.* (run|create|apply) "))'
     found:
@@ -183,6 +192,11 @@ steps:
   solution: |
     kill $!
     kajitori component start controller-manager
+  mistakes:
+  - commands: |
+      kill $!
+      kubectl delete pods --all
+      kajitori component start controller-manager
   observed:
     en: "Pods of yours that the ReplicaSet now owns: {{ size(replicasets.web.readyPods.filter(p, !has(p.metadata.generateName))) }}."
     ja: 手作りのPodのうち{{ size(replicasets.web.readyPods.filter(p, !has(p.metadata.generateName))) }}個が、ReplicaSetの所有になりました。

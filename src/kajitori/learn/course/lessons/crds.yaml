@@ -101,6 +101,7 @@ steps:
   checks:
   - text: {en: The least allowed number of copies is 1, ja: "`copies`に指定できる最小の値が1である"}
     expression: >-
+      has(customresourcedefinitions["backups.lesson.kajitori.dev"].spec.versions[0].schema.openAPIV3Schema.properties.spec.properties.copies.minimum) &&
       [customresourcedefinitions["backups.lesson.kajitori.dev"].spec.versions[0].schema.openAPIV3Schema.properties.spec.properties.copies].all(copies, copies.minimum == (copies.?exclusiveMinimum.orValue(false) ? 0 : 1))
     found:
       en: In the CRD, the `minimum` of `copies` is {{ customresourcedefinitions["backups.lesson.kajitori.dev"].spec.versions[0].schema.openAPIV3Schema.properties.spec.properties.copies.minimum }}.

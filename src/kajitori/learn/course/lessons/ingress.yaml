@@ -173,8 +173,8 @@ steps:
     when: deployments.api.spec.replicas > 0
     remember: deployments.api.metadata.uid
     advice:
-      en: This step changes the existing Deployment `api`. Return to its start with `kubectl scale deployment api --replicas=2`, and then do the task without deleting it.
-      ja: このステップでは、既存のDeployment `api`を変更します。`kubectl scale deployment api --replicas=2`で最初の状態に戻してから、削除せずに課題に取り組んでください。
+      en: This step changes the existing Deployment `api`. Return to its start with `kubectl scale deployment api --replicas=2`, and then do the task without deleting it. If it is gone, start the lesson again.
+      ja: このステップでは、既存のDeployment `api`を変更します。`kubectl scale deployment api --replicas=2`で最初の状態に戻してから、削除せずに課題に取り組んでください。削除してしまった場合は、レッスンを最初からやり直します。
   checks:
   - text: {en: The Deployment `api` has no replicas, ja: Deployment `api`のレプリカ数が0になっている}
     expression: deployments.api.spec.replicas == 0 && size(deployments.api.readyPods) == 0 && "api" in services

@@ -141,6 +141,13 @@ steps:
     en: Look at `kubectl get rolebindings -o wide`. The built-in role `view` excludes Secrets, and `admin` includes them.
     ja: "`kubectl get rolebindings -o wide`を見てみましょう。組み込みのロールのうち、`view`ではSecretを読めませんが、`admin`では読めます。"
   checks:
+  - text: {en: The binding that granted too much no longer applies, ja: 余分な権限を与えていたRoleBindingが、適用されなくなっている}
+    expression: >-
+      !rolebindings.exists(name, rolebindings[name].roleRef.name == "admin" &&
+      rolebindings[name].?subjects.orValue([]).exists(s, s.name == "reports"))
+    found:
+      en: A RoleBinding still grants `reports` too much.
+      ja: "`reports`に余分な権限を与えるRoleBindingが残っています。"
   - text: {en: "`reports` may not read a Secret", ja: "`reports`はSecretを読めない"}
     access: {serviceAccount: reports, verb: get, resource: secrets}
     expression: "!allowed"

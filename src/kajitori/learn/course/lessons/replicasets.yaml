@@ -165,6 +165,9 @@ steps:
     expression: >-
       replicasets.web.spec.replicas == 3 && size(replicasets.web.readyPods) == 3 &&
       nodes.exists(name, nodes[name].status.conditions.exists(c, c.type == "Ready" && c.status != "True"))
+    found:
+      en: 'Failed nodes: {{ size(nodes.filter(name, !nodes[name].status.conditions.exists(c, c.type == "Ready" && c.status == "True"))) }}. Ready pods of the ReplicaSet: {{ size(replicasets.web.readyPods) }}.'
+      ja: 障害中のノードは{{ size(nodes.filter(name, !nodes[name].status.conditions.exists(c, c.type == "Ready" && c.status == "True"))) }}台で、ReplicaSetのReadyなPodは{{ size(replicasets.web.readyPods) }}個です。
   solution: kubectl annotate node {{ replicasets.web.readyPods[0].spec.nodeName }} kajitori.dev/simulated-failure=Unreachable
   mistakes:
   - commands: kubectl annotate nodes --all kajitori.dev/simulated-failure=Unreachable

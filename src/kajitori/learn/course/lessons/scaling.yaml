@@ -80,8 +80,8 @@ steps:
     when: deployments.web.spec.replicas == 1
     remember: deployments.web.metadata.uid
     advice:
-      en: This step changes the existing Deployment `web`. Return to its start with `kubectl scale deployment web --replicas=1`, and then do the task without deleting it.
-      ja: このステップでは、既存のDeployment `web`を変更します。`kubectl scale deployment web --replicas=1`で最初の状態に戻してから、削除せずに課題に取り組んでください。
+      en: This step changes the existing Deployment `web`. Return to its start with `kubectl scale deployment web --replicas=1`, and then do the task without deleting it. If it is gone, start the lesson again.
+      ja: このステップでは、既存のDeployment `web`を変更します。`kubectl scale deployment web --replicas=1`で最初の状態に戻してから、削除せずに課題に取り組んでください。削除してしまった場合は、レッスンを最初からやり直します。
   checks:
   - text: {en: The Deployment has 2 ready pods, ja: Deploymentの2つのPodがReadyになっている}
     expression: >-
@@ -221,9 +221,9 @@ steps:
       size(deployments.web.readyPods) == 1 && deployments.web.rolledOut
   - text: {en: Nobody else scales the Deployment down, ja: Podを手で減らしていない}
     during: >-
-      deployments.web.spec.replicas > 1 || horizontalpodautoscalers.web.status.desiredReplicas == 1 &&
-      events.exists(name, events[name].reason == "SuccessfulRescale" &&
-      events[name].message.startsWith("New size: 1;"))
+      deployments.web.spec.replicas > 1 ||
+      deployments.web.metadata.managedFields.exists(m, m.?subresource.orValue("") == "scale" &&
+      !m.manager.startsWith("kubectl"))
   solution: |
     kubectl annotate service web kajitori.dev/simulated-load=20 --overwrite
     kubectl apply -f hpa.yaml

@@ -87,8 +87,8 @@ steps:
     when: deployments.web.spec.replicas < 5
     remember: deployments.web.metadata.uid
     advice:
-      en: This step changes the existing Deployment `web`. Return to its start with `kubectl scale deployment web --replicas=3`, and then do the task without deleting it.
-      ja: このステップでは、既存のDeployment `web`を変更します。`kubectl scale deployment web --replicas=3`で最初の状態に戻してから、削除せずに課題に取り組んでください。
+      en: This step changes the existing Deployment `web`. Return to its start with `kubectl scale deployment web --replicas=3`, and then do the task without deleting it. If it is gone, start the lesson again.
+      ja: このステップでは、既存のDeployment `web`を変更します。`kubectl scale deployment web --replicas=3`で最初の状態に戻してから、削除せずに課題に取り組んでください。削除してしまった場合は、レッスンを最初からやり直します。
   checks:
   - text: {en: Five pods of the Deployment respond, ja: Deploymentの5つのPodが応答する}
     url: http://web

@@ -152,17 +152,18 @@ steps:
     ja: "`kubectl describe pvc`の`Used By`に、そのPVCを使っているPodが表示されます。"
   start:
     when: statefulsets.db.spec.replicas == 2
-    remember: statefulsets.db.metadata.uid
+    remember: '{"set": statefulsets.db.metadata.uid, "claim": persistentvolumeclaims["data-db-0"].metadata.uid}'
     advice:
-      en: This step changes the existing StatefulSet `db`. Return to its start with `kubectl apply -f db.yaml`, and then do the task without deleting it.
-      ja: このステップでは、既存のStatefulSet `db`を変更します。`kubectl apply -f db.yaml`で最初の状態に戻してから、削除せずに課題に取り組んでください。
+      en: The StatefulSet and the data of `db-0` must stay. To try again, return to two pods with `kubectl apply -f db.yaml` and `kubectl scale statefulset db --replicas=2`.
+      ja: StatefulSetと`db-0`のデータは、残しておきます。やり直すには、`kubectl apply -f db.yaml`と`kubectl scale statefulset db --replicas=2`で、Podを2つに戻してください。
   checks:
   - text: {en: One pod is left, ja: Podが1つになっている}
     expression: statefulsets.db.spec.replicas == 1 && size(pods) == 1
   - text: {en: Only its claim is left, ja: そのPodのPVCだけが残っている}
     expression: '!("data-db-1" in persistentvolumeclaims) && !has(persistentvolumeclaims["data-db-0"].metadata.deletionTimestamp)'
-  - text: {en: It is still the same StatefulSet, ja: StatefulSetを作り直していない}
-    during: statefulsets.db.metadata.uid == before
+  - text: {en: The StatefulSet and the claim of `db-0` stay, ja: StatefulSetと`db-0`のPVCは、そのまま残っている}
+    during: >-
+      statefulsets.db.metadata.uid == before.set && persistentvolumeclaims["data-db-0"].metadata.uid == before.claim
   solution: |
     kubectl scale statefulset db --replicas=1
     kubectl delete pvc data-db-1
