@@ -81,6 +81,22 @@ def test_the_outcome_leaves_the_requests_in_view_on_a_low_screen(page):
         page.set_viewport_size(size)
 
 
+def test_a_wrong_action_gets_advice_that_outlasts_a_reload_and_leads_to_the_end(page):
+    terminal, panel = Terminal(page), Panel(page)
+    panel.start("Deployments")
+    panel.solve()
+    expect(page.locator(".checks .tick.ok")).to_have_count(2)
+    terminal.run("kubectl delete deployment web; kubectl create deployment web --image=web:2 --replicas=4")
+    shows(page, "deletes nothing by hand", "This did not hold for the whole step.", within=".course")
+    page.reload()
+    shows(page, "deletes nothing by hand", within=".course")
+    terminal.run("kubectl delete deployment web; kubectl create deployment web --image=web:1 --replicas=4")
+    shows(page, "A new try has begun", within=".course")
+    panel.solve()
+    panel.run_solution()
+    shows(page, "3 old pods keep serving", within=".outcome")
+
+
 def test_a_link_to_a_lesson_works_with_its_earlier_name_and_reports_an_unknown_one(page):
     visit(page, "/?lesson=rollout")
     shows(page, "4. Deployments", within=".course")

@@ -85,7 +85,13 @@ def play(api, kubeconfig):
     assert not check(0, leader()) and write("first")
     memory["value"] = until(lambda: check(0, leader()))["remembered"]
 
-    assert not check(1)
+    def advice(step):
+        return api.call("checkStep", lesson="raft", step=step, memory=memory)["advice"]
+
+    assert not check(1) and not advice(1)
+    assert write("second") and "The write has to follow the election" in until(lambda: advice(1))
+    assert kubectl("delete", "configmap", "second", "--namespace=lesson-raft").returncode == 0
+    until(lambda: "A new try has begun" in advice(1))
     first = control("stop", until(leader))
     assert until(leader) != first and until(lambda: write("second")) and until(lambda: check(1))
 
