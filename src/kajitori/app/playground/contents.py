@@ -35,6 +35,7 @@ _OWN_LEFT_OUT = re.compile(
     r"|storage/(etcd|sqlite|replica|copying|factory)"
     r"|kubelet/(cri/|\w+/api/|runtime/cri_|server/(?!__init__|log))"
     r"|apiserver/serviceaccounts/(external_signer|signer_api/)"
+    r"|dashboard/(assets|contexts|guard|kubectl|live_socket|remote|saved_work|server|terminal)\."
 )
 """The playground serves only the default Kubernetes version, from memory, and its nodes have no network."""
 _UNUSED = re.compile(
@@ -42,6 +43,8 @@ _UNUSED = re.compile(
     r"|^numpy/(_pyinstaller|doc|f2py|fft|polynomial|random|testing|conftest)\b|lapack_lite"
     r"|^apsw/(?!__init__\.)"
     r"|^(_pyrepl|__phello__|multiprocessing|pydoc|_pydecimal|_pydatetime|_pyio|unittest|wsgiref|xmlrpc|doctest|pdb)\b"
+    r"|^(ftplib|imaplib|mailbox|poplib|smtplib|optparse|plistlib|wave|xml/(dom|sax))\b"
+    r"|^(bdb|cProfile|modulefinder|pickletools|profile|pstats|pyclbr|tabnanny|timeit|trace)\b"
 )
 _ABSENT_IMPORT = re.compile(rb"^\s*(?:from|import) ((?:%b)\b[\w.]*)" % "|".join(ABSENT).encode(), re.MULTILINE)
 
