@@ -129,7 +129,7 @@ def test_a_lesson_shows_its_pictures_and_loads_nothing_from_elsewhere(page):
         expect(panel.element.locator(".prose a")).to_have_text(["far"])
         panel.start("probes")
         expect(panel.element.locator("img")).not_to_have_js_property("naturalWidth", 0)
-        expect(panel.element.locator(".saw")).to_have_text("Now: ready pods → 0")
+        expect(panel.element.locator(".saw")).to_have_text("There is no Deployment web.")
         panel.solve(2)
 
 

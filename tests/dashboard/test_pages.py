@@ -231,6 +231,9 @@ def test_a_manifest_names_its_own_namespace_when_all_are_shown(page, cluster, sp
     page.keyboard.press("End")
     page.keyboard.press("Control+Backspace")
     page.keyboard.insert_text(space)
+    for key in ("Escape", "Tab"):
+        page.keyboard.press(key)
+    expect(page.locator("dialog").get_by_label("Copy the command")).to_be_focused()
     press(page, "Create", "dialog")
     shows(page, "Done", within="dialog")
     page.keyboard.press("Escape")
@@ -259,6 +262,14 @@ def test_a_shell_opens_in_the_default_container_and_a_log_outlives_its_pod(page,
     cluster.delete("pod", "two", space)
     shows(page, "The pod was deleted", "GET /products")
     assert faults_in_every_look(page) == []
+
+
+def test_a_shell_that_is_cut_off_says_so(browser, served):
+    with signed_in(browser, served) as page:
+        page.route_web_socket("**/terminal?*", lambda socket: socket.on_message(lambda _: socket.close()))
+        page.goto("/resources/pods/shop/db-0/terminal")
+        press(page, "Open a shell")
+        shows(page, "The connection to the shell was lost")
 
 
 def test_a_changed_text_is_a_difference_of_lines(page, cluster, space):
@@ -352,6 +363,8 @@ def test_actions_without_a_permission_are_disabled(browser, cluster):
         expect(page.locator(".component.by-user .fact")).to_have_text("vic")
         shows(page, "permission to read these metrics", "simulated-")
         expect(page.locator("main .problem, .node .headline a[href*=nodes]")).to_have_count(0)
+        follow(page, "etcd")
+        shows(page, "permission to see this cluster's members", "This is a recording")
         visit(page, "/resources/pods?namespace=shop")
         expect(page.locator(".sidebar .unreadable").get_by_text("Secret", exact=True)).to_be_visible()
         assert faults_in_every_look(page) == []

@@ -168,7 +168,7 @@ def test_the_overview_agrees_with_itself_during_an_outage(page):
     follow(page, "Overview")
     press(page, "Stop apiserver")
     shows(page, "the API server is stopped", "kajitori component start apiserver", within=".broken")
-    expect(card).to_contain_text("Not running")
+    expect(card).to_contain_text("Not working")
     expect(pod).to_have_attribute("aria-label", "kube-apiserver-simulated-1: Failing")
     assert faults_in_every_look(page) == []
     press(page, "Start apiserver")

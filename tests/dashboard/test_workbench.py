@@ -195,6 +195,19 @@ def test_closing_vi_with_edits_asks_first(terminal, own_page):
     assert terminal.run("cat asked.txt") == "edited"
 
 
+def test_an_edit_that_could_not_be_saved_is_reported_and_outlives_a_reload(browser, served):
+    with signed_in(browser, served) as page:
+        press(page, "Terminal", ".dock-bar")
+        editor = open_file(Terminal(page), "kept.txt", "saved")
+        page.route("**/syncFiles", lambda route: route.abort())
+        editor.press("!")
+        expect(page.locator(".editor-pane .problem")).to_contain_text("Your changes are not saved")
+        page.on("dialog", lambda question: question.accept())
+        page.reload()
+        page.unroute("**/syncFiles")
+        assert Terminal(page).run("cat kept.txt kept-2.txt") == "savedsaved!"
+
+
 def test_the_files_and_the_ticks_outlive_the_dashboard_and_include_those_of_the_browser(browser, cluster, tmp_path):
     with dashboard(cluster.kubeconfig, settings=tmp_path) as served, signed_in(browser, served) as page:
         page.evaluate("""localStorage["kajitori:/:files"] = '[["earlier.txt", "舵取り"]]'""")

@@ -1,6 +1,7 @@
 """The dashboard's terminal, logs, plots and forwarded ports with a real container."""
 
 import re
+import socket
 import urllib.request
 from contextlib import suppress
 
@@ -52,3 +53,10 @@ def test_a_shell_writes_to_the_followed_log_of_its_container(notes):
             assert content() == b"shell"
             press(page, "Stop forwarding")
             eventually(lambda: content() is None, "the end of the forwarding")
+            page.go_back()
+            with socket.create_server(("127.0.0.1", 0)) as taken:
+                press(page, "Forward a port", ".page-header")
+                page.get_by_label("Port in the cluster").fill("8080")
+                page.get_by_label("Local port").fill(str(taken.getsockname()[1]))
+                press(page, "Forward a port", "dialog")
+                shows(page, "address already in use", within=".forwards")

@@ -12,7 +12,8 @@ from kajitori.history.reading import changes
 from kajitori.learn.tour.stops import read_stops
 from kajitori.why.connections import explain_connection
 from kajitori.why.translations import add_translations
-from kajitori.why.urls import explain_url
+from kajitori.why.urls import check_socket, explain_url
+from kajitori.why.view import View
 
 Call = Callable[[Cluster, Params], Awaitable[object]]
 
@@ -30,9 +31,11 @@ async def _why_connection(cluster: Cluster, params: Params) -> Object:
         return named.segment("namespace", required=True), named.segment("pod", required=True)
 
     port, protocol = params.text("port"), params.text("protocol")
-    return add_translations(
-        (await explain_connection(cluster.client, pod("from"), pod("to"), port, protocol)).document()
-    )
+    view = View(cluster.client, cluster.clock)
+    chain = await explain_connection(cluster.client, pod("from"), pod("to"), port, protocol, view)
+    # The page says whether the connection arrives, which needs a listener as well as the policies' consent.
+    chain.hops = [await check_socket(each, view) for each in chain.hops]
+    return add_translations(chain.document())
 
 
 async def _source_tour(cluster: Cluster, params: Params) -> Object:

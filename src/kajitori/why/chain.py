@@ -28,7 +28,7 @@ class Hop:
     message: str
     fix: str = ""
     port: int = 0
-    """The port at which a ready pod gets the request."""
+    """The port at which a pod gets the request."""
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "message", hide_credentials(self.message))

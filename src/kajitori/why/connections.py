@@ -1,6 +1,7 @@
 """Explains whether one pod can connect to a port of another."""
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds import core, networking
@@ -49,7 +50,7 @@ async def explain_connection(
     chain.hops += [
         _with_address(pods[0], pairs[0][0]),
         *await defer_to_plugins(view or View(client), verdicts[0], names),
-        _with_address(pods[1], pairs[0][1]),
+        replace(_with_address(pods[1], pairs[0][1]), port=number if protocol == "TCP" else 0),
     ]
     for (ip, _), hops in zip(pairs[1:], verdicts[1:], strict=True):
         for hop in (hop for hop in hops if hop not in verdicts[0]):

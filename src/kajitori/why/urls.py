@@ -38,14 +38,14 @@ async def explain_url(client: Client, url: str, namespace: str = "", view: View 
     Disconnected."""
     view = view or View(client)
     chain = await _follow_request(view, HttpRequest.of(url), namespace)
-    chain.hops = [await _check_socket(each, view) for each in chain.hops]
+    chain.hops = [await check_socket(each, view) for each in chain.hops]
     if pods := [each for each in chain.hops if each.kind == "Pod" and each.state != "broken"]:
         at = chain.hops.index(pods[0])
         chain.hops[at:at] = await defer_to_plugins(view, [], [each.namespace for each in pods])
     return chain
 
 
-async def _check_socket(hop: Hop, view: View) -> Hop:
+async def check_socket(hop: Hop, view: View) -> Hop:
     """Return the hop, or a broken one if its pod is known not to listen on the port."""
     pod = await view.find(core.POD, hop.name, hop.namespace) if hop.port else None
     sockets = await sockets_of(pod, view) if pod else None

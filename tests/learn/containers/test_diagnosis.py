@@ -31,6 +31,27 @@ async def test_a_service_with_the_wrong_port_is_a_finding_until_it_is_corrected(
         assert await findings(learner) == {}
 
 
+async def test_a_connection_between_pods_arrives_only_at_a_port_with_a_listener():
+    async with learning() as learner:
+        await learner.do("kubectl run a --image=nginx; kubectl run b --image=nginx", 5)
+        ends = {"from": "default/a", "to": "default/b", "protocol": "TCP"}
+        assert [(await learner.call("whyConnection", port=each, **ends))["ok"] for each in ("80", "81")] == [
+            True,
+            False,
+        ]
+
+
+async def test_vi_keeps_a_write_from_the_time_that_it_was_open():
+    async def edit(_name, _params):
+        learner.shell.context.files["a"] = "newer"
+        return "edited"
+
+    async with learning() as learner:
+        learner.shell.context.ask = edit
+        assert "your text is saved as /root/a.1" in (await learner.enter("vi a")).err
+        assert learner.shell.context.files == {"a": "newer", "a.1": "edited"}
+
+
 async def test_a_server_on_loopback_is_a_finding():
     async with learning() as learner:
         learner.shell.context.files["start"] = LOOPBACK

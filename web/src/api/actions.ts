@@ -15,8 +15,10 @@ export interface Action {
   ended: Promise<void>;
 }
 
-const running = new Set<AbortController>();
-guardUnload(() => running.size > 0);
+/** Each takes one of the six connections that a browser opens to the dashboard, as forwarded ports do. */
+export const RUNNING_MAX = 2;
+export const running = signal(0);
+guardUnload(() => running.value > 0);
 
 /** `namespace` is where the journal is read. */
 export function startAction(command: Command, namespace?: string): Action {
@@ -37,7 +39,7 @@ async function run(action: Action, namespace?: string): Promise<void> {
   const print = (line: string) => {
     lines.value = [...lines.value, line].slice(-LINES_MAX);
   };
-  running.add(abort);
+  running.value++;
   if (namespace !== undefined) {
     const newest = await call("changes", { namespace, limit: 1, detail: "none" }).catch(() => null);
     action.revision = newest?.revision ?? 0;
@@ -45,6 +47,6 @@ async function run(action: Action, namespace?: string): Promise<void> {
   const succeeded = await runKubectl(command, print, abort.signal).catch((error) =>
     print(abort.signal.aborted ? "^C" : problemOf(error).message),
   );
-  running.delete(abort);
+  running.value--;
   state.value = succeeded ? "succeeded" : "failed";
 }

@@ -2,7 +2,7 @@
 import { signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { type Action, startAction } from "../api/actions";
+import { type Action, RUNNING_MAX, running, startAction } from "../api/actions";
 import type { Command } from "../api/http";
 import type { ChangeQuery } from "../api/types";
 import { useCall } from "../api/use-call";
@@ -48,10 +48,11 @@ export function RunCommand({ command, label, danger, disabled, subject, onSucces
   const action = isOutdated ? null : last;
   const state = action?.state.value;
   const isSpent = state === "running" || state === "succeeded";
+  const mustWait = !isSpent && running.value >= RUNNING_MAX;
 
   async function start(event: Event) {
     event.preventDefault();
-    if (isSpent || disabled) return;
+    if (isSpent || disabled || mustWait) return;
     const started = startAction(command, subject?.namespace);
     mounted.action = started;
     setLast(started);
@@ -81,11 +82,19 @@ export function RunCommand({ command, label, danger, disabled, subject, onSucces
           type="submit"
           class={danger ? "danger" : "primary"}
           disabled={disabled && !isSpent}
-          aria-disabled={isSpent}
+          aria-disabled={isSpent || mustWait}
         >
           {label}
         </button>
         <Progress action={action} />
+        {mustWait && (
+          <span class="muted">
+            {t(
+              "Wait for a running command to end, or stop it.",
+              "実行中のコマンドが終わるのを待つか、中断してください。",
+            )}
+          </span>
+        )}
       </div>
       {state === "succeeded" && subject && !!action?.revision && <JourneyLink {...subject} after={action.revision} />}
     </form>

@@ -3,7 +3,7 @@
 import { defaultKeymap, history, historyKeymap, indentWithTab } from "@codemirror/commands";
 import { yaml } from "@codemirror/lang-yaml";
 import { HighlightStyle, indentService, syntaxHighlighting } from "@codemirror/language";
-import { EditorState, Transaction } from "@codemirror/state";
+import { EditorState, Prec, Transaction } from "@codemirror/state";
 import {
   Decoration,
   EditorView,
@@ -19,6 +19,8 @@ import { useLayoutEffect, useRef } from "preact/hooks";
 import { styleNonce } from "../lib/preferences";
 import { spliceBetween } from "../lib/splices";
 import { t } from "../lib/text";
+
+const TAB_LEAVES_MS = 5000;
 
 const COLOURS = HighlightStyle.define([
   { tag: tags.propertyName, class: "yaml-key" },
@@ -49,6 +51,21 @@ const indentation = indentService.of((context, position) => {
   const margin = /^\s*(- (?=[^\s:]+:(\s|$)))?/.exec(previous)?.[0] ?? "";
   return context.countColumn(margin) + (opensBlock ? context.unit : 0);
 });
+
+/** Escape lets the next Tab leave the editor, so only a second one in a row reaches a dialog and closes it. */
+function keepFirstEscape() {
+  let previous = "";
+  return Prec.highest(
+    EditorView.domEventHandlers({
+      keydown({ key }, view) {
+        const isFirst = key === "Escape" && previous !== key;
+        previous = isFirst ? key : "";
+        if (isFirst) view.setTabFocusMode(TAB_LEAVES_MS);
+        return isFirst;
+      },
+    }),
+  );
+}
 
 /** Marks a change of the `text` property, which the user has not typed, and so cannot undo. */
 const FROM_OUTSIDE = [Transaction.remote.of(true), Transaction.addToHistory.of(false)];
@@ -91,6 +108,7 @@ export default function CodeEditor({ label, text, onChange, plain, focused }: Pr
             markLookalikes,
             indentation,
             keymap.of([indentWithTab]),
+            keepFirstEscape(),
             EditorView.contentAttributes.of({ "aria-description": hint }),
           ]
         : [],

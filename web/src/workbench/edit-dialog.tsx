@@ -31,10 +31,9 @@ function EditDialog({ name, text: original, reply }: Edited & { reply(text: stri
     if (!isEdited || (await agreesToDiscardEdits())) reply(null);
   };
   const press = (event: KeyboardEvent) => {
-    const saves = event.key === "s" && (event.ctrlKey || event.metaKey);
-    // Users of vi press Escape before they save.
-    if (saves || (event.key === "Escape" && isEdited)) event.preventDefault();
-    if (saves) reply(text);
+    if (event.key !== "s" || !(event.ctrlKey || event.metaKey)) return;
+    event.preventDefault();
+    reply(text);
   };
   return (
     <Dialog wide title={name} onClose={() => reply(null)} onLeave={isEdited ? discard : undefined}>

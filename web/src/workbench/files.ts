@@ -24,7 +24,7 @@ function isInode(value: unknown): boolean {
 
 const isBase64 = (text: string) => text.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(text);
 
-/** The text files in the browser's storage. The dashboard moves those that it finds there to its server. */
+/** The text files in the browser's storage. The dashboard has only those there that its server has not saved. */
 export const storedTexts = stored<Named<string>>("files", [], isNamed(isText));
 export const storedInodes = stored<Named<FileEntry>>("inodes", [], isNamed(isInode));
 

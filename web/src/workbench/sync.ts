@@ -126,6 +126,13 @@ async function exchange(): Promise<boolean> {
   return response.accepted.length === changed.length;
 }
 
+/** The dashboard has stopped. If it returns on this port, the next page sends these edits. */
+function keepInBrowser(): void {
+  if (IS_PLAYGROUND) return;
+  const edited = new Set(changedPaths(agreed, readEntries()));
+  storedTexts.value = [...new Map([...storedTexts.peek(), ...fileEntries.peek().filter(([path]) => edited.has(path))])];
+}
+
 async function exchangeUntilAccepted(): Promise<void> {
   clearTimeout(retry);
   let isComplete = false;
@@ -133,6 +140,7 @@ async function exchangeUntilAccepted(): Promise<void> {
     for (let round = 0; round < ROUNDS_MAX && !isComplete; round++) isComplete = await exchange();
   } catch (error) {
     syncProblem.value = problemOf(error).message;
+    keepInBrowser();
   }
   if (!isComplete || syncProblem.peek()) retry = setTimeout(syncFiles, RETRY_MS);
   else if (!IS_PLAYGROUND && oversized.peek().length === 0) storedTexts.value = [];

@@ -19,6 +19,7 @@ const FRAMES_MAX = 50;
 export function EtcdPage() {
   const isRecording = segments()[1] === "recording";
   const live = useCall("etcd", isRecording ? null : {}, { everyMs: (state) => (state ? EVERY_MS : 0) });
+  const isForbidden = live.error?.code === 403;
   return (
     <div class="page">
       <PageHeader
@@ -30,7 +31,15 @@ export function EtcdPage() {
       >
         {live.data && <a href={href(["etcd", "recording"])}>{t("Watch a recorded failure", "障害時の記録を再生")}</a>}
       </PageHeader>
-      {isRecording ? (
+      {isForbidden && (
+        <p class="callout">
+          {t(
+            "You do not have the permission to see this cluster's members.",
+            "このクラスターのメンバーを閲覧する権限がありません。",
+          )}
+        </p>
+      )}
+      {isRecording || isForbidden ? (
         <Recording />
       ) : (
         <Await result={live}>

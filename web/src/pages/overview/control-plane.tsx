@@ -43,11 +43,11 @@ function Component({ name, title, healthy, lacksReadyPod, fact: usualFact }: Com
   const isInDoubt = healthy === true && lacksReadyPod;
   let fact = usualFact;
   if (isInDoubt) fact = t("Responds, but its pod is not ready", "応答あり（PodはNotReady）");
-  if (healthy === false) fact = t("Not running", "動作していません");
+  if (healthy === false) fact = t("Not working", "動作していません");
   const stoppable = STOPPABLE[name];
   return (
     <div
-      class={`component by-${name} ${healthy === false ? "stopped" : ""}`}
+      class={`component by-${name} ${healthy === false ? "stopped" : ""} ${isInDoubt ? "in-doubt" : ""}`}
       style={{ gridArea: name }}
       title={componentText(name)}
     >
@@ -106,7 +106,7 @@ export function ControlPlane({ recent }: { recent: Changes | undefined }) {
         <Component
           name="apiserver"
           title={t("API server", "APIサーバー")}
-          healthy={outage.value ? false : health?.apiserver}
+          healthy={outage.value?.reason === "Disconnected" ? false : health?.apiserver}
           lacksReadyPod={lacksReadyPod("kube-apiserver")}
           fact={version.value}
         />
