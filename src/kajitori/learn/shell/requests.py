@@ -13,7 +13,7 @@ from kajitori.learn.shell.filesystem import encode
 from kajitori.learn.traffic.responses import CONNECT, Fault, Request, Response, failed
 from kajitori.learn.traffic.sockets import Socket
 from kajitori.why.http_request import HttpRequest
-from kajitori.why.translations import translate_reason
+from kajitori.why.translations import translate_note, translate_reason
 
 CONNECT_TIMEOUT_S = 130
 """How long Linux tries to connect."""
@@ -90,8 +90,6 @@ def explain(reason: str, language: str) -> str:
 
 def print_notes(call: Call, notes: Iterable[str]) -> None:
     for note in dict.fromkeys(notes):
-        call.err(
-            call.context.text("note: ", "注意: ")
-            + (explain if call.context.containers else translate_reason)(note, call.context.language)
-            + "\n"
-        )
+        language, translate = call.context.language, explain if call.context.containers else translate_reason
+        # A note is either the reason of a failure, or a remark of the routing.
+        call.err(call.context.text("note: ", "注意: ") + translate_note(translate(note, language), language) + "\n")
