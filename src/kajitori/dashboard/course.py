@@ -30,8 +30,8 @@ from kajitori.learn.course.lesson import Lesson
 from kajitori.learn.course.pictures import encode_pictures
 from kajitori.learn.course.settling import is_starting
 from kajitori.learn.course.tutor import Tutor
-from kajitori.learn.course.variables import CACHED, Scripts
-from kajitori.learn.playground.lessons import NODES, end_programs, restore_nodes, running_scripts
+from kajitori.learn.course.variables import CACHED
+from kajitori.learn.playground.lessons import NODES, LessonTerminals, end_programs, restore_nodes
 from kajitori.learn.traffic.balancer import Balancer
 from kajitori.learn.traffic.routing import destination
 from kajitori.sim.demand.load import LOAD, load_of
@@ -144,7 +144,7 @@ class Course:
         if (tutor := self._tutors.get(key := (lesson.name, run, number))) is None:
             if len(self._tutors) >= TUTORS_MAX:
                 self._dismiss_tutors()
-            tutor = Tutor(cluster.client, cluster.clock, lesson, number, _scripts(cluster, lesson))
+            tutor = Tutor(cluster.client, cluster.clock, lesson, number, _terminals(cluster, lesson))
             if (saved := params.document("record")).items() >= place.items():
                 tutor.resume(saved)
             self._tutors[key] = tutor
@@ -162,7 +162,7 @@ class Course:
         """All checks of a timed lesson, and whether a pod was starting while they were evaluated."""
         lesson = self._named(params)
         was_starting = await _has_starting_pods(cluster, lesson.namespace)
-        met = await check_all_steps(cluster.client, cluster.clock, lesson, _scripts(cluster, lesson))
+        met = await check_all_steps(cluster.client, cluster.clock, lesson, _terminals(cluster, lesson))
         return {
             "met": met,
             "hasStartingPods": was_starting or await _has_starting_pods(cluster, lesson.namespace),
@@ -181,8 +181,8 @@ class Course:
         self._plugin().install(params.text("source"), self._named(params).namespace)
 
 
-def _scripts(cluster: Cluster, lesson: Lesson) -> Scripts:
-    return partial(running_scripts, lesson, cluster.containers.terminals if cluster.containers else ())
+def _terminals(cluster: Cluster, lesson: Lesson) -> LessonTerminals:
+    return LessonTerminals(lesson, cluster.containers.terminals if cluster.containers else ())
 
 
 async def _has_starting_pods(cluster: Cluster, namespace: str) -> bool:

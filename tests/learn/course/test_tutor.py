@@ -74,3 +74,8 @@ async def test_an_answer_counts_only_after_the_work_that_it_is_about():
         await learner.do("kubectl scale deployment api --replicas=0", wait_s=5)
         assert not (await check(inputs=["", "200"]))["done"]
         assert (await check(inputs=["", "503 Service Unavailable"]))["done"]
+        learner.shell.context.language = "ja"
+        assert "このルールは/apiを取り除かないため" in (await learner.enter("curl shop.localhost/api/items")).err
+        await learner.do("kubectl delete ingress api")
+        result = await check(inputs=["", "404"])
+        assert not result["done"] and "一致するIngressのルールがありません" in result["saw"][1]

@@ -4,7 +4,6 @@ import re
 from collections.abc import AsyncIterator, Mapping
 from contextlib import aclosing, asynccontextmanager
 from dataclasses import dataclass, field
-from functools import partial
 
 from kajitori.api.meta import Object, name_of, uid_of
 from kajitori.apiserver.extension import ADMIN
@@ -19,7 +18,7 @@ from kajitori.learn.course.lesson import Lesson
 from kajitori.learn.course.steps import Mistake, Start
 from kajitori.learn.course.tutor import StepResult, Tutor
 from kajitori.learn.playground.cluster import Playground
-from kajitori.learn.playground.lessons import running_scripts
+from kajitori.learn.playground.lessons import LessonTerminals
 from kajitori.learn.playground.store import SavedStorage
 from kajitori.learn.shell.session import Exit, Shell
 
@@ -84,8 +83,8 @@ class Player:
         return result
 
     def _open(self, number: int) -> Tutor:
-        scripts = partial(running_scripts, self.lesson, self._nodes.terminals)
-        tutor = self._tutors[number] = Tutor(self._client, self.clock, self.lesson, number, scripts)
+        terminals = LessonTerminals(self.lesson, self._nodes.terminals)
+        tutor = self._tutors[number] = Tutor(self._client, self.clock, self.lesson, number, terminals)
         tutor.remembered = self._remembered
         folder = f"{self.lesson.namespace}/" if self.lesson.has_folder else ""
         for name, text in tutor.step.files.items():

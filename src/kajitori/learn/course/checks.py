@@ -19,7 +19,7 @@ from kajitori.learn.course.expressions import KINDS, Expression
 from kajitori.learn.course.lesson import Lesson
 from kajitori.learn.course.observations import MISSING, Reading, observe
 from kajitori.learn.course.steps import Check, LiveText, Query, in_language
-from kajitori.learn.course.variables import Scripts, read_variables
+from kajitori.learn.course.variables import Terminals, read_variables
 from kajitori.learn.traffic.responses import Response
 from kajitori.learn.traffic.routing import destination
 from kajitori.why.explanation import WhyError
@@ -112,16 +112,18 @@ class Moment:
         return self._sent[url, query.sender]
 
 
-async def read_moment(client: Client, lesson: Lesson, expressions: Sequence[Expression], scripts: Scripts) -> Moment:
+async def read_moment(
+    client: Client, lesson: Lesson, expressions: Sequence[Expression], terminals: Terminals
+) -> Moment:
     """Raises StatusError and Disconnected."""
-    return Moment(client, lesson, await read_variables(client, lesson, expressions, scripts))
+    return Moment(client, lesson, await read_variables(client, lesson, expressions, terminals))
 
 
-async def check_all_steps(client: Client, clock: Clock, lesson: Lesson, scripts: Scripts) -> list[list[bool]]:
+async def check_all_steps(client: Client, clock: Clock, lesson: Lesson, terminals: Terminals) -> list[list[bool]]:
     """Whether each check of a timed lesson is met, from one read of the objects. Raises StatusError and
     Disconnected."""
     expressions = [each for step in lesson.steps for _, each in step.placed_expressions()]
-    moment = await read_moment(client, lesson, expressions, scripts)
+    moment = await read_moment(client, lesson, expressions, terminals)
 
     async def is_met(check: Check) -> bool:
         try:

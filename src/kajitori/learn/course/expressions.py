@@ -19,7 +19,7 @@ from kajitori.learn.course.fields import find_unknown_fields
 _STABLE = [each for each in BUILTIN if "list" in each.verbs and each.version[1:].isdigit()]
 KINDS = {each.plural: each for each in sorted(_STABLE, key=lambda each: (not each.group, each.version))}
 """Variables that map the names of objects to the objects. The core group wins, and then the newest version."""
-VARIABLES = ("objects", "readyPods", "responses", "allowed", "remembered", "before", "scripts", "etcd")
+VARIABLES = ("objects", "readyPods", "responses", "allowed", "remembered", "before", "scripts", "files", "etcd")
 _OTHER_KIND = re.compile(r"""\bobjects\s*(?:\[\s*["']([\w.-]+)["']|\.(\w+))""")
 _PLACEHOLDER = re.compile(r"\{\{ (.+?) \}\}")
 

@@ -20,7 +20,7 @@ from kajitori.learn.course.checks import Moment, Verdict, read_moment
 from kajitori.learn.course.lesson import Lesson
 from kajitori.learn.course.sentences import say
 from kajitori.learn.course.steps import Check, Mistake, Start, in_language
-from kajitori.learn.course.variables import Scripts
+from kajitori.learn.course.variables import Terminals
 from kajitori.why.explanation import WhyError
 
 SAMPLE_S = 0.5
@@ -80,8 +80,8 @@ class StepResult:
 class Tutor:
     """One step of one run of a lesson. Methods raise StatusError, Disconnected and WhyError."""
 
-    def __init__(self, client: Client, clock: Clock, lesson: Lesson, number: int, scripts: Scripts) -> None:
-        self._client, self._clock, self._lesson, self._scripts = client, clock, lesson, scripts
+    def __init__(self, client: Client, clock: Clock, lesson: Lesson, number: int, terminals: Terminals) -> None:
+        self._client, self._clock, self._lesson, self._terminals = client, clock, lesson, terminals
         self.step = lesson.steps[number]
         self._expressions = [each for _, each in self.step.placed_expressions()]
         self._try = Try() if self.step.start else Try(Phase.RUNNING)
@@ -159,7 +159,7 @@ class Tutor:
                 await self.look()
 
     async def _read(self) -> Moment:
-        moment = await read_moment(self._client, self._lesson, self._expressions, self._scripts)
+        moment = await read_moment(self._client, self._lesson, self._expressions, self._terminals)
         moment.variables |= {"remembered": self.remembered, "before": self._try.before}
         return moment
 
@@ -185,11 +185,7 @@ class Tutor:
         for number, check in enumerate(self.step.checks):
             if check.is_input:
                 entered = inputs[number] if number < len(inputs) else ""
-                verdict = await moment.judge_input(check.query, entered)
-                sentence = "" if verdict.is_met else moment.fill(check.found, language)
-                # The question is about the state after the work, so an answer from before it is not right.
-                if not is_prepared:
-                    verdict, sentence = Verdict(False, verdict.error), say("too early", language) if entered else ""
+                verdict, sentence = await _judge_answer(moment, check, entered, language, is_prepared=is_prepared)
             else:
                 verdict, sentence = await self._judge_state(moment, number, check, language)
                 is_prepared &= verdict.is_met
@@ -225,3 +221,19 @@ class Tutor:
             return None
         errors.extend(filter(None, [(await moment.judge(self.step.start.when)).error]))
         return self.step.start
+
+
+async def _judge_answer(
+    moment: Moment, check: Check, entered: str, language: str, *, is_prepared: bool
+) -> tuple[Verdict, str]:
+    """`is_prepared` says whether the checks above it are met."""
+    verdict = await moment.judge_input(check.query, entered)
+    if not is_prepared:
+        # The question is about the state after the work, so an answer from before it is not right.
+        return Verdict(False, verdict.error), say("too early", language) if entered else ""
+    if verdict.is_met:
+        return verdict, ""
+    # What the expression reads would give the answer away, unless there is none now.
+    if await moment.answer(check.query):
+        return verdict, moment.fill(check.found, language)
+    return verdict, await moment.describe(check, language)

@@ -1,8 +1,8 @@
 """Reads the variables of a lesson's expressions from the cluster and the terminals."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from http import HTTPStatus
-from typing import Any
+from typing import Any, Protocol
 
 import orjson
 
@@ -22,12 +22,20 @@ from kajitori.learn.course.lesson import Lesson
 ETCD_PATH = "/etcd/members"
 CACHED = "0"
 """The resourceVersion of reads that the API server serves from memory, also while etcd has no quorum."""
-Scripts = Callable[[], Mapping[str, str]]
-"""Returns the texts of the scripts that run in a terminal, by their names."""
+
+
+class Terminals(Protocol):
+    """The learner's terminals. Both methods return texts by their names, and nothing outside the playground."""
+
+    def read_scripts(self) -> dict[str, str]:
+        """Those that a shell is running."""
+
+    def read_files(self) -> dict[str, str]:
+        """The lesson's files as they are now."""
 
 
 async def read_variables(
-    client: Client, lesson: Lesson, expressions: Sequence[Expression], scripts: Scripts
+    client: Client, lesson: Lesson, expressions: Sequence[Expression], terminals: Terminals
 ) -> dict[str, Any]:
     """Only what the expressions use is read. Raises StatusError and Disconnected."""
     used = {name for each in expressions for name in each.program.uses}
@@ -52,7 +60,9 @@ async def read_variables(
     if "etcd" in used:
         found["etcd"] = await etcd_members(client) or {}
     if "scripts" in used:
-        found["scripts"] = dict(scripts())
+        found["scripts"] = terminals.read_scripts()
+    if "files" in used:
+        found["files"] = terminals.read_files()
     return found
 
 

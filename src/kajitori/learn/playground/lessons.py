@@ -1,8 +1,9 @@
 """What a lesson needs of the playground beyond its API: all of its nodes, and the programs of its terminals."""
 
 import posixpath
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 
 from kajitori.api.errors import AlreadyExists
 from kajitori.api.kinds.core import NODE
@@ -47,16 +48,32 @@ async def end_programs(terminals: Iterable[Machine]) -> None:
         await machine.halt()
 
 
-def running_scripts(lesson: Lesson, terminals: Iterable[Machine]) -> dict[str, str]:
-    """The texts of the scripts that a shell is running, by their names. A process does not record its working
-    directory, so a relative path is looked up in the lesson's folder, and then in the home directory."""
-    folders = (posixpath.join(HOME, lesson.namespace), HOME)
-    found: dict[str, str] = {}
-    for machine in terminals:
-        for process in machine.processes.values():
-            program, *arguments = process.command
-            path = next((each for each in arguments if not each.startswith("-")), "")
-            for folder in folders if path and posixpath.basename(program) in _SHELLS else ():
-                with suppress(OSError):
-                    found.setdefault(posixpath.basename(path), machine.files.read(posixpath.join(folder, path)))
-    return found
+@dataclass(frozen=True, slots=True)
+class LessonTerminals:
+    """What a lesson's checks can read of the terminals."""
+
+    lesson: Lesson
+    machines: Sequence[Machine]
+
+    def read_scripts(self) -> dict[str, str]:
+        """A process does not record its working directory, so a relative path is looked up like a lesson's file."""
+        found = {}
+        for machine in self.machines:
+            for process in machine.processes.values():
+                program, *arguments = process.command
+                path = next((each for each in arguments if not each.startswith("-")), "")
+                if path and posixpath.basename(program) in _SHELLS and (text := self._read(machine, path)) is not None:
+                    found[posixpath.basename(path)] = text
+        return found
+
+    def read_files(self) -> dict[str, str]:
+        """All terminals share their files."""
+        names = [name for step in self.lesson.steps for name in step.files] if self.machines else []
+        return {name: text for name in names if (text := self._read(self.machines[0], name)) is not None}
+
+    def _read(self, machine: Machine, path: str) -> str | None:
+        own = [posixpath.join(HOME, self.lesson.namespace)] if self.lesson.has_folder else []
+        for folder in (*own, HOME):
+            with suppress(OSError):
+                return machine.files.read(posixpath.join(folder, path))
+        return None

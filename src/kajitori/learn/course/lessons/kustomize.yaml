@@ -89,10 +89,11 @@ steps:
     expression: >-
       (!deployments["staging-web"].metadata.annotations[?"kubectl.kubernetes.io/last-applied-configuration"].hasValue() ||
       deployments["staging-web"].metadata.annotations[?"kubectl.kubernetes.io/last-applied-configuration"].value().matches(r'"replicas": ?3') &&
-      deployments["staging-web"].metadata.annotations[?"kubectl.kubernetes.io/last-applied-configuration"].value().contains("web:2"))
+      deployments["staging-web"].metadata.annotations[?"kubectl.kubernetes.io/last-applied-configuration"].value().contains("web:2")) &&
+      !files.exists(name, name.startsWith("base/") && files[name].matches(r"web:2|newTag|(replicas|count): *3"))
     found:
-      en: The overlay has not been applied with both values.
-      ja: 両方の値を書いたオーバーレイは、まだ適用されていません。
+      en: The overlay has not been applied with both values, or the base has them.
+      ja: 両方の値を書いたオーバーレイがまだ適用されていないか、ベースに値が書かれています。
   - text: {en: "`web` still has one replica of `web:1`", ja: "`web`は`web:1`のレプリカ1つのままである"}
     expression: >-
       deployments.web.spec.replicas == 1 && deployments.web.spec.template.spec.containers[0].image == "web:1"
@@ -104,6 +105,13 @@ steps:
     EOF
     kubectl apply -k staging
   mistakes:
+  - commands: |
+      sed -i 's/web:1/web:2/; s/replicas: 1/replicas: 3/' base/deployment.yaml
+      kubectl apply -k staging
+    when: 'files.exists(name, name.startsWith("base/") && files[name].matches(r"web:2|newTag|(replicas|count): *3"))'
+    advice:
+      en: "A change of the base reaches every environment. Take it back, in `base/deployment.yaml` with `sed -i 's/web:2/web:1/; s/replicas: 3/replicas: 1/' base/deployment.yaml`, and write both values into the overlay."
+      ja: "ベースの変更は、すべての環境に影響します。ベースを元に戻してから、両方の値をオーバーレイに書いてください。`base/deployment.yaml`は、`sed -i 's/web:2/web:1/; s/replicas: 3/replicas: 1/' base/deployment.yaml`で戻せます。"
   - commands: |
       kubectl apply -k staging
       kubectl scale deployment staging-web --replicas=3

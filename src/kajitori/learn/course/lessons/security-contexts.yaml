@@ -46,7 +46,8 @@ steps:
     url: http://app
     expression: >-
       responses.all(r, r.body.trim() == "1000") && deployments.app.rolledOut &&
-      deployments.app.spec.template.spec.containers[0].?securityContext.?runAsUser.orValue(deployments.app.spec.template.spec.securityContext.?runAsUser.orValue(0)) == 1000
+      deployments.app.spec.template.spec.containers[0].?securityContext.?runAsUser.orValue(deployments.app.spec.template.spec.securityContext.?runAsUser.orValue(0)) == 1000 &&
+      !deployments.app.spec.template.spec.containers[0].?securityContext.?privileged.orValue(false)
   solution: |
     echo '          runAsUser: 1000' >> app.yaml
     kubectl apply -f app.yaml
@@ -76,7 +77,8 @@ steps:
     url: http://app
     expression: >-
       responses.all(r, r.body.trim() == "1000") && deployments.app.rolledOut &&
-      deployments.app.spec.template.spec.containers[0].?securityContext.?runAsUser.orValue(deployments.app.spec.template.spec.securityContext.?runAsUser.orValue(0)) == 1000
+      deployments.app.spec.template.spec.containers[0].?securityContext.?runAsUser.orValue(deployments.app.spec.template.spec.securityContext.?runAsUser.orValue(0)) == 1000 &&
+      !deployments.app.spec.template.spec.containers[0].?securityContext.?privileged.orValue(false)
   solution: |
     cat >> app.yaml <<EOF
               readOnlyRootFilesystem: true
