@@ -19,7 +19,7 @@ from tools.harness.cluster import ROOT
 pytestmark = pytest.mark.sweep
 
 CREATE = "kubectl create configmap a"
-USUALLY_CHECKED = ("replicasets", "deployments", "be-the-controller", "configmaps", "rbac")
+USUALLY_CHECKED = ("replicasets", "deployments", "configmaps", "rbac")
 """All lessons take some minutes, so `./run exhaustive` checks the others."""
 
 
@@ -128,6 +128,17 @@ MISTAKES = {
 def test_a_mistake_fails_with_its_reason(tmp_path, message):
     code, output = check(tmp_path / "a.yaml", lesson_text(**MISTAKES[message]))
     assert code == 1 and message in output, output
+
+
+def test_a_solution_that_needs_a_slow_pod_is_replayed_after_a_longer_pause(tmp_path):
+    pod = {"metadata": {"name": "a"}, "spec": {"containers": [{"name": "a", "image": "a:1"}]}}
+    steps = [
+        step("'a' in configmaps", f"kubectl wait --for=condition=Ready pod/a --timeout=1s && {CREATE}"),
+        step("'b' in configmaps", "kubectl create configmap b"),
+    ]
+    fields = {"setup": [pod | {"apiVersion": "v1", "kind": "Pod"}], "pods": [{"readyAfter": "30s"}]}
+    code, output = check(tmp_path / "a.yaml", lesson_text(steps=steps, **fields))
+    assert code == 0 and "ok    mistakes of step 2" in output, output
 
 
 def test_solutions_get_the_files_and_the_memory_but_no_python_of_a_lesson_runs(tmp_path):

@@ -59,6 +59,10 @@ class _Report:
         self.echo(f"  skip  {message}")
 
 
+class _TooHasty(TimeoutError):
+    """A solution has failed in a replay, perhaps because it needs the longer pause of its first run."""
+
+
 @dataclass(frozen=True, slots=True)
 class _Solved:
     """How long a step's solution took to pass, and the mistakes that were derived from it."""
@@ -153,6 +157,7 @@ class _LessonCheck:
         self._lesson, self._images, self._files, self._report = lesson, images, files, report
         self._names = [_name_step(number, step) for number, step in enumerate(lesson.steps)]
         self._solved: dict[int, _Solved] = {}
+        self._pause_s = READING_S
 
     def run(self) -> None:
         lesson = self._lesson
@@ -164,7 +169,11 @@ class _LessonCheck:
         else:
             asyncio.run(self._play_solutions())
             for number in self._solved:
-                self._play_mistakes(number)
+                try:
+                    self._play_mistakes(number)
+                except _TooHasty:
+                    self._pause_s = sum(PAUSES_S)
+                    self._play_mistakes(number)
 
     async def _play_solutions(self) -> None:
         async with playing(self._lesson, self._images, self._files) as player:
@@ -238,11 +247,11 @@ class _LessonCheck:
         """A new cluster, with the step open."""
         async with playing(self._lesson, self._images, self._files) as player:
             for earlier in () if self._lesson.is_timed else range(number):
-                await player.clock.advance(READING_S)
+                await player.clock.advance(self._pause_s)
                 played = await player.play(earlier, (await player.check(earlier, answers=False)).solution)
                 if not played.result.is_done:
-                    raise TimeoutError(f"{self._names[earlier]} passes only if it is begun after a long pause")
-            await player.clock.advance(READING_S)
+                    raise _TooHasty(f"{self._names[earlier]} does not pass when it is played again")
+            await player.clock.advance(self._pause_s)
             await player.check(number, answers=False)
             yield player
 
