@@ -41,13 +41,14 @@ class SpaceLimit:
         disk = os.statvfs(directory)
         if size_bytes > (room_bytes := self.room_bytes(directory)):
             raise NoSpace(
-                f"{purpose} needs {describe_size(size_bytes)} in {directory}, but only {max(room_bytes, 0) // MIB} MiB "
-                "are free above the eviction threshold"
+                f"{purpose} needs {describe_size(size_bytes)} in {directory.resolve()}, but only "
+                f"{max(room_bytes, 0) // MIB} MiB are free above the eviction threshold"
             )
         # A file system without a fixed number of inodes reports none.
         if disk.f_files and files > (room := max(0, disk.f_favail - disk.f_files * THRESHOLD_PERCENT // 100)):
             raise NoSpace(
-                f"{purpose} needs {files} inodes in {directory}, but only {room} are free above the eviction threshold"
+                f"{purpose} needs {files} inodes in {directory.resolve()}, but only {room} are free above the "
+                "eviction threshold"
             )
 
     def choose_directory(self, directories: Sequence[Path], size_bytes: int, purpose: str) -> Path:
