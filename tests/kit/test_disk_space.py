@@ -1,5 +1,6 @@
 """Our own work stops a quarter above the eviction threshold."""
 
+from contextlib import nullcontext
 from types import SimpleNamespace
 
 import pytest
@@ -32,6 +33,25 @@ def test_the_room_ends_above_the_nodes_threshold(tmp_path, monkeypatch, total_mi
     space.require(tmp_path, 20 * MIB, "a copy")
     with pytest.raises(NoSpace, match=f"^a copy needs 21 MiB in {tmp_path}, but only 20 MiB are free"):
         space.require(tmp_path, 20 * MIB + 1, "a copy")
+
+
+@pytest.mark.parametrize(
+    ("free_mib", "size_mib", "written_mib", "fits"),
+    [
+        (90, 10, 0, True),
+        (90, 11, 0, False),
+        (40, 10, 0, True),
+        (40, 11, 0, False),
+        (40, 1, 10, False),
+        (900, 800, 0, True),
+    ],
+)
+def test_objects_may_take_a_part_of_what_is_left_but_cross_no_threshold(
+    tmp_path, monkeypatch, free_mib, size_mib, written_mib, fits
+):
+    use_disk(monkeypatch, 1600, free_mib)
+    with nullcontext() if fits else pytest.raises(NoSpace):
+        SpaceLimit().require_essential(tmp_path, size_mib * MIB, "objects", written_bytes=written_mib * MIB)
 
 
 def test_another_disk_has_only_the_default_threshold(tmp_path, monkeypatch):

@@ -169,7 +169,7 @@ def test_the_size_is_bounded_and_a_failure_deletes_nothing(layout, monkeypatch):
     with pytest.raises(CommandError, match=r"key\.yaml is missing"):
         make_scheduled_backup(layout, NOW_S)
     write_record(layout, RECORD)
-    monkeypatch.setattr(SpaceLimit, "room_bytes", lambda *_: 0)
+    monkeypatch.setattr(SpaceLimit, "_read_disk", lambda *_: (1000, 2000))
     with pytest.raises(CommandError, match="free above the eviction threshold"):
         make_scheduled_backup(layout, NOW_S)
     assert kept(layout) == [2, 3]

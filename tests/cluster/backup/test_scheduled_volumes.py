@@ -34,7 +34,7 @@ def use_disk(layout, monkeypatch, *, total_mib, room_mib):
     """`room_mib` is what the backups have in all."""
 
     def room_bytes(*_):
-        return room_mib * MIB - sum(path.stat().st_size for path in layout.backups.rglob("*") if path.is_file())
+        return int(room_mib * MIB) - sum(path.stat().st_size for path in layout.backups.rglob("*") if path.is_file())
 
     monkeypatch.setattr(SpaceLimit, "room_bytes", room_bytes)
     monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(total=total_mib * MIB))
@@ -63,12 +63,13 @@ def test_the_number_of_generations_follows_the_disk(layout, monkeypatch, total_m
 def test_old_generations_make_room_for_the_next(layout, monkeypatch):
     write_record(layout, replace(RECORD, backup_size=1000))
     back_up(layout, 3)
-    use_disk(layout, monkeypatch, total_mib=1000, room_mib=7)
+    use_disk(layout, monkeypatch, total_mib=1000, room_mib=7.5)
     assert back_up(layout) == {2: "ab", 3: "ab", 4: "ab"}
 
 
 @pytest.mark.parametrize(
-    ("size_mib", "room_mib", "reason"), [(1, 900, "only 1 MiB: raise --backup-size"), (0, 2, "there is no room")]
+    ("size_mib", "room_mib", "reason"),
+    [(1, 900, "only 1 MiB: raise --backup-size"), (0, 2, "only 1 MiB: free some space")],
 )
 def test_the_rest_is_saved_if_not_even_one_fits(layout, monkeypatch, size_mib, room_mib, reason):
     write_record(layout, replace(RECORD, backup_size=size_mib))
@@ -76,6 +77,13 @@ def test_the_rest_is_saved_if_not_even_one_fits(layout, monkeypatch, size_mib, r
     assert back_up(layout) == {1: "b"}
     problem = problem_of(layout)
     assert all(words in problem for words in ("claim shop/a", reason, "--backup-dir")) and "shop/b" not in problem
+
+
+def test_the_objects_are_saved_even_if_each_busy_volume_outgrows_its_estimate(layout, monkeypatch):
+    monkeypatch.setattr("kajitori.kubelet.volumes.copying.source._MARGIN_S", 3600)  # so each file is there twice
+    shutil.copy(layout.volumes / "pvc-a/large", layout.volumes / "pvc-b")
+    write_record(layout, replace(RECORD, backup_size=3))
+    assert back_up(layout) == {1: ""} and "claim shop/a, claim shop/b" in problem_of(layout)
 
 
 def test_the_limit_applies_to_the_compressed_size(layout):

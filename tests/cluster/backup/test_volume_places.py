@@ -10,13 +10,14 @@ from contextlib import closing
 from dataclasses import replace
 from unittest.mock import AsyncMock, Mock
 
+import apsw
 import pytest
 
 from kajitori.api.objects.local_path import NODE_ANNOTATION
 from kajitori.api.objects.machines import VOLUMES_DIR
 from kajitori.app.commands.status import _data_status
 from kajitori.cli.commands import backup as cli
-from kajitori.cluster.backup import copy_choice, volume_move
+from kajitori.cluster.backup import copy_choice, save_volumes, volume_move
 from kajitori.cluster.backup import restore as restoring
 from kajitori.cluster.backup.coverage import claim_backups, note_backups
 from kajitori.cluster.backup.restore import restore, restore_volumes
@@ -97,7 +98,9 @@ def test_the_owner_chooses_between_two_copies_and_the_backup_has_that_one(layout
         start(copy)
     run_fix(error, fix)
     start(copy)
-    assert rows(copy).read_text() == wanted
+    assert start_pod(copy) == wanted
+    with pytest.raises(OSError, match="belong to another cluster"):
+        start_pod(layout)
     assert {path.read_text() for path in archive.parent.rglob("rows")} == {"first", "later"}
     back_up(copy.root, second)
     assert has_backup(copy) == [True]
@@ -198,6 +201,22 @@ def test_a_lost_volume_fails_the_backup_and_the_status_but_the_others_are_saved(
     assert "the data of claim shop/a is missing" in _data_status(layout, RECORD)
     restore((new := Layout(tmp_path / "new")).root, tmp_path / "archive")
     assert [path.parent.name for path in new.volumes.glob("*/rows")] == ["pvc-b"]
+
+
+def test_a_claim_that_is_deleted_during_the_backup_is_left_out(layout, tmp_path, monkeypatch, capsys):
+    add_volume(layout, "b")
+    copy_at_one_moment = save_volumes.copy_at_one_moment
+
+    async def delete_and_copy(*arguments):
+        shutil.rmtree(layout.volumes / "pvc-b", ignore_errors=True)
+        with closing(apsw.Connection(str(layout.store))) as store:
+            store.execute("DELETE FROM current WHERE key LIKE '%/pvc-b'")
+        await copy_at_one_moment(*arguments)
+
+    monkeypatch.setattr(save_volumes, "copy_at_one_moment", delete_and_copy)
+    back_up(layout.root, tmp_path / "archive")
+    assert "claim shop/b, which was deleted meanwhile" in capsys.readouterr().err
+    assert has_backup(layout) == [True]
 
 
 def test_the_owner_may_delete_the_directory_of_a_released_volume(layout, tmp_path):

@@ -92,6 +92,15 @@ def test_the_threshold_that_the_owner_has_set_for_the_nodes_holds(layout, tmp_pa
     write_space_limit(layout, SpaceLimit(str(layout.root), node_percent=100.0))
     with pytest.raises(CommandError, match="only 0 MiB are free above the eviction threshold"):
         back_up(layout.root, tmp_path / "archive")
+    back_up(layout.root, tmp_path / "archive", volumes=False)
+    restore(layout.root, tmp_path / "archive")
+
+
+def test_small_files_count_with_their_content(layout, tmp_path, monkeypatch):
+    write_files(layout.volumes / "pvc-a", {str(number): "x" for number in range(1000)})
+    monkeypatch.setattr("kajitori.kubelet.volumes.copying.source._MARGIN_S", -1)
+    monkeypatch.setattr(SpaceLimit, "room_bytes", lambda *_: 2 * MIB)
+    assert back_up(layout.root, tmp_path / "archive") < MIB
 
 
 def test_the_volumes_of_one_container_are_copied_together(layout):

@@ -34,10 +34,14 @@ def test_backups_have_volumes_and_the_budget_of_their_disk_unless_the_owner_has_
     for stored, wanted in (((False, 1024), (True, 0)), ((True, 2048), (True, 2048))):
         layout.record.write_text(json.dumps({"format": 8, "backup_volumes": stored[0], "backup_size": stored[1]}))
         assert (read_record(layout).backup_volumes, read_record(layout).backup_size) == wanted
+    write_record(layout, read_record(layout))
+    assert json.loads(layout.record.read_text())["backup_volumes"] is True, "a rollback must keep the owner's choice"
     write_record(layout, chosen := ClusterRecord(backup_volumes=False, backup_size=1024))
     assert read_record(layout) == chosen
     write_record(layout, ClusterRecord())
-    assert json.loads(layout.record.read_text())["backup_size"] == 1024, "a rollback must not read a limit of 0"
+    stored = json.loads(layout.record.read_text())
+    assert (stored["backup_volumes"], stored["backup_size"]) == (False, 1024), "a rollback must find its own defaults"
+    assert read_record(layout) == ClusterRecord()
 
 
 def test_nodes_are_added_at_the_lowest_free_number_and_removed_from_the_highest() -> None:

@@ -11,6 +11,7 @@ from kajitori.kubelet.node import local_path_creation
 from kajitori.kubelet.node.local_path_creation import LocalPathCreation
 from kajitori.kubelet.runtime.pause import Containers
 from kajitori.kubelet.volumes.copying import directory, source
+from kajitori.kubelet.volumes.copying.moment import TooBusy
 from tests.support.doubles import RecordedEvents, stub, write_files
 
 NOTE = "kajitori.io/local-path-"
@@ -86,6 +87,18 @@ async def test_a_copy_has_the_files_and_wakes_only_its_pods(node, tmp_path, monk
     await node.create(origin, **notes)
     assert ((tmp_path / "volumes/pv/file").read_text(), routine.called, node.mounted) == ("data", is_one_moment, {})
     assert [each.objects_changed.called for each in node.users] == [True, False, False]
+
+
+async def test_a_volume_that_was_paused_in_vain_is_tried_again_only_when_its_pods_have_stopped(node, monkeypatch):
+    copy = stub(monkeypatch, local_path_creation, "copy_to_directory", effect=TooBusy("too much has changed"))
+    monkeypatch.setattr(Containers, "have_writer", have_writer := Mock(return_value=True))
+    for _ in range(3):
+        with pytest.raises(OSError, match="cannot copy volume plain: too much has changed"):
+            await node.create()
+    assert copy.call_count == 1
+    have_writer.return_value, copy.side_effect = False, None
+    await node.create()
+    assert copy.call_count == 2
 
 
 async def test_a_sized_clone_is_verified_and_ready_for_any_user(node, tmp_path):

@@ -20,6 +20,7 @@ from kajitori.controllers.volumes.local_path_volume import make_volume, snapshot
 from kajitori.kit.mounts import find_image_mount
 from kajitori.kubelet.command import run
 from kajitori.kubelet.node.local_path_creation import LocalPathCreation
+from kajitori.kubelet.volumes.copying.source import Source
 from kajitori.kubelet.volumes.disk_image import grow_mounted_image, locked, mount_image, unmount_image
 from kajitori.kubelet.volumes.problems import ExpansionInfeasible
 from kajitori.testing.cluster import ControlPlane
@@ -63,6 +64,8 @@ async def scenario(top: Path) -> None:
 
         (other / "late").touch()
         assert find_image_mount(directory / local_path.IMAGE_FILE) in (one, other)
+        image = Source(directory, image=directory / local_path.IMAGE_FILE)
+        assert not await image.has_changed(await image.mark_changes()), "our own flush is no change"
         node, key = {"metadata": {"name": NODE_NAME}}, ObjectKey("default", "nightly")
         snapshot = snapshot_volume("snapshot-1", volume, node, key, is_consistent=True)
         await creation.reconcile(await plane.client.create(PERSISTENT_VOLUME, snapshot))

@@ -10,6 +10,7 @@ import json
 import os
 import sys
 import tarfile
+import tempfile
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from itertools import groupby
@@ -70,7 +71,7 @@ class Archive:
             target.mkdir(mode=0o700, exist_ok=True)
         elif member.isfile():
             target.parent.mkdir(mode=0o700, exist_ok=True)
-            self._space.require(target.parent, member.size, f"the backup's {member.name}")
+            self._space.require_essential(target.parent, member.size, f"the backup's {member.name}")
             with _naming_full_disk(target.parent), open(target, "xb", opener=_private) as copy:
                 copy.writelines(_pieces_of(file, [member]))
             os.utime(target, (member.mtime, member.mtime))  # that of the record is the time of the backup
@@ -151,10 +152,10 @@ def open_archive(path: Path, space: SpaceLimit, spool_directory: Path) -> Iterat
         if path != STANDARD_STREAM and file.seekable():
             yield Archive(path, file, space)
             return
-        with space.temporary_file([spool_directory], 0, "the backup") as spool, _naming_full_disk(spool_directory):
+        with tempfile.TemporaryFile(dir=spool_directory) as spool, _naming_full_disk(spool_directory):
             with waiting_for("the backup to arrive"):
                 while piece := file.read(PIECE_BYTES):
-                    space.require(spool_directory, len(piece), "the rest of the backup")
+                    space.require_essential(spool_directory, len(piece), "the backup", written_bytes=spool.tell())
                     spool.write(piece)
             yield Archive(path, spool, space)
 

@@ -20,7 +20,7 @@ from kajitori.cluster.datadir.record import ClusterRecord, read_record
 from kajitori.cluster.datadir.volume_copies import describe_copy, is_current_copy
 from kajitori.cluster.datadir.volume_disk import check_volume_dir, finish_move, forget_move, take_ownership
 from kajitori.cluster.datadir.volume_inventory import Volume, describe_missing_disk, is_same_place
-from kajitori.cluster.datadir.volume_mark import accept_copy, read_expected
+from kajitori.cluster.datadir.volume_mark import accept_copy, read_expected, reject_all_copies
 from kajitori.kit import durability
 from kajitori.kit.console import confirm, progress
 from kajitori.kit.errors import CommandError
@@ -39,15 +39,20 @@ def choose_volumes(root: Path, directory: Path, *, volume_dir: str | None = None
 
         replaced = _select_replaced(elsewhere) if is_in_place else {}
         changes_place = volume_dir is not None or not is_in_place or any(map(os.path.lexists, replaced))
+        neighbours = (Layout(place.parent) for place in (directory, *replaced))
+        others = [each for each in neighbours if data_dir.is_ours(each) and not is_same_place(each.root, root)]
         if changes_place:
-            _require_stopped([layout, *(Layout(place.parent) for place in (directory, *replaced))])
+            _require_stopped([layout, *others])
         links = "".join(f" {place} becomes a link to them." for place in replaced)
+        links += "".join(f" The pods of the cluster in {each.root} will wait for their volumes." for each in others)
         warning = f"Pods continue with the volumes in {describe_copy(directory)}.{links} No data is deleted."
         confirm(warning, "Continue?", yes=yes)
 
         if changes_place:
             release_volumes(layout, record)
         finish_move(layout)
+        for other in others:
+            reject_all_copies(other)
         for place, volumes in replaced.items():
             _lead_here(layout, place, volumes)
         if not is_in_place:
@@ -85,7 +90,7 @@ def _select_replaced(elsewhere: Sequence[Volume]) -> dict[Path, list[Volume]]:
 
 def _require_stopped(layouts: Sequence[Layout]) -> None:
     for each in layouts:
-        if data_dir.is_ours(each) and is_running(each):
+        if is_running(each):
             raise CommandError(
                 f"the cluster in {each.root} is running: stop it with `kajitori down --data-dir {each.root}`, and "
                 "repeat this command"

@@ -36,6 +36,7 @@ from kajitori.cluster.datadir.volume_claims import known_claims
 from kajitori.cluster.datadir.volume_mark import encode_mark, read_expected
 from kajitori.kit import durability
 from kajitori.kit.console import progress, warn
+from kajitori.kit.disk_space import NoSpace, describe_size
 from kajitori.kit.errors import CommandError
 from kajitori.kit.waiting import waiting_for
 from kajitori.storage.copying import verify_records
@@ -45,8 +46,8 @@ from kajitori.storage.sqlite_file import open_reader, unavailable
 _ELSEWHERE = "write the backup to another disk"
 
 
-class TooLarge(Exception):
-    """An archive has outgrown its limit."""
+class TooLarge(CommandError):
+    """An archive has outgrown its limit, or the room on its disk."""
 
 
 def back_up(root: Path, archive: Path, *, volumes: bool = True) -> int:
@@ -56,6 +57,7 @@ def back_up(root: Path, archive: Path, *, volumes: bool = True) -> int:
     if archive.exists():
         raise CommandError(f"{archive} already exists: choose another name, or remove it")
     with as_command_error(archive, _ELSEWHERE), preparing_backup(layout, archive.parent, volumes=volumes) as backup:
+        backup.require_room(archive.parent, backup.size_bytes)
         backup.write_file(archive, _ELSEWHERE)
     _conclude(backup, str(archive))
     return archive.stat().st_size
@@ -70,7 +72,7 @@ def stream_backup(root: Path, output: BinaryIO, *, volumes: bool = True) -> int:
         nonlocal sent_bytes
         try:
             if directory is not None:
-                backup.space.require(directory, len(data), "the rest of the backup")
+                backup.require_room(directory, len(data), sent_bytes)
             output.write(data)
             output.flush()
         except OSError as error:
@@ -84,7 +86,7 @@ def stream_backup(root: Path, output: BinaryIO, *, volumes: bool = True) -> int:
         layout.backups.mkdir(mode=0o700, exist_ok=True)
         with preparing_backup(layout, layout.backups, volumes=volumes) as backup:
             if (directory := _directory_of(output)) is not None:
-                backup.space.require(directory, backup.size_bytes, "the backup")
+                backup.require_room(directory, backup.size_bytes)
             backup.write(send)
     _conclude(backup, "the backup")
     return sent_bytes
@@ -124,7 +126,7 @@ def preparing_backup(layout: Layout, directory: Path, *, volumes: bool) -> Itera
         reject_lost_state(layout, record)
         _require_settings(layout, record)
         if record.role.is_server and record.store in ("sqlite", ETCD):
-            read_space_limit(layout).require(directory, datastore_bytes(layout), "a copy of the datastore")
+            read_space_limit(layout).require_essential(directory, datastore_bytes(layout), "a copy of the datastore")
             _copy_store(layout, record, Layout(scratch).store)
         yield Backup(layout, record, scratch, has_volumes=volumes)
 
@@ -156,6 +158,14 @@ class Backup:
         """If nothing can be compressed."""
         return self.objects_bytes + self.volumes.size_bytes
 
+    def require_room(self, directory: Path, size_bytes: int, written_bytes: int = 0) -> None:
+        """Raise NoSpace unless this much more of the archive can be written there."""
+        purpose = "the rest of the backup" if written_bytes else "the backup"
+        if self.volumes.included:
+            self.space.require(directory, size_bytes, purpose)
+        else:
+            self.space.require_essential(directory, size_bytes, purpose, written_bytes=written_bytes)
+
     def write(self, send: Callable[[bytes], object]) -> None:
         """`send` takes the archive's bytes, and must not raise OSError."""
         archive = ArchiveWriter(send)
@@ -169,15 +179,17 @@ class Backup:
 
     def write_file(self, path: Path, alternative: str, limit_bytes: float = math.inf) -> None:
         """Write, flush and verify the archive. `alternative` is the advice for a full disk. Raises TooLarge."""
-        self.space.require(path.parent, self.size_bytes, "the backup")
         draft = self._scratch / f"{path.name[:50]}.draft"
         draft.touch(mode=0o600)
 
         def append(data: bytes) -> None:
             if file.tell() + len(data) > limit_bytes:
-                raise TooLarge
+                raise TooLarge(f"one backup needs more than {describe_size(int(limit_bytes))}: raise --backup-size")
             with as_command_error(path, alternative):
-                self.space.require(path.parent, len(data), "the rest of the backup")
+                try:
+                    self.require_room(path.parent, len(data), file.tell())
+                except NoSpace as error:
+                    raise TooLarge(about_file(error, path, alternative)) from None
                 file.write(data)
 
         try:

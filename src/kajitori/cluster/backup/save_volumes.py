@@ -10,13 +10,16 @@ from pathlib import Path
 from kajitori.api.objects.local_path import IMAGE_FILE
 from kajitori.cluster.backup.archive_format import SavedVolume
 from kajitori.cluster.backup.archive_writer import ArchiveWriter, VolumeWriter
+from kajitori.cluster.backup.volume_data import read_inventory
 from kajitori.cluster.datadir.claim_guard import select_lost
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.record import require_record
 from kajitori.cluster.datadir.space_limit import read_space_limit
 from kajitori.cluster.datadir.volume_copies import describe_wrong_copy
 from kajitori.cluster.datadir.volume_format import holds_image
 from kajitori.cluster.datadir.volume_inventory import Volume, describe_elsewhere, describe_missing_disk
 from kajitori.cluster.nodes.daemons import machine_containers
+from kajitori.kit.console import progress
 from kajitori.kit.disk_space import describe_size
 from kajitori.kit.mounts import Place
 from kajitori.kit.waiting import waiting_for
@@ -67,7 +70,7 @@ class VolumePlan:
 def plan_volumes(layout: Layout, inventory: Sequence[Volume]) -> VolumePlan:
     """Measure the directories that pods use. Raises OSError."""
     lost = select_lost(layout, inventory)
-    present = [each for each in inventory if each.is_present and not each.is_hidden and not each.directory.is_file()]
+    present = [each for each in inventory if _has_data(each) and not each.is_hidden and not each.directory.is_file()]
     if problem := describe_missing_disk(layout) or describe_wrong_copy(layout):
         return VolumePlan(failures=dict.fromkeys((*present, *lost), problem))
 
@@ -83,6 +86,11 @@ def plan_volumes(layout: Layout, inventory: Sequence[Volume]) -> VolumePlan:
             except OSError as error:
                 plan.failures[volume] = str(error)
     return plan
+
+
+def _has_data(volume: Volume) -> bool:
+    """A directory that is being removed may have only a part of its files."""
+    return volume.is_present and (volume.declared is None or volume.declared.has_data)
 
 
 def _describe_missing(volume: Volume) -> str:
@@ -117,7 +125,17 @@ def save_volumes(layout: Layout, plan: VolumePlan, archive: ArchiveWriter, scrat
         for measured, copy in zip(group, copies, strict=True):
             if copy.error is not None:
                 plan.failures[measured.volume] = str(copy.error)
-    plan.included = [each for each in plan.included if each.volume not in plan.failures]
+
+    remaining = {
+        each.name for each in read_inventory(layout, require_record(layout)) if _has_data(each) or each.is_lost
+    }
+    deleted = {
+        each.volume for each in plan.included if each.volume.name not in remaining and not each.volume.is_elsewhere
+    }
+    for volume in deleted:
+        progress(f"not in the backup: {volume.title}, which was deleted meanwhile")
+        plan.failures.pop(volume, None)
+    plan.included = [each for each in plan.included if each.volume not in plan.failures and each.volume not in deleted]
 
 
 def _group_by_containers(volumes: Sequence[Measured], mounts: Iterable[Sequence[Place]]) -> list[list[Measured]]:

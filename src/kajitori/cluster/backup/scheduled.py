@@ -54,25 +54,25 @@ def make_scheduled_backup(layout: Layout, now_s: float) -> None:
 
 
 def _write_what_fits(backup: Backup, archive: Path, generations: "_Generations") -> None:
-    volumes = backup.volumes
-    no_room = f"there is no room in {generations.directory}: free some space, {_REMEDIES}"
-    volumes.keep_within(generations.room_bytes() + generations.spare_bytes() - backup.objects_bytes, no_room)
-    generations.make_room(backup.size_bytes)
-    volumes.keep_within(generations.room_bytes() - backup.objects_bytes, no_room)
-
-    # Only an attempt shows how far the data can be compressed.
-    limit_bytes = generations.single_limit_bytes()
-    if volumes.included:
+    """Write the backup, and after each attempt that is too large, leave out more volumes. Only an attempt shows how far
+    the data can be compressed, and how much of it changes meanwhile."""
+    volumes, budget_bytes = backup.volumes, generations.single_limit_bytes()
+    while volumes.included:
+        generations.make_room(min(backup.size_bytes, budget_bytes) + MIB)
+        room_bytes = generations.room_bytes()
+        if backup.size_bytes > room_bytes:  # an attempt that will probably fail must not crowd the pods
+            room_bytes //= 2
+        limit_bytes = max(min(budget_bytes, room_bytes), 0)
         try:
             backup.write_file(archive, _OTHER_DIRECTORY, limit_bytes)
             return
         except TooLarge:
-            too_large = f"a backup may take only {describe_size(limit_bytes)}: raise --backup-size, {_REMEDIES}"
-            volumes.keep_within(min(limit_bytes - backup.objects_bytes, volumes.size_bytes - 1), too_large)
-    try:
-        backup.write_file(archive, _OTHER_DIRECTORY, limit_bytes if backup.record.backup_size else math.inf)
-    except TooLarge:
-        raise CommandError(f"one backup needs more than {describe_size(limit_bytes)}: raise --backup-size") from None
+            remedy = "raise --backup-size" if limit_bytes == backup.record.backup_size * MIB > 0 else "free some space"
+            reason = (
+                f"a backup in {generations.directory} may take only {describe_size(limit_bytes)}: {remedy}, {_REMEDIES}"
+            )
+            volumes.keep_within(min(limit_bytes - backup.objects_bytes, volumes.size_bytes - 1), reason)
+    backup.write_file(archive, _OTHER_DIRECTORY, backup.record.backup_size * MIB or math.inf)
 
 
 class _Generations:
@@ -90,10 +90,6 @@ class _Generations:
 
     def room_bytes(self) -> int:
         return read_space_limit(self._layout).room_bytes(self.directory)
-
-    def spare_bytes(self) -> int:
-        """Return how much `make_room` can free."""
-        return sum(each.size_bytes for each in self._select_spare())
 
     def single_limit_bytes(self) -> int:
         """By default, half of the space that backups can have, so that the next one fits beside this one."""
@@ -116,8 +112,9 @@ class _Generations:
 
     def make_room(self, size_bytes: int) -> None:
         """Delete the oldest backups until this much can be written, if that is possible."""
-        if self.room_bytes() + self.spare_bytes() >= size_bytes:
-            for entry in self._select_spare():
+        spare = self._select_spare()
+        if self.room_bytes() + sum(each.size_bytes for each in spare) >= size_bytes:
+            for entry in spare:
                 if self.room_bytes() < size_bytes:
                     self._delete([entry])
 

@@ -121,6 +121,8 @@ class ClusterRecord(ClusterOptions):
     """Its address of the cluster's second family, if there are both."""
     control_plane: bool = True
     """Whether the API server and the controllers run on this machine. Readers use `role`."""
+    had_backup_volumes: bool = dataclasses.field(default=False, compare=False)
+    """Whether the stored `backup_volumes` is true, which only its owner can have chosen."""
     format: int = PLAIN_VOLUMES
     """The format that was read. Each write computes it again."""
 
@@ -271,6 +273,7 @@ def read_record(layout: Layout) -> ClusterRecord | None:
         )
     fields = dataclasses.fields(ClusterRecord)
     values = {field.name: document[field.name] for field in fields if field.name in document}
+    values["had_backup_volumes"] = values.get("backup_volumes") is True
     for name, value in _STORED_DEFAULTS.items():
         if values.get(name) == value and name not in document.get(_CHOSEN, ()):
             del values[name]
@@ -320,8 +323,9 @@ def encode_record(layout: Layout, record: ClusterRecord, restore: Moves | None =
     """The record's file, with the format that the data directory has now. Raises OSError."""
     volumes = volume_format(layout) if restore is None else MANAGED_VOLUMES
     state = {"format": _format(record, volumes)} | ({} if restore is None else {"restore": restore})
-    # After a rollback, a size of 0 would make every scheduled backup fail.
+    # After a rollback, today's defaults would make scheduled backups fail: that release has a fixed budget.
     backups = {
+        "backup_volumes": record.backup_volumes and record.had_backup_volumes,
         "backup_size": record.backup_size or _STORED_DEFAULTS["backup_size"],
         _CHOSEN: record.changed(_STORED_DEFAULTS),
     }

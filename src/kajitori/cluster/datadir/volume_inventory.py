@@ -148,7 +148,7 @@ def describe_elsewhere(volumes: Sequence[Volume]) -> str:
         f"{subject} exist twice, because the data directory was copied. Their paths lead to {there}, so those in "
         f"{here} lack everything that was written since. Stop the cluster, and either continue in {there}, which you "
         f"must then keep: `{choice_command(layout, there)}`; or switch to {here}: `{choice_command(layout, here)}`. "
-        "Neither deletes data, but the original cluster must then stay stopped, because both would use the same files"
+        "Neither deletes data, but the pods of the original cluster then wait for their volumes"
     )
 
 

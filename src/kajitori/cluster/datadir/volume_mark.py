@@ -126,6 +126,12 @@ def accept_copy(layout: Layout) -> None:
             layout.expected_mark.unlink(missing_ok=True)
 
 
+def reject_all_copies(layout: Layout) -> None:
+    """Make the pods of a cluster wait, because another one has taken over its volumes."""
+    with locking_marks(layout):
+        write_expected(layout, next_mark(None, keeps_branch=False), keeps_branch=False)
+
+
 def encode_mark(mark: Mark) -> str:
     """Return the mark as JSON, without the identity of its file."""
     return json.dumps({each.name: getattr(mark, each.name) for each in fields(Mark)})

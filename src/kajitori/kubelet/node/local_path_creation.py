@@ -3,10 +3,12 @@ enforced size or several nodes (contract: `kajitori.api.objects.local_path`)."""
 
 import asyncio
 import logging
+import time
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from contextlib import asynccontextmanager, nullcontext, suppress
 from functools import partial
 from pathlib import Path
+from typing import NamedTuple
 
 from kajitori.api.kinds.core import PERSISTENT_VOLUME
 from kajitori.api.meta import Object, annotations_of, is_deleting, name_of, namespace_of
@@ -22,6 +24,7 @@ from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.pods.worker import PodWorker
 from kajitori.kubelet.volumes.copy_check import verify_copy
 from kajitori.kubelet.volumes.copying.directory import CopySpace, copy_to_directory, flushed
+from kajitori.kubelet.volumes.copying.moment import TooBusy
 from kajitori.kubelet.volumes.copying.source import Source, Usage
 from kajitori.kubelet.volumes.disk_image import check_image, create_image, mount_image, unmount_image
 from kajitori.kubelet.volumes.local_directory import create_directory, draft_of
@@ -30,6 +33,12 @@ logger = logging.getLogger(__name__)
 
 COPIES_MAX = 4
 """Clones and snapshots that a node copies at a time; further ones wait."""
+BUSY_RETRY_S = 1800.0
+
+
+class _Refusal(NamedTuple):
+    message: str
+    until_s: float
 
 
 class LocalPathCreation:
@@ -48,6 +57,7 @@ class LocalPathCreation:
         self._config = config
         self._workers = workers
         self._space = CopySpace(config.space_limit)
+        self._too_busy: dict[Path, _Refusal] = {}
         self._copies = asyncio.Semaphore(COPIES_MAX)
 
     @property
@@ -126,12 +136,28 @@ class LocalPathCreation:
 
     async def _copy(self, volume: Object, source: Source, usage: Usage, target: Path, draft: Path) -> float:
         """Copy the files. Returns a time: those that have not changed since then are equal in the copy."""
-        if annotations_of(volume).get(local_path.SNAPSHOT_ANNOTATION, local_path.CONSISTENT) != local_path.CONSISTENT:
+        if not _is_consistent(volume):
             since_s = await source.mark_changes()
             await copy_tree(source.directory, target, crosses_mounts=True)
             return since_s
         open_temporary = partial(self._config.space_limit.temporary_file, [draft.parent])
         return await copy_to_directory(source, usage, target, self._config.containers, open_temporary)
+
+    @asynccontextmanager
+    async def _sparing_busy(self, directory: Path, source: Source) -> AsyncIterator[None]:
+        """After a pause in vain, repeat its error for a while, unless the volume's pods have stopped. Otherwise, the
+        retries would keep the application paused for much of the time."""
+        now_s = time.monotonic()
+        self._too_busy = {path: each for path, each in self._too_busy.items() if each.until_s > now_s}
+        if (known := self._too_busy.get(directory)) is not None:
+            is_in_use = await asyncio.to_thread(lambda: self._config.containers.have_writer(source.places()))
+            if is_in_use:
+                raise TooBusy(known.message)
+        try:
+            yield
+        except TooBusy as error:
+            self._too_busy[directory] = _Refusal(str(error), time.monotonic() + BUSY_RETRY_S)
+            raise
 
     @asynccontextmanager
     async def _source(self, volume: Object, draft: Path) -> AsyncIterator[tuple[Source, Usage]]:
@@ -143,9 +169,10 @@ class LocalPathCreation:
         try:
             async with self._copies, mounted as files:
                 source = Source(files)
-                usage = await source.measure()
-                async with self._space.promised(usage, draft):
-                    yield source, usage
+                async with self._sparing_busy(directory, source) if _is_consistent(volume) else nullcontext():
+                    usage = await source.measure()
+                    async with self._space.promised(usage, draft):
+                        yield source, usage
         except OSError as error:
             raise OSError(f"cannot copy volume {directory.name}: {error}") from error
 
@@ -159,6 +186,11 @@ class LocalPathCreation:
             yield target
         finally:
             await asyncio.to_thread(_release, target)
+
+
+def _is_consistent(volume: Object) -> bool:
+    """Only the class of a snapshot can waive that."""
+    return annotations_of(volume).get(local_path.SNAPSHOT_ANNOTATION, local_path.CONSISTENT) == local_path.CONSISTENT
 
 
 def _open_to_all(directory: Path) -> None:

@@ -56,6 +56,9 @@ class Containers:
         """Return the places that each container can write to."""
         return [container.places for container in self._find()]
 
+    def have_writer(self, places: Collection[Place]) -> bool:
+        return any(container.writes_to(places) for container in self._find())
+
     def _find(self) -> Iterator[_Container]:
         """A container's processes are those with its root directory, and their descendants."""
         roots = {root for bundle in self.bundles() if (root := _identify(bundle / "rootfs"))}

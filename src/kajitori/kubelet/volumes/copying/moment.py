@@ -32,6 +32,10 @@ OpenTemporary = Callable[[int, str], BinaryIO]
 """Opens a file for this many bytes and this purpose. Raises NoSpace."""
 
 
+class TooBusy(OSError):
+    """The containers were paused in vain, and would probably be again."""
+
+
 class Receiver(Protocol):
     """Takes the copy. Each method gets a tar archive of the directory `.`, and reads it to its end."""
 
@@ -149,11 +153,11 @@ class _Passes:
                         if await self._try_last_pass():
                             return
         except TimeoutError:
-            raise OSError(
+            raise TooBusy(
                 f"{describe_size(self.changes.size_bytes)} of its files changed during the copy, which could not be "
                 f"copied again within a pause of {PAUSE_MAX_S:g} s: {_AT_REST}"
             ) from None
-        raise OSError("its files keep changing while its pods are paused: stop the other program that writes to them")
+        raise TooBusy("its files keep changing while its pods are paused: stop the other program that writes to them")
 
     async def _try_last_pass(self) -> bool:
         """Pack the changes. Returns False if the directory changed meanwhile."""

@@ -2,19 +2,20 @@
 
 import asyncio
 import time
-from collections.abc import AsyncGenerator
-from contextlib import aclosing, suppress
+from collections.abc import AsyncIterator
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.kit.mounts import Place, current_mounts_under, find_image_mount, place_of
 from kajitori.kit.tar import PATH_BYTES_MAX
 from kajitori.kubelet.command import run
-from kajitori.kubelet.volumes.copying.changes import ENTRY_BYTES, LINE_FORMAT
+from kajitori.kubelet.volumes.copying.changes import LINE_FORMAT
 
 _MARGIN_S = 0.1
 """A file's change time comes from a coarse clock, and is set when a write begins."""
 _CHUNK_BYTES = 1 << 18
+_PACKED_HEADER_BYTES = 128
 
 
 class Incomplete(OSError):
@@ -25,11 +26,13 @@ class Incomplete(OSError):
 class Usage:
     disk_bytes: int
     entries: int
+    content_bytes: int = 0
+    """Without holes, and without the unused ends of blocks."""
 
     @property
     def packed_bytes(self) -> int:
-        """The size in an archive, if nothing can be compressed."""
-        return self.disk_bytes + self.entries * ENTRY_BYTES
+        """The size in a compressed archive, if the content does not shrink."""
+        return self.content_bytes + self.entries * _PACKED_HEADER_BYTES
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,15 +55,17 @@ class Source:
         """Also rejects a directory that is missing, or that could not be extracted again."""
         if not await asyncio.to_thread(self.directory.is_dir):
             raise OSError(f"its directory {self.directory} is missing")
-        blocks = entries = 0
+        disk_bytes = content_bytes = entries = 0
         longest = b""
         with suppress(Incomplete):  # the copy reports what it cannot read
-            async for lines in self._find("-printf", "%b %p\\0"):
-                blocks += sum(int(line.partition(b" ")[0]) for line in lines)
+            async for lines in self._find("-printf", "%b %s %p\\0"):
+                for blocks, size, path in (line.split(b" ", 2) for line in lines):
+                    disk_bytes += int(blocks) * 512
+                    content_bytes += min(int(size), int(blocks) * 512)
+                    longest = path if len(path) > len(longest) else longest
                 entries += len(lines)
-                longest = max(longest, *lines, key=len)
-        reject_long_path(longest.partition(b" ")[2])
-        return Usage(blocks * 512, entries)
+        reject_long_path(longest)
+        return Usage(disk_bytes, entries, content_bytes)
 
     async def flush_image(self) -> None:
         """Write what the file system in the image has in memory to the image."""
@@ -68,7 +73,9 @@ class Source:
 
     async def mark_changes(self) -> float:
         """Return a time that the change time of every file exceeds once the file is written again."""
-        await self.flush_image()
+        if self._image_mounts():
+            await self.flush_image()
+            await asyncio.sleep(2 * _MARGIN_S)  # or that flush would count as a change of the whole image
         mounts = current_mounts_under(self.directory) if self.crosses_mounts else []
         since_s = time.time() - _MARGIN_S
         # A write through a memory mapping updates the change time only if its page was clean.
@@ -86,8 +93,7 @@ class Source:
 
     async def has_changed(self, since_s: float) -> bool:
         try:
-            async with aclosing(self._find("-newerct", f"@{since_s:.3f}", "-printf", "x\\0", "-quit")) as found:
-                return await anext(found, None) is not None
+            return bool([lines async for lines in self._find("-newerct", f"@{since_s:.3f}", "-print0", "-quit")])
         except Incomplete:
             return True
 
@@ -96,7 +102,7 @@ class Source:
         async for some in self._find("-printf", LINE_FORMAT):
             lines += some
 
-    async def _find(self, *words: str) -> AsyncGenerator[list[bytes], None]:
+    async def _find(self, *words: str) -> AsyncIterator[list[bytes]]:
         """Yield the output in lists of lines. Sockets are left out, as tar does."""
         scope = () if self.crosses_mounts else ("-xdev",)
         process = await asyncio.create_subprocess_exec(
