@@ -50,7 +50,7 @@ class SnapshotCluster:
         self.client, self.clock, self.top = LocalClient(server), clock, top
         self.node = LocalClient(server, User("system:node:n1", ("system:nodes", "system:authenticated")))
         config = SimpleNamespace(claims_dir=None, check_volume_path=str, node_name="n1", root_dir=top)
-        config.space_limit, config.containers = SpaceLimit(), top and Containers(top / "paused", tuple)
+        config.space_limit, config.containers = SpaceLimit(), top and Containers(top.with_suffix(".paused"), tuple)
         events = EventRecorder(self.node, clock, "kubelet")
         self.duties = (
             local_path_creation.LocalPathCreation(self.node, events, config, {}),

@@ -1,6 +1,6 @@
 """A pause stops exactly the containers that write to a volume, and they resume whatever happens.
 
-A container here is a shell with its own root directory and mount namespace.
+A container here is a process and its child, with their own root directory and mount namespace.
 """
 
 import asyncio
@@ -22,9 +22,8 @@ from kajitori.kubelet.runtime.pause import Containers
 PRIVATE = ("unshare", "--map-root-user", "--mount")
 START = """
 cd "$1"; mkdir data
-for name in usr bin lib lib64; do [ ! -e /$name ] || { mkdir $name; mount --rbind /$name $name; }; done
 mount --bind "$2" data; [ "$3" = rw ] || mount -o remount,bind,ro data
-exec /usr/sbin/chroot . /bin/sh -c '(echo started; exec sleep 600); :'
+exec "$0" -c 'import os, time; os.chroot("."); os.fork() or os.write(1, b"started\\n"); time.sleep(600)'
 """
 COPIER = """
 import asyncio, sys, time
@@ -70,10 +69,10 @@ class Machine:
         return process.pid
 
     def run(self, mounted="volume", mode="rw"):
-        """Return the pids of a container's shell and of its child."""
+        """Return the pids of a container."""
         (root := self.top / f"bundles/{len(self.started)}/rootfs").mkdir(parents=True)
-        shell = self.start(*PRIVATE, "sh", "-ec", START, "sh", root, self.top / mounted, mode)
-        return [shell, *children_of(shell)]
+        parent = self.start(*PRIVATE, "sh", "-ec", START, sys.executable, root, self.top / mounted, mode)
+        return [parent, *children_of(parent)]
 
     def pausing(self):
         return self.containers.pausing(lambda: [place_of(self.top / "volume")])
