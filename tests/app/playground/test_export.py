@@ -120,7 +120,19 @@ def test_another_export_withdraws_only_what_it_lacks_and_deletes_no_edit(course,
     assert material_in(site) == whole
     export.export(site, [course / "lessons"], home=course / "files")
     assert whole - material_in(site) == {"lessons/gone.yaml", "lessons/gone.svg", "files/exam/gone", "files/exam"}
-    assert [each.read_text() for each in cache_folder().glob("withdrawn-*/lessons/gone.svg")] == ["edited"]
+    assert [each.read_text() for each in course.glob("site-withdrawn-*/lessons/gone.svg")] == ["edited"]
+
+
+def test_without_a_record_a_listed_file_moves_beside_the_site_and_not_into_a_cache(course, monkeypatch, capsys):
+    site = course / "site"
+    (site / withdrawal.RECORD).unlink()
+    (site / "files/mine.txt").write_text("by hand")
+    (site / "files.txt").write_text("mine.txt\n")
+    monkeypatch.chdir(site)
+    export.export(Path(), home=course / "files")
+    [moved] = course.glob("site-withdrawn-*/files/mine.txt")
+    assert moved.read_text() == "by hand" and str(moved.parents[1]) in capsys.readouterr().err
+    assert not (site / "files/mine.txt").exists() and not cache_folder().exists()
 
 
 def test_a_record_cannot_withdraw_a_file_outside_the_material(course):

@@ -10,7 +10,6 @@ from pathlib import Path
 import orjson
 
 from kajitori.app.playground.contents import Files
-from kajitori.app.playground.downloads import cache_folder
 from kajitori.app.playground.teacher_files import FILE_INDEX
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.console import progress
@@ -62,21 +61,28 @@ def write_record(site: Path, earlier: dict[str, str], files: Files) -> None:
 
 
 def withdraw(site: Path, names: Collection[str], record: dict[str, str]) -> None:
-    """Remove these files, and the folders that they leave empty. One that may have been edited in the site could be
-    the only copy, so it is moved out. Raises OSError."""
+    """Remove these files, and the folders that they leave empty. One that may have been added or edited in the site
+    could be the only copy, so it is moved to a new directory beside the site. Raises OSError."""
     shelter: Path | None = None
     for name in (each for each in names if _is_material(site, each)):
         if _digest((path := site / name).read_bytes()) == record[name]:
             path.unlink()
         else:
-            cache_folder().mkdir(parents=True, exist_ok=True)
-            shelter = shelter or Path(tempfile.mkdtemp(prefix="withdrawn-", dir=cache_folder()))
+            shelter = shelter or _create_shelter(site.resolve())
             (shelter / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.move(path, shelter / name)
-            progress(f"{name} is no longer part of the site. It may have been edited there, so it is now in {shelter}.")
+            progress(
+                f"{name} is no longer part of the site. It may have been added or edited by hand, so it is now in "
+                f"{shelter}. To publish it again, add it to --{name.partition('/')[0]}."
+            )
         for folder in Path(name).parents[:-1]:
             with suppress(OSError):  # it has other files
                 (site / folder).rmdir()
+
+
+def _create_shelter(site: Path) -> Path:
+    """Create a directory for withdrawn files. Within the site it would be published, and a cache may be discarded."""
+    return Path(tempfile.mkdtemp(prefix=f"{site.name}-withdrawn-", dir=site.parent))
 
 
 def _digest(content: bytes) -> str:
