@@ -21,7 +21,16 @@ pytestmark = pytest.mark.sweep
 POD = {
     "kind": "Pod",
     "metadata": {"name": "web"},
-    "spec": {"containers": [{"name": "a", "image": "a:1"}, {"name": "b", "image": "b:`9"}], "priority": 7},
+    "spec": {
+        "containers": [
+            {"name": "a", "image": "a:1", "args": ["sleep", "9999"], "env": [{"name": "MOOD", "value": "1"}]},
+            {"name": "b", "image": "b:`9"},
+        ],
+        "priority": 7,
+        "enableServiceLinks": True,
+        "securityContext": {"seccompProfile": {"type": "Unconfined"}},
+        "nodeSelector": {"disk": "ssd"},
+    },
     "status": {"conditions": [{"type": "Ready", "status": "True"}]},
 }
 SECRET = {"kind": "Secret", "metadata": {"name": "a"}, "data": {"key": "eA=="}}
@@ -38,9 +47,14 @@ SEEN = {
     "pods.web.spec.containers.exists(c, c.name == 'b' && c.image == 'b:1')": "The Pod `web` uses the image `b:'9`.",
     "pods.web.spec.containers.exists(c, c.name == 'c' && c.image == 'b:1')": "Containers of the Pod `web`: `a`, `b`.",
     "[readyPods].all(own, own.all(p, p.spec.nodeName == own[0].spec.nodeName))": "The pod `web` has no node yet.",
-    "pods.all(name, has(pods[name].spec.volumes))": "The Pod `web` does not have this yet.",
-    "pods.web.spec.priority == 1": "The Pod `web` has the value `7` here.",
-    "secrets.a.data.key == ''": "The Secret `a` does not meet this yet.",
+    "pods.all(name, has(pods[name].spec.volumes))": "The Pod `web` has no `volumes` yet.",
+    "pods.web.spec.priority == 1": "In the Pod `web`, `priority` is `7`.",
+    "!pods.web.spec.enableServiceLinks": "In the Pod `web`, `enableServiceLinks` is `true`.",
+    "pods.web.spec.containers[0].args == ['sleep']": "In the Pod `web`, `args` is `[sleep, 9999]`.",
+    "pods.web.spec.containers[0].env.exists(e, e.name == 'MODE')": "In the Pod `web`, `env` is `[MOOD]`.",
+    "pods.web.spec.nodeSelector == {}": "In the Pod `web`, `nodeSelector` is `{disk: ssd}`.",
+    "pods.web.spec.securityContext.seccompProfile.type == ''": "In the Pod `web`, `type` is `Unconfined`.",
+    "secrets.a.data.key == ''": "In the Secret `a`, `key` does not meet this yet.",
     "secrets.given.type == ''": "The lesson's Secret `given` was deleted: create it again, or start the lesson again.",
     "remembered == 1": "",
 }

@@ -9,7 +9,7 @@ from typing import Any
 
 import orjson
 
-from kajitori.api.meta import Object, is_deleting, name_of, status_of
+from kajitori.api.meta import Object, is_deleting, name_of, status_of, value_at
 from kajitori.api.objects.pods import is_ready
 from kajitori.api.yaml_documents import load_yaml
 from kajitori.learn.course.expressions import KINDS
@@ -118,18 +118,36 @@ def _describe_field(reading: Reading, owner: Object, language: str) -> str:
     about["key"] = _code(fields[-1])
     if value is MISSING:
         return say(_find_sentence(owner, fields, " missing") or "field missing", language, **about)
-    if owner["kind"] == "Secret":
+    # A pod's conditions or a Job's times would fill the sentence with what no manifest has.
+    is_report = fields[0] == "status" and isinstance(value, list | dict) and not _find_sentence(owner, fields, "")
+    if owner["kind"] == "Secret" or is_report:
         return say("field differs", language, **about)
-    if isinstance(value, list):
+    if isinstance(value, list) and (key := _find_sentence(owner, fields, "")):
         names = [each.get("name") or each.get("key") for each in value if isinstance(each, dict)]
-        key = _find_sentence(owner, fields, "") or "field differs"
         return say(key, language, **about, value=_names(filter(None, names)), count=len(value))
     text = value if isinstance(value, str) else orjson.dumps(value).decode()
     key = _find_sentence(owner, fields, f"={text}") or _find_sentence(owner, fields, "")
-    if not key and fields[-1] in _IDENTIFIERS:
+    if key:
+        return say(key, language, **about, value=_code(text), count=_code(text).strip("`"))
+    if _is_identifier(owner, fields):
         return ""
-    fallback = "field differs" if isinstance(value, dict | bool) else "field"
-    return say(key or fallback, language, **about, value=_code(text), count=_code(text).strip("`"))
+    return say("field", language, **about, value=_code(_as_in_manifest(value)))
+
+
+def _is_identifier(owner: Object, fields: Sequence[str]) -> bool:
+    """Whether the field identifies the object, or an item of a list."""
+    is_in_list = value_at(owner, tuple(fields)) is None
+    return fields[-1] in _IDENTIFIERS and (is_in_list or fields[0] == "metadata")
+
+
+def _as_in_manifest(value: object) -> str:
+    """The value in YAML's flow style, without quotes. The name of an item stands for all of it."""
+    if isinstance(value, list):
+        items = (each.get("name", each) if isinstance(each, dict) else each for each in value)
+        return f"[{', '.join(map(_as_in_manifest, items))}]"
+    if isinstance(value, dict):
+        return "{" + ", ".join(f"{key}: {_as_in_manifest(each)}" for key, each in value.items()) + "}"
+    return value if isinstance(value, str) else orjson.dumps(value).decode()
 
 
 def _find_sentence(owner: Object, fields: Sequence[str], ending: str) -> str:

@@ -27,9 +27,9 @@ body: {en: "The response is {value}.", ja: "現在のレスポンスは{value}�
 responding pods: {en: "Pods that respond ({count}): {names}.", ja: "応答するPodは{count}個です（{names}）。"}
 
 # For a field without a sentence of its own
-field: {en: "The {kind} {name} has the value {value} here.", ja: "{kind} {name}では、この値が{value}になっています。"}
-field differs: {en: "The {kind} {name} does not meet this yet.", ja: "{kind} {name}は、まだこの条件を満たしていません。"}
-field missing: {en: "The {kind} {name} does not have this yet.", ja: "{kind} {name}には、該当する設定や状態がまだありません。"}
+field: {en: "In the {kind} {name}, {key} is {value}.", ja: "{kind} {name}の{key}は{value}です。"}
+field differs: {en: "In the {kind} {name}, {key} does not meet this yet.", ja: "{kind} {name}の{key}は、まだこの条件を満たしていません。"}
+field missing: {en: "The {kind} {name} has no {key} yet.", ja: "{kind} {name}には、{key}がまだありません。"}
 
 # Fields, as `[KIND].END OF THE PATH`, then nothing, `=VALUE` or ` missing`. `*` is any key.
 .readyPods: &ready {en: "Ready pods of the {kind} {name}: {count}.", ja: "{kind} {name}のReadyなPodは{count}個です。"}
@@ -55,7 +55,6 @@ field missing: {en: "The {kind} {name} does not have this yet.", ja: "{kind} {na
 .requests.* missing: {en: "The {kind} {name} requests no {key}.", ja: "{kind} {name}は{key}を要求していません。"}
 .limits.*: {en: "The {kind} {name} is limited to {value} of {key}.", ja: "{kind} {name}の{key}の上限は{value}です。"}
 .limits.* missing: {en: "The {kind} {name} has no limit for {key}.", ja: "{kind} {name}に{key}の上限はありません。"}
-.securityContext.*: {en: "In the {kind} {name}, {key} is {value}.", ja: "{kind} {name}の{key}は{value}です。"}
 .securityContext.* missing: {en: "The {kind} {name} does not set {key}.", ja: "{kind} {name}に{key}は設定されていません。"}
 .labels.*: {en: "The label {key} of the {kind} {name} is {value}.", ja: "{kind} {name}のラベル{key}の値は{value}です。"}
 .labels.* missing: {en: "The {kind} {name} has no label {key}.", ja: "{kind} {name}にラベル{key}はありません。"}
@@ -63,7 +62,6 @@ field missing: {en: "The {kind} {name} does not have this yet.", ja: "{kind} {na
 .data.*: {en: "The key {key} of the {kind} {name} has the value {value}.", ja: "{kind} {name}のキー{key}の値は{value}です。"}
 .data.* missing: {en: "The {kind} {name} has no key {key}.", ja: "{kind} {name}にキー{key}はありません。"}
 .deletionTimestamp: {en: "The {kind} {name} is being deleted.", ja: "{kind} {name}は削除中です。"}
-.maxUnavailable: {en: "In the {kind} {name}, {key} is {value}.", ja: "{kind} {name}の{key}は{value}です。"}
 .minimum missing: {en: "The {kind} {name} sets no minimum.", ja: "{kind} {name}には、最小値の指定がありません。"}
 Pod.spec.nodeName: {en: "The pod {name} is on the node {value}.", ja: "Pod {name}は、ノード{value}に配置されています。"}
 Pod.spec.nodeName missing: {en: "The pod {name} has no node yet.", ja: "Pod {name}のノードは、まだ決まっていません。"}
