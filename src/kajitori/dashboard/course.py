@@ -144,7 +144,7 @@ class Course:
         if (tutor := self._tutors.get(key := (lesson.name, run, number))) is None:
             if len(self._tutors) >= TUTORS_MAX:
                 self._dismiss_tutors()
-            tutor = Tutor(cluster.client, cluster.clock, lesson, number, _terminals(cluster, lesson))
+            tutor = Tutor(cluster.client, cluster.clock, lesson, number, LessonTerminals(lesson, cluster.containers))
             if (saved := params.document("record")).items() >= place.items():
                 tutor.resume(saved)
             self._tutors[key] = tutor
@@ -162,7 +162,7 @@ class Course:
         """All checks of a timed lesson, and whether a pod was starting while they were evaluated."""
         lesson = self._named(params)
         was_starting = await _has_starting_pods(cluster, lesson.namespace)
-        met = await check_all_steps(cluster.client, cluster.clock, lesson, _terminals(cluster, lesson))
+        met = await check_all_steps(cluster.client, cluster.clock, lesson, LessonTerminals(lesson, cluster.containers))
         return {
             "met": met,
             "hasStartingPods": was_starting or await _has_starting_pods(cluster, lesson.namespace),
@@ -179,10 +179,6 @@ class Course:
 
     async def _install_scoring(self, _cluster: Cluster, params: Params) -> None:
         self._plugin().install(params.text("source"), self._named(params).namespace)
-
-
-def _terminals(cluster: Cluster, lesson: Lesson) -> LessonTerminals:
-    return LessonTerminals(lesson, cluster.containers.terminals if cluster.containers else ())
 
 
 async def _has_starting_pods(cluster: Cluster, namespace: str) -> bool:

@@ -83,7 +83,7 @@ class Player:
         return result
 
     def _open(self, number: int) -> Tutor:
-        terminals = LessonTerminals(self.lesson, self._nodes.terminals)
+        terminals = LessonTerminals(self.lesson, self._nodes)
         tutor = self._tutors[number] = Tutor(self._client, self.clock, self.lesson, number, terminals)
         tutor.remembered = self._remembered
         folder = f"{self.lesson.namespace}/" if self.lesson.has_folder else ""

@@ -78,7 +78,7 @@ class Moment:
             readings = observe(lacking[0], self.variables) if lacking else [Reading("pods", (query.sender,), MISSING)]
         else:
             readings = observe(query.expression, await self._scope(query))
-        context = sentences.Context(language, self.variables, self._setup, query.access, responses or ())
+        context = sentences.Context(language, self.variables, self._setup, query.access, responses or (), query.sender)
         return sentences.describe(readings, context)
 
     async def _evaluate(self, query: Query) -> tuple[Any, str]:

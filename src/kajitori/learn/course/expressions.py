@@ -19,8 +19,12 @@ from kajitori.learn.course.fields import find_unknown_fields
 _STABLE = [each for each in BUILTIN if "list" in each.verbs and each.version[1:].isdigit()]
 KINDS = {each.plural: each for each in sorted(_STABLE, key=lambda each: (not each.group, each.version))}
 """Variables that map the names of objects to the objects. The core group wins, and then the newest version."""
-VARIABLES = ("objects", "readyPods", "responses", "allowed", "remembered", "before", "scripts", "files", "etcd")
+VARIABLES = (
+    *("objects", "readyPods", "responses", "allowed", "remembered", "before"),
+    *("scripts", "files", "podFiles", "etcd"),
+)
 _OTHER_KIND = re.compile(r"""\bobjects\s*(?:\[\s*["']([\w.-]+)["']|\.(\w+))""")
+_ABSOLUTE_PATH = re.compile(r"""["'](/[^"']+)["']""")
 _PLACEHOLDER = re.compile(r"\{\{ (.+?) \}\}")
 
 
@@ -42,6 +46,11 @@ class Expression:
     def other_kinds(self) -> list[str]:
         """The keys that it reads from `objects`, such as `widgets.example.com`."""
         return ["".join(each) for each in _OTHER_KIND.findall(self.source)]
+
+    @property
+    def pod_paths(self) -> list[str]:
+        """The files that it may read from `podFiles`."""
+        return _ABSOLUTE_PATH.findall(self.source) if "podFiles" in self.program.uses else []
 
     def value(self, variables: Mapping[str, Any]) -> Any:
         """As JSON. Raises EvaluationError, also for an object or field that does not exist."""

@@ -112,6 +112,7 @@ def _unavailable_variables(lesson: Lesson, number: int, place: str) -> Iterator[
         yield "etcd", "`etcd` needs `requires: {etcd: 3}`"
     if not lesson.containers:
         yield "scripts", "`scripts` needs `requires: {containers: true}`"
+        yield "podFiles", "`podFiles` needs `requires: {containers: true}`"
 
 
 def parse_lesson(file: Path, text: str) -> Lesson:

@@ -25,13 +25,14 @@ _IDENTIFIERS = ("name", "type", "uid")
 
 @dataclass(frozen=True, slots=True)
 class Context:
-    """`access` and `responses` are those of the check."""
+    """`access`, `responses` and their `sender` are those of the check."""
 
     language: str
     variables: Mapping[str, Any]
     setup: Sequence[Object]
     access: Mapping[str, str]
     responses: Sequence[Response]
+    sender: str = ""
 
 
 @cache
@@ -57,6 +58,8 @@ def _describe_reading(reading: Reading, context: Context) -> str:
         return _describe_responses(reading, context)
     if reading.variable == "allowed":
         return say("allowed" if reading.value else "denied", language, **context.access)
+    if reading.variable == "podFiles":
+        return _describe_pod_file(reading, language)
     if reading.variable == "readyPods":
         return _describe_ready_pods(context)
     if reading.variable == "objects" and reading.fields:
@@ -77,6 +80,17 @@ def _describe_objects(kind: str, objects: Mapping[str, Object], missing: Sequenc
     if not objects:
         return say("no objects", language, kind=kind)
     return say("objects", language, kind=kind, count=len(objects), names=_names(objects))
+
+
+def _describe_pod_file(reading: Reading, language: str) -> str:
+    match reading.fields:
+        case (pod,) if reading.value is MISSING:
+            return say("pod not running", language, name=_code(pod))
+        case (pod, path) if reading.value is MISSING:
+            return say("no file", language, name=_code(pod), path=_code(path))
+        case (pod, path):
+            return say("file", language, name=_code(pod), path=_code(path), value=_code(reading.value))
+    return ""
 
 
 def _describe_ready_pods(context: Context) -> str:
@@ -104,6 +118,9 @@ def _describe_responses(reading: Reading, context: Context) -> str:
         if reason and (language != "ja" or reason != failure.reason):
             return say("reason", language, reason=reason)
         return say("no response", language) if failure.fault else say("error status", language, status=failure.status)
+    if reading.fields == ("status",):
+        key = "pod connects" if context.sender else "connects"
+        return say(key, language, name=_code(context.sender), status=reading.value)
     if reading.fields == ("body",):
         return say("body", language, value=_code(reading.value.strip().partition("\n")[0]))
     pods = [each.pod for each in context.responses if each.pod]

@@ -1,8 +1,11 @@
 # What an unmet check says. Each entry is a whole sentence in every language; only names and values are inserted.
 too early: {en: First meet the checks above., ja: 先に、上の条件を満たしてください。}
 new try:
-  en: "A new try has begun, so do the task again. In the last one, this did not hold: “{check}”."
-  ja: "最初の状態に戻ったので、もう一度課題に取り組んでください。前回は、条件「{check}」が途中で満たされなくなりました。"
+  en: "A new try has begun: nothing was undone, and the step is judged again from the present state. Do the task again. In the last try, this did not hold: “{check}”."
+  ja: "これまでの操作は取り消さずに、現在の状態から判定をやり直します。もう一度課題に取り組んでください。前回は、条件「{check}」が途中で満たされなくなりました。"
+since new try:
+  en: "{sentence} Only changes since the new try began count."
+  ja: "{sentence}判定の対象は、判定をやり直してからの変更だけです。"
 violated: {en: This did not hold for the whole step., ja: ステップの途中で、この条件が満たされなくなりました。}
 no object: {en: "There is no {kind} {name}.", ja: "{kind} {name}はありません。"}
 deleted object:
@@ -14,6 +17,9 @@ objects: {en: "{kind} objects now ({count}): {names}.", ja: "現在の{kind}は{
 no ready pods: {en: No pod is ready., ja: ReadyなPodはありません。}
 ready pods: {en: "Ready pods now ({count}): {names}.", ja: "現在、ReadyなPodは{count}個です（{names}）。"}
 pod not ready: {en: "The pod {name} is not ready: its status is {state}.", ja: "Pod {name}はReadyではありません。状態は{state}です。"}
+pod not running: {en: "The pod {name} is not running.", ja: "Pod {name}は動いていません。"}
+no file: {en: "The pod {name} has no file {path}.", ja: "Pod {name}に、ファイル{path}はありません。"}
+file: {en: "In the pod {name}, the file {path} contains {value}.", ja: "Pod {name}のファイル{path}の内容は{value}です。"}
 allowed:
   en: "The ServiceAccount `{serviceAccount}` may `{verb}` `{resource}`."
   ja: "ServiceAccount `{serviceAccount}`には、`{resource}`の`{verb}`が許可されています。"
@@ -23,6 +29,10 @@ denied:
 reason: {en: "The request fails: {reason}.", ja: "リクエストは失敗します。{reason}。"}
 no response: {en: The request gets no response., ja: リクエストに応答がありません。}
 error status: {en: "The request fails with the status {status}.", ja: "リクエストは、ステータスコード{status}で失敗します。"}
+connects: {en: "The connection works, and the response has the status {status}.", ja: "現在は接続でき、ステータスコード{status}が返ります。"}
+pod connects:
+  en: "The pod {name} can still connect, and gets the status {status}."
+  ja: "Pod {name}からはまだ接続でき、ステータスコード{status}が返ります。"
 body: {en: "The response is {value}.", ja: "現在のレスポンスは{value}です。"}
 responding pods: {en: "Pods that respond ({count}): {names}.", ja: "応答するPodは{count}個です（{names}）。"}
 
@@ -66,7 +76,7 @@ field missing: {en: "The {kind} {name} has no {key} yet.", ja: "{kind} {name}に
 Pod.spec.nodeName: {en: "The pod {name} is on the node {value}.", ja: "Pod {name}は、ノード{value}に配置されています。"}
 Pod.spec.nodeName missing: {en: "The pod {name} has no node yet.", ja: "Pod {name}のノードは、まだ決まっていません。"}
 Pod.podIP missing: {en: "The pod {name} has no IP address yet.", ja: "Pod {name}には、まだIPアドレスがありません。"}
-Pod.metadata.uid: {en: "The pod {name} has not been replaced or deleted.", ja: "Pod {name}は、元のPodのままです。"}
+Pod.metadata.uid: {en: "The pod {name} is the same one as when the checks began.", ja: "Pod {name}は、判定を始めた時点と同じPodです。"}
 Pod.restartCount: {en: "Restarts of the pod {name}: {count}.", ja: "Pod {name}の再起動回数は{count}回です。"}
 Pod.qosClass: {en: "The QoS class of the pod {name} is {value}.", ja: "Pod {name}のQoSクラスは{value}です。"}
 Service.spec.type: {en: "The type of the Service {name} is {value}.", ja: "Service {name}のタイプは{value}です。"}

@@ -196,11 +196,15 @@ class Tutor:
     async def _judge_state(self, moment: Moment, number: int, check: Check, language: str) -> tuple[Verdict, str]:
         if number in self._try.violated:
             return Verdict(False), say("violated", language)
-        needs_try = check.is_invariant or "before" in check.query.expression.program.uses
-        if needs_try and self._try.phase is Phase.WAITING:
+        compares_with_start = "before" in check.query.expression.program.uses
+        if (check.is_invariant or compares_with_start) and self._try.phase is Phase.WAITING:
             return Verdict(False), ""
         verdict = await moment.judge(check.query)
-        return verdict, "" if verdict.is_met else await moment.describe(check, language)
+        sentence = "" if verdict.is_met else await moment.describe(check, language)
+        if sentence and compares_with_start and self._try.violated_earlier:
+            # The learner remembers changes of the last try, which are now part of the starting state.
+            sentence = say("since new try", language, sentence=sentence)
+        return verdict, sentence
 
     def _advise(self, adviser: Mistake | Start, moment: Moment, language: str) -> str:
         if isinstance(adviser, Mistake) or self._try.phase is not Phase.RUNNING:

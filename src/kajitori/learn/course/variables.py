@@ -1,6 +1,6 @@
 """Reads the variables of a lesson's expressions from the cluster and the terminals."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from http import HTTPStatus
 from typing import Any, Protocol
 
@@ -25,13 +25,16 @@ CACHED = "0"
 
 
 class Terminals(Protocol):
-    """The learner's terminals. Both methods return texts by their names, and nothing outside the playground."""
+    """What the learner's terminals reach. Each method returns texts by name, and nothing outside the playground."""
 
     def read_scripts(self) -> dict[str, str]:
         """Those that a shell is running."""
 
     def read_files(self) -> dict[str, str]:
         """The lesson's files as they are now."""
+
+    def read_pod_files(self, pod: Object, paths: Collection[str]) -> dict[str, str] | None:
+        """Those of these files that the pod's first container has; None unless it runs."""
 
 
 async def read_variables(
@@ -40,7 +43,7 @@ async def read_variables(
     """Only what the expressions use is read. Raises StatusError and Disconnected."""
     used = {name for each in expressions for name in each.program.uses}
     workloads = used.intersection(WORKLOADS)
-    if workloads or "readyPods" in used:
+    if workloads or "readyPods" in used or "podFiles" in used:
         used.add("pods")
     if "deployments" in used:
         used.add("replicasets")
@@ -63,6 +66,10 @@ async def read_variables(
         found["scripts"] = terminals.read_scripts()
     if "files" in used:
         found["files"] = terminals.read_files()
+    if "podFiles" in used:
+        paths = {path for each in expressions for path in each.pod_paths}
+        files = {name_of(pod): terminals.read_pod_files(pod, paths) for pod in pods}
+        found["podFiles"] = {name: texts for name, texts in files.items() if texts is not None}
     return found
 
 

@@ -1,20 +1,20 @@
 """What a lesson needs of the playground beyond its API: all of its nodes, and the programs of its terminals."""
 
 import posixpath
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
-from kajitori.api.errors import AlreadyExists
+from kajitori.api.errors import AlreadyExists, StatusError
 from kajitori.api.kinds.core import NODE
-from kajitori.api.meta import labels_of, name_of
+from kajitori.api.meta import Object, labels_of, name_of
 from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock
 from kajitori.learn.course.classroom import until
 from kajitori.learn.course.lesson import Lesson
 from kajitori.learn.course.variables import CACHED
-from kajitori.learn.shell.call import Machine
+from kajitori.learn.shell.call import Containers, Machine
 from kajitori.learn.shell.components import CONTROL_PLANE_NODE
 from kajitori.learn.shell.session import HOME
 from kajitori.sim.groups import shapes_of
@@ -50,10 +50,14 @@ async def end_programs(terminals: Iterable[Machine]) -> None:
 
 @dataclass(frozen=True, slots=True)
 class LessonTerminals:
-    """What a lesson's checks can read of the terminals."""
+    """What a lesson's checks can read of the terminals and containers, which only the playground has."""
 
     lesson: Lesson
-    machines: Sequence[Machine]
+    containers: Containers | None
+
+    @property
+    def machines(self) -> Sequence[Machine]:
+        return self.containers.terminals if self.containers else ()
 
     def read_scripts(self) -> dict[str, str]:
         """A process does not record its working directory, so a relative path is looked up like a lesson's file."""
@@ -70,6 +74,20 @@ class LessonTerminals:
         """All terminals share their files."""
         names = [name for step in self.lesson.steps for name in step.files] if self.machines else []
         return {name: text for name in names if (text := self._read(self.machines[0], name)) is not None}
+
+    def read_pod_files(self, pod: Object, paths: Collection[str]) -> dict[str, str] | None:
+        """The files are read as the container's user."""
+        try:
+            container = self.containers and self.containers.find(pod, pod["spec"]["containers"][0]["name"])
+        except StatusError:  # it has not started, or its node is unreachable
+            return None
+        if not (container and container.is_running):
+            return None
+        found = {}
+        for path in paths:
+            with suppress(OSError):
+                found[path] = container.files.read(path)
+        return found
 
     def _read(self, machine: Machine, path: str) -> str | None:
         own = [posixpath.join(HOME, self.lesson.namespace)] if self.lesson.has_folder else []
