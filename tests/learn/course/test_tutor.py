@@ -5,11 +5,13 @@ from functools import partial
 import pytest
 
 from kajitori.api.errors import BadRequest
+from kajitori.learn.course.catalogue import built_in
 from kajitori.learn.playground.store import SavedStorage
 from tests.support.course import learning
 
 pytestmark = pytest.mark.sweep
 
+LESSONS = {each.name: each for each in built_in()}
 CREATE = "kubectl create deployment web --image=web:1 --replicas=4"
 UPDATE = "kubectl set image deployment/web web=web:{}".format
 
@@ -79,3 +81,70 @@ async def test_an_answer_counts_only_after_the_work_that_it_is_about():
         await learner.do("kubectl delete ingress api")
         result = await check(inputs=["", "404"])
         assert not result["done"] and "一致するIngressのルールがありません" in result["saw"][1]
+
+
+async def test_a_new_try_says_that_it_is_judged_from_the_present_state():
+    async with learning() as learner:
+        await learner.start("configmaps")
+        await learner.do("kubectl create configmap settings --from-literal=GREETING=a", wait_s=20)
+        check = checker(learner, "configmaps", 1)
+        await check()
+        await learner.do("""kubectl patch configmap settings -p '{"data": {"GREETING": "x"}}'""", wait_s=0)
+        await learner.do("kubectl rollout restart deployment/web", wait_s=30)
+        result = await check()
+        assert "現在の状態から判定をやり直します" in result["advice"]
+        assert result["saw"][0].endswith("`x`です。判定の対象は、判定をやり直してからの変更だけです。")
+
+
+async def test_both_notes_are_read_in_the_container_and_a_wrong_text_is_shown():
+    async with learning() as learner:
+        await learner.start("volumes")
+        check = checker(learner, "volumes", 1)
+        assert (await check())["saw"][0] == "Pod `db-1`は動いていません。"
+        learner.shell.context.files.update(LESSONS["volumes"].steps[0].files)
+        await learner.do("kubectl apply -f db.yaml", wait_s=20)
+        write = "kubectl exec db-1 -- sh -c 'echo {}'".format
+        await learner.do(write("helo > note.txt"))
+        assert (await check())["saw"][0].endswith("note.txt`の内容は`helo`です。")
+        await learner.do(write("hello > note.txt"))
+        assert (await check())["saw"] == ["", "Pod `db-1`に、ファイル`/tmp/note.txt`はありません。", ""]
+        await learner.do(write("hello > /tmp/note.txt"))
+        assert (await check())["done"]
+
+
+async def test_a_claim_that_is_being_deleted_does_not_count_as_kept():
+    async with learning() as learner:
+        await learner.start("volumes")
+        learner.shell.context.files.update(LESSONS["volumes"].steps[0].files)
+        await learner.do("kubectl apply -f db.yaml", wait_s=20)
+        check = checker(learner, "volumes", 3)
+        await check()
+        await learner.do("kubectl scale sts db --replicas=1; kubectl delete pvc --all --wait=false", wait_s=40)
+        assert (await check())["met"][:3] == [True, False, False]
+
+
+async def test_deleting_the_namespace_does_not_count_as_deleting_the_pod():
+    async with learning() as learner:
+        await learner.start("pods")
+        await learner.do("kubectl run web --image=web:1; kubectl delete namespace lesson-pods --wait=false")
+        for _ in range(30):
+            assert not (await checker(learner, "pods", 2)())["done"]
+            await learner.clock.advance(1)
+
+
+async def test_a_connection_that_should_be_denied_is_said_to_work():
+    async with learning() as learner:
+        await learner.start("network-policies")
+        await learner.clock.advance(20)
+        saw = (await checker(learner, "network-policies", 1)())["saw"]
+        assert saw[1:] == [
+            f"Pod `{name}`からはまだ接続でき、ステータスコード200が返ります。" for name in ("guest", "frontend")
+        ]
+
+
+@pytest.mark.parametrize(("remembered", "node"), [("simulated-2", "simulated-2"), (None, "simulated-3")])
+async def test_the_advice_for_a_removed_taint_names_the_learners_node_if_it_is_known(remembered, node):
+    async with learning() as learner:
+        await learner.start("daemonsets")
+        result = await checker(learner, "daemonsets", 2)(memory={"value": remembered})
+        assert f"`kubectl taint node {node} lesson/gpu:NoExecute`" in result["advice"]

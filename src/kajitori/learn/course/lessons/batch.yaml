@@ -101,6 +101,16 @@ steps:
     sed -i 's/exit 1/exit 0/; s/completions: 1/completions: 4/; s/parallelism: 1/parallelism: 2/' import.yaml
     kubectl delete job import
     kubectl apply -f import.yaml
+  mistakes:
+  - commands: |
+      sed -i 's/completions: 1/completions: 4/; s/parallelism: 1/parallelism: 2/' import.yaml
+      kubectl delete job import
+      kubectl apply -f import.yaml
+    when: >-
+      (jobs["import"].spec.completions > 1 || jobs["import"].spec.parallelism > 1) && jobs["import"].status.failed > 0
+    advice:
+      en: The pods of this Job still fail. A command that ends with `exit 1` fails, so write `exit 0`. Then run `kubectl delete job import`, and apply the file again.
+      ja: このJobのPodは、まだ失敗しています。`exit 1`で終わるコマンドは失敗になるので、`exit 0`に書き換えます。そのあと`kubectl delete job import`を実行して、もう一度適用してください。
   outcome:
     en: "With `completionMode: Indexed`, each pod also gets a number, from which it can choose its share of the work."
     ja: "`completionMode: Indexed`を指定すると各Podに番号が渡されるので、番号に応じて処理を分担できます。"

@@ -79,6 +79,8 @@ steps:
       size(daemonsets.agent.readyPods) == size(nodes) - 1 &&
       !daemonsets.agent.readyPods.exists(p, p.spec.nodeName in nodes.filter(name, nodes[name].spec.?taints.orValue([]).exists(t, t.key == "lesson/gpu" &&
       t.effect == "NoExecute"))) && daemonsets.agent.status.desiredNumberScheduled == size(nodes) - 1
+  remember: >-
+    nodes.filter(name, nodes[name].spec.?taints.orValue([]).exists(t, t.key == "lesson/gpu" && t.effect == "NoExecute"))[0]
   solution: kubectl taint node {{ readyPods[0].spec.nodeName }} lesson/gpu:NoExecute
   mistakes:
   - commands: kubectl taint nodes --all lesson/gpu:NoExecute
@@ -125,8 +127,8 @@ steps:
       size(nodes.filter(name, nodes[name].spec.?taints.orValue([]).exists(t, t.key == "lesson/gpu" &&
       t.effect == "NoExecute"))) == 0
     advice:
-      en: Without the taint, any pod may use that node. Put it back with `kubectl taint node {{ nodes.map(name, name).max() }} lesson/gpu:NoExecute`, and change the DaemonSet.
-      ja: Taintを外すと、どのPodでもそのノードを使えてしまいます。`kubectl taint node {{ nodes.map(name, name).max() }} lesson/gpu:NoExecute`で付け直してから、DaemonSetを変更してください。
+      en: Without the taint, any pod may use that node. Put it back with `kubectl taint node {{ (nodes.filter(name, name == remembered) + [nodes.map(name, name).max()])[0] }} lesson/gpu:NoExecute`, and change the DaemonSet.
+      ja: Taintを外すと、どのPodでもそのノードを使えてしまいます。`kubectl taint node {{ (nodes.filter(name, name == remembered) + [nodes.map(name, name).max()])[0] }} lesson/gpu:NoExecute`で付け直してから、DaemonSetを変更してください。
   accept:
     "* created again": The task asks only for the result, which a new object has too.
   outcome:

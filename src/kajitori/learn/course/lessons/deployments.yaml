@@ -176,6 +176,13 @@ steps:
   solution: kubectl rollout undo deployment/web --to-revision={{ replicasets.map(name, replicasets[name]).filter(r, r.spec.template.spec.containers[0].image == "web:2").map(r, int(r.metadata.annotations["deployment.kubernetes.io/revision"])).max() }}
   mistakes:
   - commands: |
+      kubectl rollout pause deployment/web
+      kubectl rollout undo deployment/web
+    when: deployments.web.spec.?paused.orValue(false)
+    advice:
+      en: The Deployment is paused, so it neither rolls out nor rolls back. Run `kubectl rollout resume deployment/web` first.
+      ja: Deploymentが一時停止中のため、ロールアウトもロールバックも行われません。先に`kubectl rollout resume deployment/web`を実行してください。
+  - commands: |
       kubectl set image deployment/web web=web3
       sleep 2
       kubectl set image deployment/web web=web:3
@@ -185,8 +192,8 @@ steps:
       !(deployments.web.spec.template.spec.containers[0].image in ["web:2", "web:3"]) &&
       replicasets.exists(name, replicasets[name].spec.template.spec.containers[0].image == "web:2")
     advice:
-      en: This revision has the image `{{ deployments.web.spec.template.spec.containers[0].image }}`, and another `undo` would only return to the one before. Name the revision with `kubectl rollout undo deployment/web --to-revision=REVISION`.
-      ja: このリビジョンのイメージは`{{ deployments.web.spec.template.spec.containers[0].image }}`です。もう一度`undo`しても、直前のリビジョンに戻るだけです。`kubectl rollout undo deployment/web --to-revision=REVISION`で、リビジョンを指定してください。
+      en: This revision has the image `{{ deployments.web.spec.template.spec.containers[0].image }}`, and another `undo` would only return to the one before. Name the revision of `web:2` with `kubectl rollout undo deployment/web --to-revision={{ replicasets.map(name, replicasets[name]).filter(r, r.spec.template.spec.containers[0].image == "web:2").map(r, int(r.metadata.annotations["deployment.kubernetes.io/revision"])).max() }}`.
+      ja: このリビジョンのイメージは`{{ deployments.web.spec.template.spec.containers[0].image }}`です。もう一度`undo`しても、直前のリビジョンに戻るだけです。`kubectl rollout undo deployment/web --to-revision={{ replicasets.map(name, replicasets[name]).filter(r, r.spec.template.spec.containers[0].image == "web:2").map(r, int(r.metadata.annotations["deployment.kubernetes.io/revision"])).max() }}`で、`web:2`のリビジョンを指定してください。
   - commands: |
       kubectl delete deployment web
       kubectl create deployment web --image=web:2 --replicas=4

@@ -66,8 +66,14 @@ steps:
     kubectl apply -f pod.yaml
   mistakes:
   - commands: kubectl apply -f pod.yaml
+    when: pods.web.spec.containers.map(c, c.name) == ["web"]
+    advice: &no-logger
+      en: The pod lacks the container `logger`, and none can be added to an existing pod. Run `kubectl delete pod web`, check that `pod.yaml` has `logger`, and apply it again.
+      ja: このPodには、コンテナ`logger`がありません。作成済みのPodにはコンテナを追加できないため、`kubectl delete pod web`を実行し、`pod.yaml`に`logger`があることを確かめてから、もう一度適用してください。
+  - commands: |
+      sed 's/- name: web/- name: logger/' pod.yaml | kubectl apply -f -
     when: >-
-      pods.web.spec.containers.map(c, c.name) in [["web"], ["logger"]] ||
+      pods.web.spec.containers.map(c, c.name) == ["logger"] ||
       pods.web.spec.containers.exists(c, !(c.name in ["web", "logger"]))
     advice:
       en: The containers of an existing pod cannot be added, removed or renamed. Run `kubectl delete pod web`, correct `pod.yaml`, and apply it again.
@@ -114,8 +120,8 @@ steps:
     en: The command is `kubectl delete KIND NAME`.
     ja: コマンドの形式は`kubectl delete 種類 名前`です。
   checks:
-  - text: {en: The pod `web` is gone, ja: Pod `web`がなくなっている}
-    expression: '!("web" in pods)'
+  - text: {en: "The pod `web` is gone, and its namespace stays", ja: Pod `web`がなくなり、Namespaceは残っている}
+    expression: '!has(namespaces["lesson-pods"].metadata.deletionTimestamp) && !("web" in pods)'
   solution: kubectl delete pod web
   mistakes:
   - commands: kubectl replace --force -f pod.yaml
@@ -151,6 +157,9 @@ steps:
     kubectl get pods -o wide
   mistakes:
   - commands: kubectl run web --image=web:1
+    when: pods.web.spec.containers.map(c, c.name) == ["web"]
+    advice: *no-logger
+  - commands: sed s/logger:1/web:1/ pod.yaml | kubectl apply -f -
     when: >-
       !(pods.web.spec.containers.exists(c, c.name == "logger" && c.image == "logger:1") &&
       pods.web.spec.containers.exists(c, c.name == "web" && c.image == "web:1" &&

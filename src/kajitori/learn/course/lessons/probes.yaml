@@ -65,6 +65,14 @@ steps:
     advice:
       en: Without a probe, a pod counts as ready whether it works or not. Keep the probe, and correct its port.
       ja: Probeがないと、正常かどうかにかかわらず、PodはReadyとみなされます。Probeは残して、ポートを直してください。
+  - commands: |
+      sed 's/httpGet: .*/tcpSocket: {port: 80}/' probes.yaml | kubectl apply -f -
+    when: >-
+      has(deployments.web.spec.template.spec.containers[0].readinessProbe) &&
+      !has(deployments.web.spec.template.spec.containers[0].readinessProbe.httpGet)
+    advice:
+      en: This probe does not request the page. With `tcpSocket`, for example, an open port is enough, even if the page is missing. Keep `httpGet`, and correct its port.
+      ja: このProbeは、ページをリクエストしません。たとえば`tcpSocket`は、ページがなくても、ポートが開いていれば成功します。`httpGet`は残して、そのポートを直してください。
   outcome:
     en: A rolling update waits for this probe too, so a broken version never replaces all working pods.
     ja: ローリングアップデートも、このProbeの成功を待って進みます。そのため、正常なPodがすべて壊れたバージョンに置き換わることはありません。
@@ -79,6 +87,7 @@ steps:
     en: The command in the container is `rm FILE`. The Tab key completes the pod's name.
     ja: コンテナの中で実行するコマンドは`rm ファイル名`です。Podの名前はTabキーで補完できます。
   traffic: http://web
+  # Removing the whole directory passes too: it removes the page, and the outcome is just as true.
   checks:
   - text: {en: "One pod runs without its page, and is not ready", ja: 片方のPodは、ページがないまま動いていて、Readyではない}
     url: "http://{{ pods.map(name, pods[name]).filter(p, !has(p.metadata.deletionTimestamp) && !(p in readyPods))[0].status.podIP }}/index.html"

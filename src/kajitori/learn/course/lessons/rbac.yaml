@@ -63,6 +63,11 @@ steps:
       ja: このRoleは、`{{ roles["pod-reader"].rules.map(r, r.resources.join(",")).join(",") }}`に対する`{{ roles["pod-reader"].rules.map(r, r.verbs.join(",")).join(",") }}`を許可しています。
   solution: kubectl create role pod-reader --verb=get,list --resource=pods
   mistakes:
+  - commands: kubectl create role pod-reader --verb=get,list --resource=pods --resource-name=web
+    when: roles["pod-reader"].rules.exists(r, has(r.resourceNames))
+    advice:
+      en: "`--resource-name` limits the Role to pods of that name, but the task is about all pods. Run `kubectl delete role pod-reader`, and create it again without that option."
+      ja: "`--resource-name`を付けると、その名前のPodだけが対象になります。課題の対象は、すべてのPodです。`kubectl delete role pod-reader`を実行してから、このオプションなしで作り直してください。"
   - commands: kubectl create role pod-reader --verb=get,list,delete --resource=pods
     when: >-
       !roles["pod-reader"].rules.all(r, r.resources == ["pods"] && r.apiGroups == [""] && !has(r.resourceNames) &&
@@ -93,13 +98,14 @@ steps:
   checks:
   - text: {en: "A RoleBinding grants it `pod-reader`, and no other role", ja: RoleBindingで、`pod-reader`だけを与えている}
     expression: >-
-      rolebindings.exists(name, rolebindings[name].?subjects.orValue([]).exists(s, s.name in ["monitor", "system:serviceaccount:lesson-rbac:monitor"])) &&
+      rolebindings.exists(name, rolebindings[name].?subjects.orValue([]).exists(s,
+      [s.kind, s.name] in [["ServiceAccount", "monitor"], ["User", "system:serviceaccount:lesson-rbac:monitor"]])) &&
       size(rolebindings.filter(name, rolebindings[name].?subjects.orValue([]).exists(s, s.name in ["monitor", "system:serviceaccount:lesson-rbac:monitor"]) &&
       (rolebindings[name].roleRef.kind != "Role" || rolebindings[name].roleRef.name != "pod-reader" ||
       rolebindings[name].subjects.exists(s, s.?namespace.orValue("lesson-rbac") != "lesson-rbac")))) == 0
     found:
-      en: No RoleBinding names `monitor`, or one has another role or namespace.
-      ja: "`monitor`を指定したRoleBindingがないか、RoleかNamespaceの違うものがあります。"
+      en: No RoleBinding names the ServiceAccount `monitor`, or one has another role or namespace.
+      ja: "ServiceAccount `monitor`を指定したRoleBindingがないか、RoleかNamespaceの違うものがあります。"
   - text: {en: "`monitor` may list pods", ja: "`monitor`はPodを一覧できる"}
     access: {serviceAccount: monitor, verb: list, resource: pods}
     expression: allowed && "monitor" in serviceaccounts
@@ -117,6 +123,11 @@ steps:
     advice:
       en: A ClusterRoleBinding grants a role in every namespace. Run `kubectl delete clusterrolebinding {{ clusterrolebindings.filter(name, clusterrolebindings[name].?subjects.orValue([]).exists(s, s.name in ["monitor", "system:serviceaccount:lesson-rbac:monitor"]))[0] }}`, and create a RoleBinding.
       ja: ClusterRoleBindingは、すべてのNamespaceで権限を与えます。`kubectl delete clusterrolebinding {{ clusterrolebindings.filter(name, clusterrolebindings[name].?subjects.orValue([]).exists(s, s.name in ["monitor", "system:serviceaccount:lesson-rbac:monitor"]))[0] }}`を実行してから、RoleBindingを作成してください。
+  - commands: kubectl create rolebinding monitor --role=pod-reader --user=monitor
+    when: size(rolebindings.filter(name, rolebindings[name].?subjects.orValue([]).exists(s, s.name == "monitor" && s.kind != "ServiceAccount"))) > 0
+    advice:
+      en: A User or Group named `monitor` is not the ServiceAccount `monitor`, which pods use. Run `kubectl delete rolebinding {{ rolebindings.filter(name, rolebindings[name].?subjects.orValue([]).exists(s, s.name == "monitor" && s.kind != "ServiceAccount"))[0] }}`, and create it again with `--serviceaccount=lesson-rbac:monitor`.
+      ja: 名前が`monitor`のUserやGroupは、Podが使うServiceAccount `monitor`とは別のものです。`kubectl delete rolebinding {{ rolebindings.filter(name, rolebindings[name].?subjects.orValue([]).exists(s, s.name == "monitor" && s.kind != "ServiceAccount"))[0] }}`を実行してから、`--serviceaccount=lesson-rbac:monitor`を指定して作り直してください。
   - commands: kubectl create rolebinding monitor --role=pod-reader --serviceaccount=default:monitor
     when: >-
       size(rolebindings.filter(name, rolebindings[name].?subjects.orValue([]).exists(s, s.name in ["monitor", "system:serviceaccount:lesson-rbac:monitor"]) &&

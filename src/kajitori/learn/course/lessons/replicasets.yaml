@@ -85,8 +85,8 @@ steps:
   - text: {en: One of the original pods is gone, ja: 元のPodが1つなくなっている}
     expression: before.pods.exists(name, !(name in pods))
     found:
-      en: All three original pods exist.
-      ja: 元のPodは、3つとも残っています。
+      en: All three pods that were there when the checks began still exist.
+      ja: 判定を始めた時点のPodは、3つとも残っています。
   - text: {en: "The ReplicaSet has created a new one, which is ready", ja: ReplicaSetが作成した新しいPodがReadyになっている}
     expression: >-
       replicasets.web.spec.replicas == 3 && size(replicasets.web.readyPods) == 3 &&
@@ -161,10 +161,10 @@ steps:
     found:
       en: No pod of the ReplicaSet is being evicted from an unreachable node.
       ja: 到達できないノードから退避中の、ReplicaSetのPodはありません。
-  - text: {en: 3 pods are ready on other nodes, ja: ほかのノードで3つのPodがReadyになっている}
+  - text: {en: "Only one node has failed, and 3 pods are ready on the others", ja: 障害中のノードは1台だけで、ほかのノードで3つのPodがReadyになっている}
     expression: >-
       replicasets.web.spec.replicas == 3 && size(replicasets.web.readyPods) == 3 &&
-      nodes.exists(name, nodes[name].status.conditions.exists(c, c.type == "Ready" && c.status != "True"))
+      size(nodes.filter(name, !nodes[name].status.conditions.exists(c, c.type == "Ready" && c.status == "True"))) == 1
     found:
       en: 'Failed nodes: {{ size(nodes.filter(name, !nodes[name].status.conditions.exists(c, c.type == "Ready" && c.status == "True"))) }}. Ready pods of the ReplicaSet: {{ size(replicasets.web.readyPods) }}.'
       ja: 障害中のノードは{{ size(nodes.filter(name, !nodes[name].status.conditions.exists(c, c.type == "Ready" && c.status == "True"))) }}台で、ReplicaSetのReadyなPodは{{ size(replicasets.web.readyPods) }}個です。
@@ -175,6 +175,11 @@ steps:
     advice:
       en: No node is left for new pods. Run `kubectl annotate nodes --all kajitori.dev/simulated-failure-`, and let only one node fail.
       ja: 新しいPodを配置できるノードがありません。`kubectl annotate nodes --all kajitori.dev/simulated-failure-`を実行してから、1台だけに障害を起こしてください。
+  - commands: kubectl annotate nodes simulated-2 simulated-3 kajitori.dev/simulated-failure=Unreachable
+    when: size(nodes.filter(name, !nodes[name].status.conditions.exists(c, c.type == "Ready" && c.status == "True"))) > 1
+    advice:
+      en: Several nodes have failed. Run `kubectl annotate nodes --all kajitori.dev/simulated-failure-`, and let only one node fail.
+      ja: 複数のノードが障害中です。`kubectl annotate nodes --all kajitori.dev/simulated-failure-`を実行してから、1台だけに障害を起こしてください。
   outcome:
     en: The application has survived. The old pod stays Terminating, because no kubelet can confirm that it has stopped.
     ja: ノードが失われても、アプリケーションは動き続けています。停止を確認できるkubeletがいないため、元のPodはTerminatingのまま残ります。

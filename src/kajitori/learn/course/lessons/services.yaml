@@ -129,6 +129,11 @@ steps:
     advice:
       en: The Service needs `--type=NodePort` and `--target-port=8080`. Run `kubectl delete service public`, and create it again.
       ja: Serviceには、`--type=NodePort`と`--target-port=8080`が必要です。`kubectl delete service public`を実行してから、作り直してください。
+  - commands: kubectl create service nodeport public --tcp=80:8080
+    when: services.public.spec.?selector.?app.orValue("") != "web"
+    advice:
+      en: "The selector of this Service is not the pods' label `app=web`. A Service that is not made with `expose` does not get it from the Deployment. Run `kubectl patch service public -p '{\"spec\": {\"selector\": {\"app\": \"web\"}}}'`."
+      ja: "このServiceのセレクターは、Podのラベル`app=web`と違います。`expose`以外の方法で作ったServiceには、Deploymentのセレクターが引き継がれません。`kubectl patch service public -p '{\"spec\": {\"selector\": {\"app\": \"web\"}}}'`を実行してください。"
   accept:
     number 81 for port 80: The task names no port within the cluster.
   outcome:

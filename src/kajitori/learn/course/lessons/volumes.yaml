@@ -88,18 +88,17 @@ steps:
     ja: 1つ目のファイルは、`echo hello > note.txt`で作れます。
   checks:
   - &note
-    text: {en: "The volume of `db-1` has the note", ja: "`db-1`のボリュームに`note.txt`がある"}
-    url: 'http://{{ pods["db-1"].status.podIP }}/note.txt'
-    expression: responses.all(r, r.body.lowerAscii().contains("hello"))
-  - text: {en: That of `db-0` does not, ja: "`db-0`のボリュームにはない"}
-    url: 'http://{{ pods["db-0"].status.podIP }}/note.txt'
-    expression: responses.all(r, r.status == 404)
+    text: {en: "`note.txt` on the volume of `db-1` contains `hello`", ja: "`db-1`のボリュームの`note.txt`に、`hello`と書かれている"}
+    expression: podFiles["db-1"]["/usr/share/nginx/html/note.txt"].lowerAscii().contains("hello")
+  - text: {en: "`/tmp/note.txt` in `db-1` contains `hello`", ja: "`db-1`の`/tmp/note.txt`に、`hello`と書かれている"}
+    expression: podFiles["db-1"]["/tmp/note.txt"].lowerAscii().contains("hello")
+  - text: {en: "The volume of `db-0` has no `note.txt`", ja: "`db-0`のボリュームには、`note.txt`がない"}
+    expression: '!("/usr/share/nginx/html/note.txt" in podFiles["db-0"])'
   remember: "null"
   solution: kubectl exec db-1 -- sh -c 'echo hello > note.txt; echo hello > /tmp/note.txt'
   mistakes:
   - commands: kubectl exec db-0 -- sh -c 'echo hello > note.txt'
-    url: 'http://{{ pods["db-0"].status.podIP }}/note.txt'
-    when: responses.all(r, r.status == 200)
+    when: '"/usr/share/nginx/html/note.txt" in podFiles["db-0"]'
     advice:
       en: The note is on the volume of `db-0`. Run `kubectl exec db-0 -- rm note.txt`, and write it in `db-1`.
       ja: "`db-0`のボリュームに書き込まれています。`kubectl exec db-0 -- rm note.txt`を実行してから、`db-1`に書き込んでください。"
@@ -117,26 +116,29 @@ steps:
     en: "`kubectl exec db-1 -- ls . /tmp` lists both directories."
     ja: "`kubectl exec db-1 -- ls . /tmp`で、両方のディレクトリを確認できます。"
   start:
-    url: 'http://{{ pods["db-1"].status.podIP }}/note.txt'
-    when: responses.all(r, r.body.lowerAscii().contains("hello"))
+    when: >-
+      podFiles["db-1"]["/usr/share/nginx/html/note.txt"].lowerAscii().contains("hello") &&
+      "/tmp/note.txt" in podFiles["db-1"] && !has(pods["db-1"].metadata.deletionTimestamp)
     remember: >-
-      {"set": statefulsets.db.metadata.uid, "claim": persistentvolumeclaims["data-db-1"].metadata.uid, "pod": pods["db-1"].metadata.uid}
+      {"set": statefulsets.db.metadata.uid, "claim": persistentvolumeclaims["data-db-1"].metadata.uid, "pod": pods["db-1"].metadata.uid, "other": pods["db-0"].metadata.uid}
     advice:
-      en: Delete only the pod. To try again, run `kubectl delete pod db-1 --ignore-not-found` and `kubectl apply -f db.yaml`. When the pod is ready, write the note with `kubectl exec db-1 -- sh -c 'echo hello > note.txt'`.
-      ja: 削除するのは、Podだけです。やり直すには、`kubectl delete pod db-1 --ignore-not-found`と`kubectl apply -f db.yaml`を実行します。PodがReadyになったら、`kubectl exec db-1 -- sh -c 'echo hello > note.txt'`でもう一度書き込んでください。
+      en: This step needs both files, and deletes only the pod `db-1`. To try again, run `kubectl delete pod db-1 --ignore-not-found` and `kubectl apply -f db.yaml`. When the pod is ready, write the files with `kubectl exec db-1 -- sh -c 'echo hello > note.txt; echo hello > /tmp/note.txt'`.
+      ja: このステップでは、2つのファイルがある状態から、Pod `db-1`だけを削除します。やり直すには、`kubectl delete pod db-1 --ignore-not-found`と`kubectl apply -f db.yaml`を実行します。PodがReadyになったら、`kubectl exec db-1 -- sh -c 'echo hello > note.txt; echo hello > /tmp/note.txt'`でもう一度書き込んでください。
   checks:
   - text: {en: "`db-1` is a new pod", ja: "`db-1`が新しいPodになっている"}
     expression: pods["db-1"].metadata.uid != before.pod
   - *note
-  - text: {en: The StatefulSet and the claim stay, ja: StatefulSetとPVCは、そのまま残っている}
+  - text: {en: "The StatefulSet, the claim and the pod `db-0` stay", ja: StatefulSet、PVC、Pod `db-0`は、そのまま残っている}
     during: >-
       statefulsets.db.metadata.uid == before.set &&
       persistentvolumeclaims["data-db-1"].metadata.uid == before.claim &&
-      !has(persistentvolumeclaims["data-db-1"].metadata.deletionTimestamp)
+      !has(persistentvolumeclaims["data-db-1"].metadata.deletionTimestamp) &&
+      pods["db-0"].metadata.uid == before.other && !has(pods["db-0"].metadata.deletionTimestamp)
   solution: kubectl delete pod db-1
   mistakes:
   - commands: kubectl delete pvc data-db-1 --wait=false
   - commands: kubectl delete statefulset db
+  - commands: kubectl delete pods --all
   outcome:
     en: The file on the volume is still there. Files elsewhere, such as in `/tmp`, went with the old container.
     ja: ボリューム上のファイルは残りました。`/tmp`など、それ以外の場所のファイルは、元のコンテナと一緒に消えています。
@@ -154,8 +156,8 @@ steps:
     when: statefulsets.db.spec.replicas == 2
     remember: '{"set": statefulsets.db.metadata.uid, "claim": persistentvolumeclaims["data-db-0"].metadata.uid}'
     advice:
-      en: The StatefulSet and the data of `db-0` must stay. To try again, return to two pods with `kubectl apply -f db.yaml` and `kubectl scale statefulset db --replicas=2`.
-      ja: StatefulSetと`db-0`のデータは、残しておきます。やり直すには、`kubectl apply -f db.yaml`と`kubectl scale statefulset db --replicas=2`で、Podを2つに戻してください。
+      en: Scale down first, and keep the StatefulSet and the data of `db-0`. To try again, return to two pods with `kubectl apply -f db.yaml` and `kubectl scale statefulset db --replicas=2`.
+      ja: 先にレプリカを減らし、StatefulSetと`db-0`のデータは残しておきます。やり直すには、`kubectl apply -f db.yaml`と`kubectl scale statefulset db --replicas=2`で、Podを2つに戻してください。
   checks:
   - text: {en: One pod is left, ja: Podが1つになっている}
     expression: statefulsets.db.spec.replicas == 1 && size(pods) == 1
@@ -163,7 +165,12 @@ steps:
     expression: '!("data-db-1" in persistentvolumeclaims) && !has(persistentvolumeclaims["data-db-0"].metadata.deletionTimestamp)'
   - text: {en: The StatefulSet and the claim of `db-0` stay, ja: StatefulSetと`db-0`のPVCは、そのまま残っている}
     during: >-
-      statefulsets.db.metadata.uid == before.set && persistentvolumeclaims["data-db-0"].metadata.uid == before.claim
+      statefulsets.db.metadata.uid == before.set && persistentvolumeclaims["data-db-0"].metadata.uid == before.claim &&
+      !has(persistentvolumeclaims["data-db-0"].metadata.deletionTimestamp)
+  - text: {en: The claim of `db-1` is deleted only after scaling down, ja: "`db-1`のPVCは、レプリカを減らしてから削除する"}
+    during: >-
+      statefulsets.db.spec.replicas < 2 || !("data-db-1" in persistentvolumeclaims) ||
+      !has(persistentvolumeclaims["data-db-1"].metadata.deletionTimestamp)
   solution: |
     kubectl scale statefulset db --replicas=1
     kubectl delete pvc data-db-1
@@ -173,6 +180,15 @@ steps:
     advice:
       en: The claim of `db-0` is being deleted, and stays only while its pod uses it. Run `kubectl delete pod db-0`, which gets a new, empty one.
       ja: 削除されたのは`db-0`のPVCで、Podが使っている間だけ残ります。`kubectl delete pod db-0`を実行すると、新しい空のPVCが作られます。
+  - commands: kubectl delete pvc data-db-1 --wait=false
+    when: statefulsets.db.spec.replicas >= 2 && has(persistentvolumeclaims["data-db-1"].metadata.deletionTimestamp)
+    advice:
+      en: The claim was deleted while `db-1` still uses it. Run `kubectl delete pod db-1`, which gets a new, empty one. Then scale down first.
+      ja: "`db-1`が使っている間に、PVCが削除されました。`kubectl delete pod db-1`を実行すると、新しい空のPVCが作られます。そのあと、先にレプリカを減らしてください。"
+  - commands: |
+      kubectl delete pvc data-db-1 --wait=false
+      sleep 2
+      kubectl scale statefulset db --replicas=1
   outcome:
     en: The volume and its data are deleted too, because its reclaim policy is `Delete`. With `Retain`, they would stay.
     ja: このPVは回収ポリシー（reclaim policy）が`Delete`なので、データごと削除されます。`Retain`なら、PVCを削除してもPVは残ります。
