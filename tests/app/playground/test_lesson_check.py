@@ -88,6 +88,12 @@ def test_mistakes_vary_one_thing_of_a_command_that_writes():
     }
 
 
+def test_a_pause_is_not_varied_and_a_passing_mistake_is_reported_once(tmp_path):
+    solution = f"{CREATE} --from-literal=n=1; sleep 1; echo n=1"
+    _, output = check(tmp_path / "a.yaml", lesson_text(steps=[step("'a' in configmaps", solution)]))
+    assert output.count("number 2 for n 1") == 1 and "sleep" not in output, output
+
+
 def with_mistake(commands="kubectl create configmap b", when="'b' in configmaps", advice="Use `a`.", **fields):
     return {"steps": [CREATED | {"mistakes": [{"commands": commands, "when": when, "advice": advice}]} | fields]}
 

@@ -112,8 +112,10 @@ def _other_names(command: str) -> Iterator[Generated]:
 
 
 def _other_numbers(command: str) -> Iterator[Generated]:
-    """Ports are numbers too."""
+    """Ports are numbers too. The length of a pause is left alone, because hardly any task depends on it."""
     for found in _NUMBER.finditer(command):
+        if command[: found.start()].endswith("sleep "):
+            continue
         other = int(found[1] or found[2]) + 1
         yield Generated(f"number {other} for {_in_context(found)}", _replaced(found, str(other)))
 

@@ -262,7 +262,7 @@ class _LessonCheck:
         for place, mistake in enumerate(step.mistakes):
             asyncio.run(self._play_listed(number, f"mistakes[{place}] of {name}", mistake, wait_s))
         passing = [each.name for each in solved.generated if asyncio.run(self._passes(number, each.commands, wait_s))]
-        for each in passing:
+        for each in dict.fromkeys(passing):  # equal values in one solution give mistakes of the same name
             if reason := next((why for pattern, why in step.accepted.items() if fnmatchcase(each, pattern)), ""):
                 self._report.echo(f"  note  accepted in {name}: {each}: {reason}")
             else:
