@@ -31,7 +31,7 @@ from kajitori.learn.course.pictures import encode_pictures
 from kajitori.learn.course.settling import is_starting
 from kajitori.learn.course.tutor import Tutor
 from kajitori.learn.course.variables import CACHED
-from kajitori.learn.playground.lessons import NODES, LessonTerminals, end_programs, restore_nodes
+from kajitori.learn.playground.lessons import NODES, LessonTerminals, end_programs, restore_cluster_roles, restore_nodes
 from kajitori.learn.traffic.balancer import Balancer
 from kajitori.learn.traffic.routing import destination
 from kajitori.sim.demand.load import LOAD, load_of
@@ -132,7 +132,8 @@ class Course:
         if self._scoring:
             self._scoring.remove()
         if cluster.containers:
-            await end_programs(cluster.containers.terminals)
+            await end_programs(cluster.containers)
+            await restore_cluster_roles(cluster.client)
             await restore_nodes(cluster.client, cluster.clock)
 
     async def _check(self, cluster: Cluster, params: Params) -> Object:

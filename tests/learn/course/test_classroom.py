@@ -110,3 +110,16 @@ async def test_a_lesson_starts_without_the_bindings_loops_taints_and_deleted_nod
         pods = (await learner.client.list(core.POD, "lesson-replicasets")).items
         assert {each["spec"]["nodeName"] for each in pods if is_ready(each)} == {"simulated-1", "simulated-3"}
         assert "control-plane" in await learner.do("kubectl get node simulated-1")
+
+
+async def test_a_lesson_starts_with_the_built_in_cluster_roles_and_without_running_docker_containers():
+    async with learning() as learner:
+        await learner.start("pods")
+        await learner.do("kubectl delete clusterrole view; docker run -d -p 8080:80 --name own nginx")
+        await learner.start("rbac")
+        await learner.clock.advance(1)
+        assert (
+            await learner.do("kubectl auth can-i list pods --as=system:serviceaccount:lesson-rbac:reports") == "yes\n"
+        )
+        assert await learner.do("kubectl get clusterrole view -o name")
+        assert await learner.do("docker ps -q") == "" and await learner.do("docker ps -aq")

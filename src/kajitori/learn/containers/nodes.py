@@ -234,6 +234,9 @@ class ContainerNodes:
         except KeyError:
             raise BadRequest(f'container "{name}" is gone; {_NOT_SAVED}') from None
 
+    async def stop_docker_containers(self) -> None:
+        await self._host.close()
+
     def has_stale_status(self, pod: Object) -> bool:
         node = self._objects.cached(NODE, node_name(pod))
         if node is None or failure_of(node) or not application.has_containers(pod) or self.is_scripted(pod):

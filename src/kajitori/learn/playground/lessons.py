@@ -1,14 +1,16 @@
-"""What a lesson needs of the playground beyond its API: all of its nodes, and the programs of its terminals."""
+"""What a lesson needs of the playground beyond its API: its nodes and roles, and its programs and containers."""
 
 import posixpath
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
 from kajitori.api.errors import AlreadyExists, StatusError
 from kajitori.api.kinds.core import NODE
+from kajitori.api.kinds.rbac import CLUSTER_ROLE
 from kajitori.api.meta import Object, labels_of, name_of
 from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
+from kajitori.apiserver.bootstrap.policy import policy
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock
 from kajitori.learn.course.classroom import until
@@ -42,10 +44,21 @@ async def restore_nodes(client: Client, clock: Clock) -> None:
     await until(clock, are_listed, "the playground's deleted nodes do not return: reload the page")
 
 
-async def end_programs(terminals: Iterable[Machine]) -> None:
-    """A loop of an earlier lesson would go on to act on the objects of the next one."""
-    for machine in list(terminals):
+async def restore_cluster_roles(client: Client) -> None:
+    """Creates the built-in ClusterRoles that the learner has deleted. Raises StatusError."""
+    present = {name_of(each) for each in (await client.list(CLUSTER_ROLE)).items}
+    for kind, role in policy():
+        if kind is CLUSTER_ROLE and name_of(role) not in present:
+            with suppress(AlreadyExists):
+                await client.create(CLUSTER_ROLE, role)
+
+
+async def end_programs(containers: Containers) -> None:
+    """Ends what runs in the terminals and in docker. A loop of an earlier lesson would go on to act on the objects of
+    the next one, and a container would keep its port."""
+    for machine in list(containers.terminals):
         await machine.halt()
+    await containers.stop_docker_containers()
 
 
 @dataclass(frozen=True, slots=True)

@@ -86,6 +86,9 @@ class Containers(Protocol):
     def find(self, pod: Object, name: str) -> Inside:
         """The latest run of a container. Raises StatusError."""
 
+    async def stop_docker_containers(self) -> None:
+        """Stops those of `docker run`. They keep their files, unless they were started with `--rm`."""
+
     def has_stale_status(self, pod: Object) -> bool:
         """Whether the pod still shows containers from before the page was loaded, which are about to start again."""
 
