@@ -173,7 +173,7 @@ def test_the_core_stays_when_all_else_is_left_out():
         "test_notes.py",
         "test_pods.py",
         "running_pod[conda]",
-        "[6af04260]",
+        "[d729586a]",
         "test_the_start_shows",
         "release_saved",
     ):
