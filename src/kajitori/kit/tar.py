@@ -11,7 +11,6 @@ import errno
 import os
 import re
 import subprocess
-import sys
 from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
 from contextlib import asynccontextmanager, suppress
 from datetime import datetime
@@ -142,12 +141,11 @@ async def copy_tree(source: Path, target: Path, *, crosses_mounts: bool = False)
 
 def _large_pipe() -> tuple[int, int]:
     """With the default size, switching between the two processes costs more than the copying."""
-    reading, writing = os.pipe()
-    if sys.platform == "linux":
-        import fcntl
+    import fcntl  # other systems import this module without calling it, and Windows has no fcntl
 
-        with suppress(PermissionError):
-            fcntl.fcntl(writing, fcntl.F_SETPIPE_SZ, _PIPE_BYTES)
+    reading, writing = os.pipe()
+    with suppress(PermissionError):
+        fcntl.fcntl(writing, fcntl.F_SETPIPE_SZ, _PIPE_BYTES)
     return reading, writing
 
 

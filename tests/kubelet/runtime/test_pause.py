@@ -139,6 +139,12 @@ def test_the_node_resumes_them_when_the_guard_is_killed_too(machine):
     wait_until(lambda: machine.containers.resume_abandoned() or not any(are_stopped(writers)))
 
 
+async def test_a_machine_whose_nodes_have_not_started_gets_no_file(tmp_path):
+    async with Containers(tmp_path / "runtime/paused", tuple).pausing(list) as paused:
+        await paused.hold()
+    assert not list(tmp_path.iterdir())
+
+
 async def test_a_probe_learns_of_a_pause_when_that_has_ended(tmp_path):
     containers, clock = Containers(record := tmp_path / "paused", tuple), VirtualClock(100)
     assert not await containers.await_overlapping_pause(clock, 0)

@@ -84,7 +84,9 @@ class Containers:
             wanted = places()
             return [process for each in self._find() if each.writes_to(wanted) for process in each.processes]
 
-        self.record.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        if not os.access(self.record.parent, os.F_OK):  # no node has started, so no container runs
+            yield Pause(self.record, list, asyncio.get_running_loop().time() + PAUSE_MAX_S)
+            return
         with os.fdopen(open_lock_file(self.record), "ab", buffering=0) as record:
             await _take_turn(record.fileno())
             _resume(self.record)
