@@ -80,6 +80,7 @@ class Site:
         self._stack.enter_context(patch.object(restore_claim, "ask", lambda _, question: self.ask(question)))
         self._stack.enter_context(patch.object(restore_claim, "SystemClock", lambda: self.node.clock))
         self._stack.enter_context(patch.object(restore_claim, "require_running"))
+        self._stack.enter_context(patch("kajitori.app.commands.sandboxed.enter_new"))  # an ordinary user would get one
         return self
 
     def __exit__(self, *_):
