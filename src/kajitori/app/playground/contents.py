@@ -17,8 +17,8 @@ from kajitori.upstream.schema_files import version_of
 
 Files = dict[str, bytes]
 
-ABSENT = ("bcrypt", "cryptography", "google", "httptools", "jwt", "passlib", "wsproto")
-"""Libraries that shipped modules import, but call only for keys, passwords, connections and Go clients."""
+ABSENT = ("bcrypt", "cryptography", "google", "httptools", "jwt", "passlib", "psutil", "tomli_w", "wsproto")
+"""Libraries that shipped modules import, but call only for keys, passwords, connections, Go clients and hosts."""
 COPIED = {"PyYAML": "yaml", "tzdata": "tzdata"}
 """Dependencies that work without compiled code, and their packages."""
 
