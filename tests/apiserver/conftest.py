@@ -2,7 +2,7 @@
 
 import pytest
 
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 
 @pytest.fixture

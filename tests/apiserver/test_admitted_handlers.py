@@ -16,8 +16,8 @@ from kajitori.apiserver.authn import pki_files
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.types import Request
 from kajitori.apiserver.rest.deleting import PARALLEL_DELETES
-from kajitori.testing.cluster import ControlPlane
-from kajitori.testing.requests import ADMIN
+from tools.harness.fakes.cluster import ControlPlane
+from tools.harness.fakes.requests import ADMIN
 
 GROUP = "/apis/admissionregistration.k8s.io/v1"
 POD = {

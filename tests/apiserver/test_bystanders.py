@@ -12,8 +12,8 @@ from kajitori.apiserver.admission.costly_expressions import CostlyExpressions
 from kajitori.apiserver.bootstrap.flowcontrol import flow_control
 from kajitori.apiserver.offload import LARGE_BYTES, NAMESPACE, Offloader
 from kajitori.apiserver.requests.interfaces import User
-from kajitori.testing.cluster import ControlPlane
 from tests.support.apiserver.silent_admission import SilentIn
+from tools.harness.fakes.cluster import ControlPlane
 
 
 async def test_writes_that_wait_for_admission_take_a_third_of_the_seats():

@@ -11,7 +11,7 @@ from kajitori.api.meta import Object
 from kajitori.api.openapi import OpenApi
 from kajitori.apiserver.customresources.validation import CustomValidation
 from kajitori.apiserver.offload import LARGE_BYTES, Offloader, TooSlowForLoop, is_inline_attempt
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 
 def _where() -> tuple[int, bool]:

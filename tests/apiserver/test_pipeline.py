@@ -15,7 +15,7 @@ from kajitori.apiserver.requests.interfaces import ANONYMOUS, Attributes, User, 
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Request
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 JANE = User("jane", ("system:authenticated",))
 

@@ -11,9 +11,9 @@ from kajitori.apiserver.streams.service_endpoints import ServiceEndpoints
 from kajitori.apiserver.streams.webhook_caller import WebhookCaller
 from kajitori.client.kubeconfig import ClusterAccess, write_kubeconfig
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.objects import FakeObjects
 from tools.harness.awkward_peers import Peer, Redirect
 from tools.harness.certificate_forms import ca, signed_by
+from tools.harness.fakes.objects import FakeObjects
 
 SETUP = signed_by(ca())
 

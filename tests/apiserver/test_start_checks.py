@@ -1,11 +1,11 @@
 """Health checks by the names of upstream's post-start hooks."""
 
+from kajitori.apiserver.in_process import secured_server
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.types import Request
 from kajitori.apiserver.start_checks import LOOP_OF, WRITTEN, start_checks
 from kajitori.kit.clock import SystemClock
-from kajitori.testing.secured import secured_server
 
 ADMIN = User("admin", ("system:masters",))
 

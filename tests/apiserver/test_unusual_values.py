@@ -5,7 +5,7 @@ import pytest
 
 from kajitori.api.protobuf.decoding import decode_protobuf
 from kajitori.api.protobuf.encoding import encode_protobuf
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 JSON, PROTOBUF = "application/json", "application/vnd.kubernetes.protobuf"
 REPLACED = "\N{REPLACEMENT CHARACTER}"

@@ -11,13 +11,13 @@ import orjson
 
 from kajitori.apiserver import wiring
 from kajitori.apiserver.authz.settings import AuthorizationSettings, Webhook
+from kajitori.apiserver.in_process import secured_server
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.types import Request
 from kajitori.apiserver.server import ApiServer
 from kajitori.kit.clock import SystemClock
-from kajitori.testing.requests import ADMIN
-from kajitori.testing.secured import secured_server
+from tools.harness.fakes.requests import ADMIN
 
 Response = tuple[int, dict[str, Any]]
 

@@ -14,7 +14,7 @@ from kajitori.client.compaction import Compactor
 from kajitori.client.informer import without_managers
 from kajitori.client.interface import Disconnected, WatchEventType
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 A, B = ObjectKey("web", "a"), ObjectKey("web", "b")
 

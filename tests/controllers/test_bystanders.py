@@ -14,8 +14,8 @@ from kajitori.controllers.settings import Settings
 from kajitori.controllers.volumes.claims import ClaimBinder
 from kajitori.kit import activity
 from kajitori.sim.virtual_cluster import cancel_all
-from kajitori.testing.cluster import ControlPlane
 from tests.support.apiserver.silent_admission import SilentIn
+from tools.harness.fakes.cluster import ControlPlane
 
 
 @asynccontextmanager

@@ -16,8 +16,8 @@ from kajitori.controllers import Controller
 from kajitori.controllers.discovery import DiscoveryController
 from kajitori.controllers.run import ControllerManager
 from kajitori.testing import simulated_cluster
-from kajitori.testing.cluster import ControlPlane
 from tools.benchmarks.apiserver import charts
+from tools.harness.fakes.cluster import ControlPlane
 
 WIDGET = Resource(group="example.com", version="v1", kind="Widget", plural="widgets", namespaced=True)
 BULK = "the bulk"

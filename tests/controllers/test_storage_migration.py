@@ -11,6 +11,7 @@ from kajitori.api.kinds.core import SECRET
 from kajitori.api.kinds.storage_migration import STORAGE_VERSION_MIGRATION as MIGRATION
 from kajitori.api.meta import condition_is, condition_of
 from kajitori.api.resource import Resource
+from kajitori.apiserver.in_process import secured_server
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.configuration.feature_gates import read_features
 from kajitori.controllers import storage_migration
@@ -18,7 +19,6 @@ from kajitori.controllers.discovery import DiscoveryController
 from kajitori.controllers.run import ControllerManager
 from kajitori.kit.clock import VirtualClock
 from kajitori.storage.memory import MemoryStorage
-from kajitori.testing.secured import secured_server
 from kajitori.upstream.features import using
 from tests.apiserver.encryption.test_encryption import configuration, encrypted
 from tests.support.controllers import permissions

@@ -27,8 +27,8 @@ from kajitori.api.times import timestamp
 from kajitori.controllers.daemonset.placement import node_of
 from kajitori.controllers.run import ControllerManager
 from kajitori.controllers.settings import Settings
-from kajitori.testing.cluster import ControlPlane
 from tests.support.controllers.permissions import Judged
+from tools.harness.fakes.cluster import ControlPlane
 
 TEMPLATE = {
     "metadata": {"labels": {"app": "web"}},

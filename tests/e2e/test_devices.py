@@ -18,10 +18,10 @@ from kajitori.kubelet.plugins.api import csi_pb2, registration_pb2
 from kajitori.kubelet.plugins.interface import CallFailed
 from kajitori.kubelet.plugins.paths import host_path
 from kajitori.kubelet.plugins.sockets import SocketEndpoint
-from kajitori.testing import csi
 from tests.support.cluster.one_node import IMAGE, NODE_NAME, in_own_namespaces, one_node, output_of, pod_object
 from tests.support.devices import DRIVER, resource_claim, uses
 from tests.support.kubelet.device_drivers import GPU, DevicePlugin, DraDriver
+from tools.harness.fakes import csi
 
 pytestmark = [
     pytest.mark.e2e,

@@ -7,8 +7,8 @@ import pytest
 
 from kajitori.kubelet.pods import status, worker
 from kajitori.kubelet.volumes import local
-from kajitori.testing.node import fake_node
 from tests.support.kubelet.invariants import broken_on_node
+from tools.harness.fakes.node import fake_node
 
 
 @pytest.fixture

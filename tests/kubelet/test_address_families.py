@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from kajitori.api.kinds.core import NODE
 from kajitori.kubelet.runtime.interface import RuntimeHealth
-from kajitori.testing.node import fake_node, pod_object
+from tools.harness.fakes.node import fake_node, pod_object
 
 IPS = ("192.0.2.1", "2001:db8::1")
 VARIABLES = {"HOSTS": "status.hostIPs", "PODS": "status.podIPs", "FIRST": "status.hostIP"}

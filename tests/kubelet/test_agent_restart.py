@@ -5,7 +5,7 @@ import pytest
 from kajitori.api.kinds.core import CONFIG_MAP, POD, SECRET
 from kajitori.client.interface import PatchType
 from kajitori.kubelet.volumes import empty_dir
-from kajitori.testing.node import fake_node, pod_object
+from tools.harness.fakes.node import fake_node, pod_object
 
 FIELDS = {
     "items": [

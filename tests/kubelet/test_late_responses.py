@@ -8,7 +8,7 @@ import pytest
 from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import condition_is
 from kajitori.client.interface import PatchType
-from kajitori.testing.node import pod_object
+from tools.harness.fakes.node import pod_object
 
 
 @pytest.mark.parametrize("is_restarted", [False, True])

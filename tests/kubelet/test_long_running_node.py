@@ -7,7 +7,7 @@ from kajitori.api.kinds.core import POD
 from kajitori.api.meta import uid_of
 from kajitori.kit.http_messages import read_request
 from kajitori.kubelet.server.server import NodeServer
-from kajitori.testing.node import pod_object
+from tools.harness.fakes.node import pod_object
 
 PROBED = [{"name": "main", "image": "app:1", "readinessProbe": {"exec": {"command": ["true"]}}}]
 

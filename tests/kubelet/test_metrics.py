@@ -4,9 +4,9 @@ import re
 
 from kajitori.api.kinds.core import POD
 from kajitori.kubelet.metrics import AgentMetrics, rejection_labels
-from kajitori.testing.node import pod_object
 from tests.support.doubles import read_samples
 from tests.support.kubelet.scenarios import container
+from tools.harness.fakes.node import pod_object
 
 
 async def test_a_pods_life_is_counted(node):

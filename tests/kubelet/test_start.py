@@ -19,9 +19,9 @@ from kajitori.kubelet.node.shutdown import Shutdown
 from kajitori.kubelet.server import server
 from kajitori.kubelet.server.access import server_context
 from kajitori.kubelet.server.agent_metrics import agent_families
-from kajitori.testing.node import fake_node
 from tests.support.doubles import read_samples, running, stub, write_files
 from tests.support.network.ingresses import key_pair
+from tools.harness.fakes.node import fake_node
 
 
 async def test_an_own_containerd_is_ready_before_the_servers_start(monkeypatch):

@@ -10,8 +10,8 @@ from kajitori.api.objects.pods import SOURCE
 from kajitori.api.well_known import ANNOTATION_MIRROR_POD
 from kajitori.kubelet.pods.manifest_url import ManifestUrl
 from kajitori.kubelet.runtime.interface import ContainerState
-from kajitori.testing.node import pod_object
 from tests.support.kubelet.scenarios import container, restart
+from tools.harness.fakes.node import pod_object
 
 
 def with_port(name, **spec):

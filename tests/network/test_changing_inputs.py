@@ -22,13 +22,13 @@ from kajitori.network.policy.controller import PolicyController
 from kajitori.network.proxy.endpoints import NodeView
 from kajitori.network.proxy.proxy import Proxy, ProxyConfig
 from kajitori.network.proxy.rules import RuleConfig
-from kajitori.testing.cluster import ControlPlane
 from tests.support.apiserver.included_crds import plane_with_crds
 from tests.support.changing_inputs import assert_follows_changes, running
 from tests.support.network.fake_envoy import install_fake_envoy
 from tests.support.network.gateways import POOL
 from tests.support.network.ingresses import key_pair, tls_secret
 from tests.support.network.nftables import Table
+from tools.harness.fakes.cluster import ControlPlane
 from tools.harness.ports import free_port
 
 pytestmark = pytest.mark.sweep

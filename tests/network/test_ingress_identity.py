@@ -17,12 +17,12 @@ from kajitori.network.podnet.machine_address import MachineAddress
 from kajitori.network.policy.blocks import contains
 from kajitori.network.policy.documents import read_policy
 from kajitori.network.policy.ingress_peers import IngressPeers
-from kajitori.testing.cluster import ControlPlane
 from kajitori.why.ingress_policies import ingress_hops
 from kajitori.why.policies import End
 from tests.support.doubles import running
 from tests.support.network.ingress_nodes import EARLIER, PEERS, ROLLED_BACK, SYSTEM, WITH_INGRESS, WITHOUT_INGRESS, node
 from tests.support.network.namespace import Reconciling
+from tools.harness.fakes.cluster import ControlPlane
 
 LABELS = SYSTEM["namespaceSelector"]["matchLabels"]
 NETWORK = """ip link add lan up type bridge; ip address add 192.0.2.9/24 dev lan; ip route add default dev lan

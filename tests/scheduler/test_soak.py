@@ -14,7 +14,7 @@ from kajitori.client.cache import Cache
 from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Disconnected
 from kajitori.scheduler.scheduler import NAME, Scheduler
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 ROOM = 4
 

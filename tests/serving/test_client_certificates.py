@@ -22,11 +22,11 @@ from kajitori.serving import client_certificates
 from kajitori.serving.certified_callers import CertifiedCallers
 from kajitori.serving.client_certificates import REJECTED_S, ClientVerifier, read_caller
 from kajitori.serving.handshake import admit_any_certificate
-from kajitori.testing.node import fake_node
 from tools.compare.clients import ask_kubelet, find_api_surprises
 from tools.compare.peers.command import start_kajitori
 from tools.harness.certificate_forms import ca, issue
 from tools.harness.client_forms import bundle_of_all, client_forms
+from tools.harness.fakes.node import fake_node
 
 needs_hook = pytest.mark.skipif(
     not admit_any_certificate(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)), reason="OpenSSL's own rules apply too"

@@ -16,8 +16,8 @@ from kajitori.client.cache import Cache
 from kajitori.cluster.certificates.ca_followers import WANTED, Followers
 from kajitori.sim.node import LEASE_NAMESPACE
 from kajitori.sim.nodes import SimConfig, SimulatedNodes
-from kajitori.testing.cluster import ControlPlane
 from kajitori.testing.simulated import simulated_cluster
+from tools.harness.fakes.cluster import ControlPlane
 
 POD_FOR_LARGE_NODE = """
 apiVersion: v1

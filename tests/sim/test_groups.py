@@ -15,8 +15,8 @@ from kajitori.configuration.section import BadConfiguration
 from kajitori.sim.behaviour import RUNS_FOR
 from kajitori.sim.groups import checked_nodes, shapes_of
 from kajitori.sim.nodes import SimConfig, SimulatedNodes
-from kajitori.testing.cluster import ControlPlane
 from kajitori.testing.simulated import simulated_cluster
+from tools.harness.fakes.cluster import ControlPlane
 
 GPUS = {"name": "gpu", "count": 3, "cpu": 64, "gpus": 2.5, "zones": ["a", "b"], "taints": ["gpu=yes:NoSchedule"]}
 

@@ -15,6 +15,7 @@ from kajitori.api.meta import Object, condition_is, condition_of, name_of
 from kajitori.api.objects.resource_claims import as_consumer
 from kajitori.api.resource import Resource
 from kajitori.api.times import parse_timestamp
+from kajitori.apiserver.in_process import secured_server
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.client.cache import Cache
@@ -23,9 +24,8 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.sim.behaviour import KEY, NAME, NAMESPACE
 from kajitori.sim.node import LEASE_NAMESPACE
 from kajitori.sim.nodes import SimConfig, SimulatedNodes
-from kajitori.testing.cluster import ControlPlane
-from kajitori.testing.secured import secured_server
 from tests.support.successors import replace_before_deletion
+from tools.harness.fakes.cluster import ControlPlane
 
 
 @asynccontextmanager

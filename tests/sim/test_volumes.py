@@ -6,8 +6,8 @@ from kajitori.api.kinds.core import EVENT, NODE, POD
 from kajitori.api.kinds.storage import CSI_NODE, VOLUME_ATTACHMENT
 from kajitori.configuration.section import BadConfiguration
 from kajitori.sim.groups import shapes_of
-from kajitori.testing.csi import DRIVER, bound_claim, using
 from kajitori.testing.simulated import simulated_cluster
+from tools.harness.fakes.csi import DRIVER, bound_claim, using
 
 pytestmark = pytest.mark.sweep
 

@@ -1,7 +1,7 @@
 """A pod is replaced just before a component's deletion of it arrives."""
 
 from kajitori.api.kinds.core import POD
-from kajitori.testing.node import pod_object
+from tools.harness.fakes.node import pod_object
 
 
 def replace_before_deletion(monkeypatch, client):

@@ -8,6 +8,7 @@ import pytest
 from kajitori.api.errors import BadRequest, Forbidden
 from kajitori.api.kinds import core
 from kajitori.api.kinds.scheduler_queries import EXPLANATION, QUERY
+from kajitori.apiserver.in_process import secured_server
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.client.cache import Cache
@@ -15,7 +16,6 @@ from kajitori.client.events import EventRecorder
 from kajitori.kit.clock import VirtualClock
 from kajitori.scheduler.scheduler import NAME, Scheduler
 from kajitori.storage.memory import MemoryStorage
-from kajitori.testing.secured import secured_server
 from kajitori.why.manifests import explain_manifests
 from kajitori.why.objects import explain
 from kajitori.why.reader import Reader

@@ -4,9 +4,9 @@ import json
 import pytest
 
 from kajitori.api.meta import object_reference
-from kajitori.testing.cluster import ControlPlane
 from kajitori.why.objects import explain
 from tests.support.why import pod
+from tools.harness.fakes.cluster import ControlPlane
 
 CRASHING = {"waiting": {"reason": "CrashLoopBackOff"}}
 CREATING = {"waiting": {"reason": "ContainerCreating"}}

@@ -14,9 +14,9 @@ from kajitori.controllers.run import ControllerManager
 from kajitori.controllers.volumes.attach_detach import AttachDetachController
 from kajitori.kubelet.csi.checkpoints import CHECKPOINTS
 from kajitori.kubelet.runtime.interface import ContainerState
-from kajitori.testing.csi import DATA, DRIVER, TIMEOUT, Fault, MockDriver, attach_all, bound_claim, using
-from kajitori.testing.node import NODE_NAME, FakeNode, fake_node, pod_object
 from tools.chaos.report import Report
+from tools.harness.fakes.csi import DATA, DRIVER, TIMEOUT, Fault, MockDriver, attach_all, bound_claim, using
+from tools.harness.fakes.node import NODE_NAME, FakeNode, fake_node, pod_object
 
 CLAIMS = ("a", "b", "c")
 HEALTHY = "healthy.example.com"

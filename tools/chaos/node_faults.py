@@ -20,7 +20,7 @@ from kajitori.kubelet.runtime.interface import (
     RuntimeUnavailable,
     SandboxConfig,
 )
-from kajitori.testing.runtime import FakeRuntime
+from tools.harness.fakes.runtime import FakeRuntime
 
 CALLS_MAX, WINDOW_S = 60, 1.0
 """The allowed number of equal calls about one pod in this time (seconds); more means a loop without back-off."""

@@ -9,12 +9,12 @@ from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object, name_of, uid_of
 from kajitori.client.interface import PatchType
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState
-from kajitori.testing.cluster import ControlPlane
-from kajitori.testing.node import FakeNode, fake_node, pod_object
-from kajitori.testing.runtime import FakeRuntime
 from tools.chaos.node_faults import FaultyClient, FaultyRuntime
 from tools.chaos.node_invariants import NodeInvariants
 from tools.chaos.report import Report
+from tools.harness.fakes.cluster import ControlPlane
+from tools.harness.fakes.node import FakeNode, fake_node, pod_object
+from tools.harness.fakes.runtime import FakeRuntime
 
 CALM_S, IDLE_S, GONE_S = 700, 200, 200
 LOOK_S = 10

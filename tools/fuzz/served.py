@@ -14,9 +14,9 @@ from cryptography.hazmat.primitives import serialization
 
 from kajitori.apiserver.authn import pki
 from kajitori.apiserver.http.protocol import HttpConnection
+from kajitori.apiserver.in_process import secured_server
 from kajitori.apiserver.server import ApiServer
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.secured import secured_server
 
 _SOCKET_TURNS = 30
 """Turns of the event loop to wait for a WebSocket's data after its handshake."""

@@ -1,1 +1,1 @@
-"""Real clusters and machines on this host, for the end-to-end tests and the benchmarks."""
+"""What tests and tools share: real clusters and machines on this host, and `fakes`."""

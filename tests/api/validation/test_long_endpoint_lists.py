@@ -9,7 +9,7 @@ from kajitori.api.errors import BadRequest, Invalid
 from kajitori.api.kinds.core import ENDPOINTS
 from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 IPS = [f"10.0.0.{number}" for number in range(1, 41)]
 

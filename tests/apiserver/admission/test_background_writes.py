@@ -22,7 +22,7 @@ from kajitori.apiserver.admission.quotas import QuotaLedger
 from kajitori.apiserver.admission.versions import converted
 from kajitori.apiserver.authz.aggregation import Aggregator
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.objects import FakeObjects
+from tools.harness.fakes.objects import FakeObjects
 
 RULES = [{"verbs": ["get"]}]
 QUOTA = {"metadata": {"name": "a", "namespace": "team"}, "spec": {"hard": {"pods": "1"}}}

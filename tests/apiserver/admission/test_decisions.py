@@ -38,7 +38,6 @@ from kajitori.apiserver.authz.union import PrivilegedGroup
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation, User
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.exposition import exposition
-from kajitori.testing.objects import FakeObjects
 from tests.support.transcripts import (
     REMOVED,
     check_transcript,
@@ -47,6 +46,7 @@ from tests.support.transcripts import (
     list_fields,
     replace_field,
 )
+from tools.harness.fakes.objects import FakeObjects
 
 TABLE = yaml.safe_load(Path(__file__).with_name("decisions.yaml").read_text())
 REGISTRY = Registry()

@@ -9,8 +9,8 @@ from kajitori.apiserver.admission.plugin_settings import read_plugin_settings
 from kajitori.apiserver.admission.quotas import QuotaLedger, ResourceQuota
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.objects import FakeObjects
-from kajitori.testing.requests import ADMIN
+from tools.harness.fakes.objects import FakeObjects
+from tools.harness.fakes.requests import ADMIN
 
 SCOPE = {"scopeName": "PriorityClass", "operator": "In", "values": ["urgent"]}
 CONFIGURATION = f"""

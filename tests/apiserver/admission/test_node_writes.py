@@ -12,8 +12,8 @@ from kajitori.api.objects import local_path
 from kajitori.api.registry import BUILTIN
 from kajitori.apiserver.admission.nodes import NodeRestriction
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation, User
-from kajitori.testing.objects import FakeObjects
 from tests.support.caches import vary
+from tools.harness.fakes.objects import FakeObjects
 
 KINDS = {each.plural: each for each in (*BUILTIN, POD_CERTIFICATE_REQUEST)}
 NODE = User("system:node:n", ("system:nodes",))

@@ -31,7 +31,7 @@ from kajitori.apiserver.external.remote import RemoteError
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Attributes, Operation, User, Verdict
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.objects import FakeObjects
+from tools.harness.fakes.objects import FakeObjects
 
 JANE = User("jane", ("system:authenticated",))
 POD = {"metadata": {"name": "p"}, "spec": {"containers": [{"name": "c", "image": "i", "imagePullPolicy": "Never"}]}}

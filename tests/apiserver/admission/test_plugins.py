@@ -9,8 +9,8 @@ from kajitori.api.errors import Forbidden, NotFound
 from kajitori.api.kinds import certificates, core, dynamic_resources, networking, scheduling, storage
 from kajitori.api.objects import local_path
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation, User
-from kajitori.testing.requests import ADMIN
 from tests.support.apiserver.default_admission import DefaultAdmission, pod
+from tools.harness.fakes.requests import ADMIN
 
 NODE = User("system:node:n1", ("system:nodes", "system:authenticated"))
 

@@ -6,8 +6,8 @@ from kajitori.api.errors import Forbidden
 from kajitori.api.kinds import apps
 from kajitori.apiserver.admission import pod_groups
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
-from kajitori.testing.objects import FakeObjects
-from kajitori.testing.requests import ADMIN
+from tools.harness.fakes.objects import FakeObjects
+from tools.harness.fakes.requests import ADMIN
 
 
 def build_request(new, old=None, resource=pod_groups.POD_GROUP):

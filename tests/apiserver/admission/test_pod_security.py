@@ -9,8 +9,8 @@ from kajitori.apiserver.admission.plugin_settings import PodSecuritySettings
 from kajitori.apiserver.admission.pod_security import PodSecurity, label_errors, policy_of
 from kajitori.apiserver.admission.pod_security_standards import BASELINE, RESTRICTED, violations
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
-from kajitori.testing.objects import FakeObjects
-from kajitori.testing.requests import ADMIN
+from tools.harness.fakes.objects import FakeObjects
+from tools.harness.fakes.requests import ADMIN
 
 GOOD: dict[str, Any] = {
     "securityContext": {"runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}},

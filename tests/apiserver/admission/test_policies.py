@@ -18,8 +18,8 @@ from kajitori.apiserver.admission.versions import Versions
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Attributes, Operation, Verdict
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.exposition import exposition
-from kajitori.testing.objects import FakeObjects
-from kajitori.testing.requests import ADMIN
+from tools.harness.fakes.objects import FakeObjects
+from tools.harness.fakes.requests import ADMIN
 
 DEPLOYMENTS = {"operations": ["CREATE", "UPDATE"], "apiGroups": ["apps"], "apiVersions": ["v1"]}
 

@@ -11,7 +11,7 @@ from kajitori.api.resource import Resource
 from kajitori.apiserver.admission.plugin import Chain, Plugin
 from kajitori.apiserver.admission.privileged import PrivilegedContainers
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
-from kajitori.testing.requests import ADMIN
+from tools.harness.fakes.requests import ADMIN
 
 PRIVILEGED = {"name": "c", "securityContext": {"privileged": True}}
 PLAIN = {"name": "c", "securityContext": {"privileged": False}}

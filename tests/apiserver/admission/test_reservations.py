@@ -7,7 +7,7 @@ from kajitori.api.values.quantity import parse
 from kajitori.apiserver.admission.quota_reservations import Reservation, Reservations, _stored
 from kajitori.apiserver.admission.quota_sums import Sum
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.objects import FakeObjects
+from tools.harness.fakes.objects import FakeObjects
 
 
 def test_larger_of_two_reservations_counts_until_the_object_changes():

@@ -16,9 +16,9 @@ from kajitori.apiserver.admission.webhooks import VALIDATING, CallFailed, Valida
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.objects import FakeObjects
-from kajitori.testing.requests import ADMIN
 from kajitori.upstream.features import Features, using
+from tools.harness.fakes.objects import FakeObjects
+from tools.harness.fakes.requests import ADMIN
 
 RULES = '[{apiGroups: ["*"], apiVersions: ["*"], operations: [CREATE], resources: ["*"]}]'
 POLICY = f"""

@@ -16,7 +16,7 @@ from kajitori.apiserver.admission.webhook_configurations import WebhookSource
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, AdmissionRequest, Operation
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.exposition import exposition
-from kajitori.testing.objects import FakeObjects
+from tools.harness.fakes.objects import FakeObjects
 
 STEP, PLUGIN = (
     "apiserver_admission_step_admission_duration_seconds",

@@ -19,8 +19,8 @@ from kajitori.apiserver.extension import EverythingIsAllowed
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.exposition import exposition
-from kajitori.testing.objects import FakeObjects
-from kajitori.testing.requests import ADMIN
+from tools.harness.fakes.objects import FakeObjects
+from tools.harness.fakes.requests import ADMIN
 
 Response = Callable[[dict[str, Any]], dict[str, Any]]
 RULE = {"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["configmaps"], "scope": "*"}

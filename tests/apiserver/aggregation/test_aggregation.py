@@ -23,6 +23,7 @@ from kajitori.apiserver.authn import pki, pki_files
 from kajitori.apiserver.http.limits import Limits
 from kajitori.apiserver.http.listener import HttpServer
 from kajitori.apiserver.http.tls import server_context
+from kajitori.apiserver.in_process import secured_server
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.apiserver.requests.query import Query
@@ -33,7 +34,6 @@ from kajitori.apiserver.store.documents import encode, key_in_store
 from kajitori.kit.clock import SystemClock
 from kajitori.storage.interface import ABSENT, Put
 from kajitori.storage.memory import MemoryStorage
-from kajitori.testing.secured import secured_server
 
 GROUP, VERSION, NAME = "wardle.example.com", "v1alpha1", "v1alpha1.wardle.example.com"
 FLUNDER = Resource(

@@ -19,7 +19,7 @@ from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import Response, Sink
 from kajitori.apiserver.requests.types import Request, RequestContext
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 JANE = User("jane", ("dev",), "7")
 PATCH = "patch.webhook.admission.k8s.io/round_0_index_0"

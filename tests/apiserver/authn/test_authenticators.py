@@ -16,8 +16,8 @@ from kajitori.apiserver.authn.tokens import BootstrapTokens
 from kajitori.apiserver.authn.x509 import CertificateAuthenticator
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, Credentials, User
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.objects import FakeObjects
 from tests.support.apiserver.tokens import issue_token
+from tools.harness.fakes.objects import FakeObjects
 
 ISSUER = "https://kubernetes.default.svc.cluster.local"
 AUDIENCES = (ISSUER, "k3s")

@@ -24,7 +24,7 @@ from kajitori.apiserver.authn.tokens import BootstrapTokens
 from kajitori.apiserver.authn.x509 import CertificateAuthenticator
 from kajitori.apiserver.requests.interfaces import Credentials
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.objects import FakeObjects
+from tools.harness.fakes.objects import FakeObjects
 
 OURS, THEIRS = "https://kubernetes.default.svc", "https://issuer.example.org"
 KEY = SigningKey(pki.create_signing_key())

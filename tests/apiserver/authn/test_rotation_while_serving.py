@@ -12,9 +12,9 @@ from kajitori.api.meta import Object
 from kajitori.apiserver.authn import pki, pki_files
 from kajitori.apiserver.authn.rotation import Rotation
 from kajitori.apiserver.authn.token_keys import TokenKeys
+from kajitori.apiserver.in_process import Secured, secured_server
 from kajitori.apiserver.requests.interfaces import Credentials
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.secured import Secured, secured_server
 
 ACCOUNT = "kubernetes.io/service-account.name"
 

@@ -23,8 +23,8 @@ from kajitori.apiserver.external.remote import RemoteError
 from kajitori.apiserver.requests.interfaces import Credentials, User
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.objects import FakeObjects
 from tests.support.apiserver.tokens import issue_token
+from tools.harness.fakes.objects import FakeObjects
 
 CA = pki.create_ca("kubernetes", VirtualClock().now())
 

@@ -17,9 +17,9 @@ from kajitori.apiserver.authn.tokens import BootstrapTokens
 from kajitori.apiserver.authn.webhook import WebhookTokens
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.objects import FakeObjects
 from tests.support.apiserver.tokens import issue_token
 from tests.support.caches import assert_cache_agrees, vary
+from tools.harness.fakes.objects import FakeObjects
 
 KEY = SigningKey(pki.create_signing_key())
 ISSUER = TokenIssuer(KEY, "issuer")

@@ -17,7 +17,7 @@ from kajitori.apiserver.authz.union import PrivilegedGroup, UnionAuthorizer
 from kajitori.apiserver.bootstrap.policy import node_rules
 from kajitori.apiserver.requests.interfaces import Attributes, User, Verdict
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.objects import FakeObjects
+from tools.harness.fakes.objects import FakeObjects
 
 JANE = User("jane", ("dev", "system:authenticated"))
 NODE = User("system:node:n1", ("system:nodes", "system:authenticated"))

@@ -14,8 +14,8 @@ from kajitori.apiserver.flow.control import FlowControl
 from kajitori.apiserver.requests.info import RequestInfo
 from kajitori.apiserver.requests.interfaces import Attributes, User, Verdict, decided
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.objects import FakeObjects
 from tests.support.caches import assert_cache_agrees, vary
+from tools.harness.fakes.objects import FakeObjects
 
 USER = User("ann", ("staff", "system:authenticated"), "uid", {"scope": ("read",)})
 SCALE = Attributes(USER, "get", "apps", "v1", "deployments", "scale", "team", "web", "/a", "a=b", "metadata.name=web")

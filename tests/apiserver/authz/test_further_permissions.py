@@ -14,9 +14,9 @@ from kajitori.apiserver.authz.impersonation import impersonated
 from kajitori.apiserver.authz.node_removal import NodeRemovalHooks
 from kajitori.apiserver.authz.rbac import RbacAuthorizer
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Attributes, Operation, User
-from kajitori.testing.objects import FakeObjects
-from kajitori.testing.requests import request
 from tests.support.caches import vary
+from tools.harness.fakes.objects import FakeObjects
+from tools.harness.fakes.requests import request
 
 USER = User("ann", ("staff", "ops"))
 REGISTRY = Registry(BUILTIN)

@@ -10,9 +10,9 @@ from kajitori.api.kinds import core
 from kajitori.api.resource import ALL_VERBS
 from kajitori.apiserver.authz import node, node_graph
 from kajitori.apiserver.requests.interfaces import Attributes, User, Verdict
-from kajitori.testing.objects import FakeObjects
 from tests.support.caches import vary
 from tests.support.transcripts import check_transcript
+from tools.harness.fakes.objects import FakeObjects
 
 NODE = User("system:node:own", ("system:nodes",))
 READ, STATUS = "get list watch", "update/status patch/status"

@@ -25,8 +25,8 @@ from kajitori.apiserver.requests.hooks import WriteContext
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Attributes, Operation, User, Verdict
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.objects import FakeObjects
 from tests.support.transcripts import check_transcript, describe_error, describe_fields
+from tools.harness.fakes.objects import FakeObjects
 
 REGISTRY = Registry()
 JANE = User("jane", ("a", "b"), "7", {"k": ("1", "2"), "j": ("3",)})

@@ -12,7 +12,7 @@ from kajitori.apiserver.bootstrap.cluster import ClusterFacts
 from kajitori.apiserver.bootstrap.policy import RETIRED
 from kajitori.apiserver.requests.interfaces import Attributes, User, Verdict
 from kajitori.apiserver.services.cluster_ips import ClusterIps
-from kajitori.testing.objects import FakeObjects
+from tools.harness.fakes.objects import FakeObjects
 
 TRUSTED = {"client-ca-file": "CA"}
 FACTS = ClusterFacts("10.89.0.1", 6443, "10.96.0.1", ("10.96.0.0/16",), ("10.96.0.10",), TRUSTED)

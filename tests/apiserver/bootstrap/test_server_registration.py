@@ -23,7 +23,7 @@ from kajitori.apiserver.bootstrap.server_registration import (
 )
 from kajitori.client.servers import servers_of
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.objects import FakeObjects
+from tools.harness.fakes.objects import FakeObjects
 
 A, B, C = "10.89.0.1", "192.0.2.2", "192.0.2.3"
 

@@ -22,7 +22,7 @@ from kajitori.apiserver.certificates.node_names import denial_for
 from kajitori.apiserver.certificates.signer import CSR, CertificateSigner, sign_request
 from kajitori.apiserver.requests.interfaces import Attributes, Verdict
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.objects import FakeObjects
+from tools.harness.fakes.objects import FakeObjects
 
 
 class NodesMayRenew:

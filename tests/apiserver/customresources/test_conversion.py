@@ -17,7 +17,7 @@ from kajitori.apiserver.admission.versions import converted
 from kajitori.apiserver.admission.webhooks import CallFailed
 from kajitori.apiserver.customresources.definitions import CustomResourceDefinitions
 from kajitori.apiserver.extension import Extension
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 HOST = {"type": "object", "properties": {"host": {"type": "string"}, "port": {"type": "string"}}}
 HOST_PORT = {"type": "object", "properties": {"hostPort": {"type": "string"}}}

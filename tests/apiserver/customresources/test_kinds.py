@@ -13,8 +13,8 @@ from kajitori.apiserver.customresources.definitions import CRD, CustomResourceDe
 from kajitori.apiserver.customresources.kinds import kinds_of
 from kajitori.apiserver.requests.hooks import WriteContext
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.objects import FakeObjects
-from kajitori.testing.requests import ADMIN
+from tools.harness.fakes.objects import FakeObjects
+from tools.harness.fakes.requests import ADMIN
 
 SCHEMA: dict[str, Any] = {
     "type": "object",

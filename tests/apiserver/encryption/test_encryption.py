@@ -15,7 +15,7 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.storage.interface import ABSENT, Conflict, Delete, Put, Storage, Unavailable
 from kajitori.storage.memory import MemoryStorage
 from kajitori.storage.sqlite import SqliteStorage
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 SECRET, MAP = "/registry/core/secrets/default/s", "/registry/core/configmaps/default/c"
 KEYS = {name: base64.b64encode(name.encode().ljust(32, b"-")).decode() for name in ("one", "two")}

@@ -29,8 +29,8 @@ from kajitori.kit.clock import SystemClock, VirtualClock
 from kajitori.kit.exposition import exposition
 from kajitori.storage.interface import Put, Storage, Unavailable
 from kajitori.storage.memory import MemoryStorage
-from kajitori.testing.cluster import ControlPlane
 from tests.support.apiserver.kms import Plugin
+from tools.harness.fakes.cluster import ControlPlane
 
 PLACE = "/registry/core/secrets/default/s"
 CONFIGURATION = """apiVersion: apiserver.config.k8s.io/v1

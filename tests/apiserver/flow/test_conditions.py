@@ -3,7 +3,7 @@ import asyncio
 from kajitori.api.kinds.flowcontrol import FLOW_SCHEMA, PRIORITY_LEVEL_CONFIGURATION
 from kajitori.apiserver.flow.conditions import DanglingConditions
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.objects import FakeObjects
+from tools.harness.fakes.objects import FakeObjects
 
 SPEC = {"priorityLevelConfiguration": {"name": "mine"}, "rules": []}
 

@@ -14,7 +14,7 @@ from kajitori.apiserver.flow.control import WAIT_S_MAX, FlowControl
 from kajitori.apiserver.requests.interfaces import Attributes, User
 from kajitori.apiserver.requests.query import Query
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.objects import FakeObjects
+from tools.harness.fakes.objects import FakeObjects
 
 AUTHENTICATED = "system:authenticated"
 NODE = User("system:node:n1", ("system:nodes", AUTHENTICATED))

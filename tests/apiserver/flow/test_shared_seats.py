@@ -13,7 +13,7 @@ from kajitori.apiserver.requests.interfaces import ANONYMOUS, Attributes, User
 from kajitori.apiserver.worker_group import WorkerGroup, shared_memory
 from kajitori.kit import shared_numbers
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.objects import FakeObjects
+from tools.harness.fakes.objects import FakeObjects
 
 ANYONE = Attributes(ANONYMOUS, "get", path="/x")
 TENANT = Attributes(User("ann", ("system:authenticated",)), "get", path="/x")

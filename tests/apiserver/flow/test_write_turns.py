@@ -3,7 +3,7 @@ from collections import Counter
 
 from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.apiserver.flow.write_turns import WRITES_A_TURN, WriteTurns
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 
 async def begin_all(count, cancelled=()):

@@ -5,7 +5,7 @@ import asyncio
 from kajitori.apiserver.http.listener import HttpServer
 from kajitori.apiserver.requests.response import Response
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 from tools.harness.ports import free_port
 
 

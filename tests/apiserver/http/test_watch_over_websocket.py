@@ -10,7 +10,7 @@ import orjson
 import pytest
 
 from kajitori.api.kinds import core
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 PATH = "/api/v1/namespaces/default/configmaps"
 TEXT, BINARY, CLOSE = 1, 2, 8

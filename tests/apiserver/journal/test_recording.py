@@ -14,9 +14,9 @@ from kajitori.apiserver.journal.config import JournalConfig
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.history.reading import NoJournal, changes, snapshot
-from kajitori.testing.cluster import ControlPlane
 from tests.support.apiserver.journal import config_map, journaled, reasons, revision_of, set_data
 from tests.support.why import workload
+from tools.harness.fakes.cluster import ControlPlane
 
 
 async def test_a_change_has_its_user_verb_time_and_difference():

@@ -16,7 +16,7 @@ from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Request
 from kajitori.kit.clock import SystemClock
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 OF_MAPS = 'group="",resource="configmaps"'
 

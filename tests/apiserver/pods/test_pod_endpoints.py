@@ -26,8 +26,8 @@ from kajitori.apiserver.pods.evictions import Evictions
 from kajitori.apiserver.requests.interfaces import User, Verdict
 from kajitori.apiserver.serviceaccounts.token_requests import TokenRequests
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.objects import FakeObjects
-from kajitori.testing.requests import ADMIN, request
+from tools.harness.fakes.objects import FakeObjects
+from tools.harness.fakes.requests import ADMIN, request
 
 ISSUER = "https://kubernetes.default.svc.cluster.local"
 

@@ -15,7 +15,7 @@ from kajitori.apiserver.rest import creating, metadata
 from kajitori.apiserver.rest.metadata import validate
 from kajitori.apiserver.rest.update_errors import each_time
 from kajitori.client.interface import PatchType
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 
 def config_map(name="a", **data):

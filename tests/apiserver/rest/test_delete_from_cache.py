@@ -12,7 +12,7 @@ from kajitori.apiserver.extension import Extension
 from kajitori.apiserver.store.documents import key_in_store
 from kajitori.storage.interface import Delete, Put
 from kajitori.storage.memory import MemoryStorage
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 KEY = key_in_store(CONFIG_MAP, "default", "a")
 PATH = "/api/v1/namespaces/default/configmaps/a"

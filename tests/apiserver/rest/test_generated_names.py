@@ -6,7 +6,7 @@ from kajitori.api.errors import Invalid
 from kajitori.api.kinds.batch import JOB
 from kajitori.api.kinds.core import NAMESPACE
 from kajitori.apiserver.rest import metadata
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 NAME_LABELS = ("job-name", "batch.kubernetes.io/job-name")
 

@@ -15,7 +15,7 @@ from kajitori.api.selectors import parse_label_selector
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.types import Request
 from kajitori.apiserver.store.documents import STORED_BYTES_MAX, encode
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 MANY = 20_000
 # An idle machine needs a tenth of this; quadratic algorithms took minutes.

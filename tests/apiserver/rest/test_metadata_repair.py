@@ -6,7 +6,7 @@ import pytest
 from kajitori.api.kinds import core
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
 from kajitori.apiserver.rest.metadata_repair import deduplicate_owners, repair_managed_fields
-from kajitori.testing.requests import ADMIN
+from tools.harness.fakes.requests import ADMIN
 
 OWNER = {"apiVersion": "v1", "kind": "ConfigMap", "name": "o", "uid": "u"}
 ENTRY = {"manager": "m", "operation": "Update", "apiVersion": "v1", "fieldsType": "FieldsV1", "fieldsV1": {}}

@@ -11,7 +11,7 @@ from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.rest import list_pages
 from kajitori.apiserver.rest.continuation import Position, encode_token
 from kajitori.apiserver.server import ApiServer
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 SELECTORS = ["", "labelSelector=odd=1", "fieldSelector=metadata.name!=a", "fieldSelector=metadata.namespace=team2"]
 

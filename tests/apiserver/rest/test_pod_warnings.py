@@ -4,7 +4,7 @@ import orjson
 import pytest
 
 from kajitori.client.wire import warnings_in
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 KEY = "container.apparmor.security.beta.kubernetes.io/app"
 FIELD = {"securityContext": {"appArmorProfile": {"type": "RuntimeDefault"}}}

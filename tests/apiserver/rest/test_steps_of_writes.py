@@ -18,9 +18,9 @@ from kajitori.apiserver.rest import copies, creating, deleting, graceful_deletio
 from kajitori.apiserver.rest.protobuf_watch import ProtobufWatch
 from kajitori.client.interface import PatchType
 from kajitori.storage import interface as stores
-from kajitori.testing.cluster import ControlPlane
 from tests.support.apiserver.secured_server import DEPLOYMENT, secured_cluster
 from tests.support.transcripts import check_transcript, describe_fields
+from tools.harness.fakes.cluster import ControlPlane
 
 PATH = "/apis/apps/v1/namespaces/team/deployments"
 HELD = {"metadata": {"finalizers": ["a.test/b"]}}

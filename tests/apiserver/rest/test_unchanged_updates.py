@@ -7,9 +7,9 @@ from kajitori.api.kinds.core import CONFIG_MAP, POD
 from kajitori.api.registry import BUILTIN
 from kajitori.api.resource import Resource
 from kajitori.api.times import timestamp
-from kajitori.testing.cluster import ControlPlane
 from tests.support.apiserver.every_kind import DOCUMENTS, NAMES, WIDGETS
 from tests.support.apiserver.secured_server import secured_cluster
+from tools.harness.fakes.cluster import ControlPlane
 
 METADATA = {"name": "x", "namespace": "default", "labels": {"a": "1", "b": "2"}}
 OBJECTS = [(CONFIG_MAP, {"data": {"a": "1", "b": "2"}}), (POD, {"spec": {"containers": [{"name": "c", "image": "i"}]}})]

@@ -13,7 +13,7 @@ from kajitori.apiserver.requests.interfaces import Attributes, User
 from kajitori.apiserver.requests.types import Request, RequestContext
 from kajitori.apiserver.reviews.access import AccessReviews
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.objects import FakeObjects
+from tools.harness.fakes.objects import FakeObjects
 
 JANE = User("jane", ("dev",))
 BOSS = User("boss", ("system:masters",))

@@ -19,7 +19,7 @@ from kajitori.apiserver.serviceaccounts.token_requests import TokenLifetimes
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.rpc import RpcError
-from kajitori.testing.objects import FakeObjects
+from tools.harness.fakes.objects import FakeObjects
 
 
 class Vault:

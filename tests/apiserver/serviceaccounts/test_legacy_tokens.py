@@ -7,7 +7,7 @@ from kajitori.apiserver.authn.keyring import SigningKey
 from kajitori.apiserver.authn.service_accounts import TokenIssuer
 from kajitori.apiserver.serviceaccounts.legacy_tokens import LegacyTokens
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.objects import FakeObjects
+from tools.harness.fakes.objects import FakeObjects
 
 
 async def test_token_secret_is_populated_and_deleted_with_its_account() -> None:

@@ -9,8 +9,8 @@ from kajitori.api.kinds import core, networking
 from kajitori.apiserver.requests.hooks import WriteContext
 from kajitori.apiserver.services.allocation import ServiceHooks
 from kajitori.apiserver.services.number_pool import Exhausted, NumberPool, Span
-from kajitori.testing.objects import FakeObjects
-from kajitori.testing.requests import ADMIN
+from tools.harness.fakes.objects import FakeObjects
+from tools.harness.fakes.requests import ADMIN
 
 WRITE = WriteContext(ADMIN)
 

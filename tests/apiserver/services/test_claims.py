@@ -14,8 +14,8 @@ from kajitori.apiserver.requests.hooks import WriteContext
 from kajitori.apiserver.services.allocation import ServiceHooks, numbers_of
 from kajitori.apiserver.services.claims import SERVICE_NODE_PORT, SETTLED_S, ServiceClaims
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.objects import FakeObjects
-from kajitori.testing.requests import ADMIN
+from tools.harness.fakes.objects import FakeObjects
+from tools.harness.fakes.requests import ADMIN
 
 WRITE = WriteContext(ADMIN)
 NOW_S = 1_800_000_000.0

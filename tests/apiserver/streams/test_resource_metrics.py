@@ -12,8 +12,8 @@ from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.types import Request, RequestContext
 from kajitori.apiserver.streams.resource_metrics import GROUP, VERSION, ResourceMetrics
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.objects import FakeObjects
-from kajitori.testing.requests import ADMIN
+from tools.harness.fakes.objects import FakeObjects
+from tools.harness.fakes.requests import ADMIN
 
 USED = {"cpu": {"usageNanoCores": 1_500_000}, "memory": {"workingSetBytes": 512 << 10}}
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"

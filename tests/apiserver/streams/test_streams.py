@@ -16,8 +16,8 @@ from kajitori.apiserver.streams.pods import container_of
 from kajitori.apiserver.streams.resource_metrics import ResourceMetrics
 from kajitori.apiserver.streams.spdy import SpdyServerSession, SpdySession
 from kajitori.kit.clock import SystemClock
-from kajitori.testing.requests import ADMIN
 from tests.support.apiserver.fake_node import POD, WEBSOCKET, ProxiedKubelet, body_of, responding, upgrade_to
+from tools.harness.fakes.requests import ADMIN
 
 
 async def test_logs_stream_from_the_kubelet(tmp_path: Path) -> None:

@@ -18,7 +18,7 @@ from kajitori.apiserver.streams.service_endpoints import ServiceEndpoints
 from kajitori.apiserver.streams.webhook_caller import RESPONSE_BYTES_MAX, WebhookCaller
 from kajitori.client.kubeconfig import ClusterAccess, Impersonation
 from kajitori.kit.clock import SystemClock
-from kajitori.testing.objects import FakeObjects
+from tools.harness.fakes.objects import FakeObjects
 
 
 def serving(folder: Path, name: str) -> tuple[pki.Pair, ssl.SSLContext]:

@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 
 from kajitori.api.errors import AlreadyExists, NotFound
 from kajitori.api.kinds.core import CONFIG_MAP
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 NAMES = st.sampled_from(["a", "b", "c"])
 LABELS = st.dictionaries(st.sampled_from(["x", "y"]), st.sampled_from(["1", "2"]), max_size=2)

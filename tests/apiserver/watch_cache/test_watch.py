@@ -19,7 +19,7 @@ from kajitori.apiserver.watch_cache import broadcast
 from kajitori.apiserver.watch_cache import kind_cache as kinds
 from kajitori.client.cache import Cache
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 
 class Peer(Sink):

@@ -7,7 +7,7 @@ import pytest
 from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import Object, condition_of
 from kajitori.app.components.network_condition import PROBLEM, NetworkCondition
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 
 async def test_condition_is_set_on_a_problem_and_cleared_on_recovery() -> None:

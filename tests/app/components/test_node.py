@@ -14,8 +14,8 @@ from kajitori.cluster.component_options import ComponentOptions
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.cluster import ControlPlane
 from tests.support.doubles import running as in_background
+from tools.harness.fakes.cluster import ControlPlane
 
 
 def _status(heartbeat_s: float, ready: str) -> dict[str, object]:

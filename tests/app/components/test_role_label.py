@@ -6,11 +6,11 @@ from pathlib import Path
 from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import labels_of
 from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
+from kajitori.apiserver.in_process import secured_server
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.app.components.role_label import label_own_node
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.requests import ADMIN
-from kajitori.testing.secured import secured_server
+from tools.harness.fakes.requests import ADMIN
 
 
 async def test_the_node_is_labelled_as_soon_as_it_has_registered(tmp_path: Path) -> None:

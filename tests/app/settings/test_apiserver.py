@@ -23,8 +23,8 @@ from kajitori.configuration.option import renewed
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.errors import CommandError
-from kajitori.testing.objects import FakeObjects
 from tests.support.command_line import kajitori
+from tools.harness.fakes.objects import FakeObjects
 
 
 def typed(*arguments: str) -> tuple[str, ...]:

@@ -11,6 +11,7 @@ from kajitori.api.registry import BUILTIN
 from kajitori.apiserver.audit.auditor import Auditor
 from kajitori.apiserver.audit.policy import Level, Policy, read_policy
 from kajitori.apiserver.audit.sinks import DropCounter, Entry
+from kajitori.apiserver.in_process import secured_server
 from kajitori.apiserver.requests.interfaces import Attributes, User
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.types import Request
@@ -19,7 +20,6 @@ from kajitori.app.settings.audit_policy import AUDIT_POLICY, FILE, upgrade_audit
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.configuration.controllers import DECLARATIONS
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.secured import secured_server
 
 EARLIER = sorted((Path(__file__).parent / "released").glob("audit-policy-*.yaml"))
 JANE = User("jane", ("system:masters", "system:authenticated"))

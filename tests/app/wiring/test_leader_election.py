@@ -17,8 +17,8 @@ from kajitori.cluster.datadir.record import ClusterRecord, write_record
 from kajitori.cluster.host.stopped import Stoppable
 from kajitori.kit.errors import CommandError
 from kajitori.kit.exposition import Metrics
-from kajitori.testing.cluster import ControlPlane
 from tests.support.doubles import running, stub, write_files
+from tools.harness.fakes.cluster import ControlPlane
 
 LEASE_OF_SCHEDULER = scheduler_lease("default-scheduler")
 

@@ -5,7 +5,7 @@ import pytest
 from kajitori.app.wiring.version_skew import reject_distant_server, reject_older_server, releases_apart
 from kajitori.kit.errors import CommandError
 from kajitori.kit.version import VERSION, release_of
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 
 @pytest.mark.parametrize(

@@ -19,10 +19,10 @@ from kajitori.cluster.datadir.record import ClusterRecord, write_record
 from kajitori.cluster.datadir.volume_claims import write_claims
 from kajitori.controllers.run import ControllerManager
 from kajitori.kit.errors import CommandError
-from kajitori.testing.cluster import ControlPlane
-from kajitori.testing.node import pod_object
 from tests.controllers.volumes.test_volumes import LOOPS, make_claim
 from tests.support.doubles import running, stub, write_files
+from tools.harness.fakes.cluster import ControlPlane
+from tools.harness.fakes.node import pod_object
 
 CLAIM = "default/data"
 

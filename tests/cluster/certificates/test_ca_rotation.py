@@ -27,8 +27,8 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord, write_record
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.errors import CommandError
-from kajitori.testing.cluster import ControlPlane
 from tests.support.doubles import SkippingClock
+from tools.harness.fakes.cluster import ControlPlane
 
 
 def test_interrupted_rotation_resumes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

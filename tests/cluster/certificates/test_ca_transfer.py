@@ -22,7 +22,7 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.errors import CommandError
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 NOW_S = 1_800_000_000.0
 

@@ -17,6 +17,7 @@ from kajitori.apiserver.authn.pki import names_of
 from kajitori.apiserver.authn.pki_files import read_pair
 from kajitori.apiserver.authn.rotation import Rotation
 from kajitori.apiserver.bootstrap.joining import JoiningFacts
+from kajitori.apiserver.in_process import Secured, secured_server
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.client.interface import Client
@@ -31,7 +32,6 @@ from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.supervisor.renewal_schedule import CHECK_INTERVAL_S
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.errors import CommandError
-from kajitori.testing.secured import Secured, secured_server
 from tests.support.doubles import SkippingClock, stub
 
 NOW_S = 1_800_000_000.0

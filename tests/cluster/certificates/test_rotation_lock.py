@@ -9,8 +9,8 @@ from kajitori.client.leader import LeaderElection, LeadershipLost
 from kajitori.cluster.certificates.rotation_lock import LEASE_NAME, TIMING, alone
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.errors import CommandError
-from kajitori.testing.cluster import ControlPlane
 from tests.support.doubles import stub
+from tools.harness.fakes.cluster import ControlPlane
 
 
 async def test_second_server_gets_the_lock_holders_name() -> None:

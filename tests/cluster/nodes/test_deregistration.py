@@ -11,8 +11,8 @@ from kajitori.client.interface import Disconnected, ObjectList
 from kajitori.client.servers import IDENTITY, IDENTITY_LABEL, SELECTOR, SERVER
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.nodes.deregistration import RETRY, departed, forget_departed, forget_server
-from kajitori.testing.cluster import ControlPlane
 from tests.support.doubles import SkippingClock
+from tools.harness.fakes.cluster import ControlPlane
 
 
 def node(name: str, address: str, machine: str = "m1") -> dict[str, object]:

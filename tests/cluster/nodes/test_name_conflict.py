@@ -22,7 +22,7 @@ from kajitori.cluster.nodes import name_conflict, self_removal
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.errors import CommandError
 from kajitori.storage.etcd_cluster import EtcdCluster, Member, MemberStatus
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 RECORD = ClusterRecord(joined_as="web-2", machine_ip="192.0.2.7")
 

@@ -11,7 +11,7 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord, require_record, write_record
 from kajitori.cluster.nodes import removal_request
 from kajitori.kit.errors import CommandError
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 
 async def test_a_removed_server_does_not_come_back_by_itself(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

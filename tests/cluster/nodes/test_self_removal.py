@@ -18,8 +18,8 @@ from kajitori.cluster.datadir.record import ClusterRecord, write_record
 from kajitori.cluster.nodes import removal_request, self_removal
 from kajitori.cluster.nodes.removal_request import NodeRemoved, request_removal, watch_for_dismissal
 from kajitori.cluster.nodes.self_removal import delete_itself, drain, drain_itself
-from kajitori.testing.cluster import ControlPlane
 from tests.support.doubles import SkippingClock, running, stub
+from tools.harness.fakes.cluster import ControlPlane
 
 RECORD = ClusterRecord(nodes=1, joined_as="own", machine_ip="192.0.2.7")
 

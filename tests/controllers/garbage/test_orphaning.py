@@ -11,7 +11,7 @@ from kajitori.api.resource import Resource
 from kajitori.controllers.garbage.collector import ORPHANED_AT_ONCE
 from kajitori.controllers.run import ControllerManager
 from kajitori.controllers.settings import Settings
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 WIDGET = Resource(group="example.com", version="v1", kind="Widget", plural="widgets", schema={"type": "object"})
 

@@ -15,6 +15,7 @@ from kajitori.api.kinds.snapshots import GROUP, SNAPSHOT, SNAPSHOT_CLASS, SNAPSH
 from kajitori.api.meta import name_of
 from kajitori.api.objects import local_path
 from kajitori.api.well_known import ANNOTATION_SELECTED_NODE
+from kajitori.apiserver.in_process import secured_server
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.client.events import EventRecorder
@@ -31,7 +32,6 @@ from kajitori.kubelet.runtime.pause import Containers
 from kajitori.kubelet.volumes.copying import directory as copied_directory
 from kajitori.kubelet.volumes.copying import source as copied_source
 from kajitori.kubelet.volumes.local_directory import create_directory
-from kajitori.testing.secured import secured_server
 from kajitori.testing.simulated import simulated_cluster
 from tests.support.controllers.permissions import Judged
 

@@ -1,7 +1,7 @@
 """A page size without a limit in the cgroup would be unlimited."""
 
 from kajitori.kubelet.cgroups.limits import CgroupTraits, container_resources
-from kajitori.testing.node import pod_object
+from tools.harness.fakes.node import pod_object
 
 
 def test_a_container_gets_only_the_huge_pages_that_it_requests():

@@ -19,10 +19,10 @@ from kajitori.kubelet.object_source import Token
 from kajitori.kubelet.plugins.interface import PluginRejected
 from kajitori.kubelet.pods.objects import WatchedObjects
 from kajitori.kubelet.volumes import problems
-from kajitori.testing.csi import DATA, DRIVER, TIMEOUT, Fault, MockDriver, attach_all, bound_claim, using
-from kajitori.testing.node import NODE_NAME, pod_object
 from tests.support.controllers.permissions import Judged
 from tools.chaos.csi_run import run_csi
+from tools.harness.fakes.csi import DATA, DRIVER, TIMEOUT, Fault, MockDriver, attach_all, bound_claim, using
+from tools.harness.fakes.node import NODE_NAME, pod_object
 
 VOLUME = VolumeId(DRIVER, "data")
 

@@ -9,7 +9,7 @@ from kajitori.api.kinds.storage import CSI_NODE
 from kajitori.api.meta import annotations_of, labels_of
 from kajitori.kubelet.csi.node_info import NODE_IDS, NodeInfoWriter
 from kajitori.kubelet.plugins.interface import PluginRejected
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 
 async def test_an_entry_follows_its_driver_and_leaves_the_others_alone():

@@ -9,8 +9,8 @@ from kajitori.api.meta import condition_of
 from kajitori.client.interface import PatchType
 from kajitori.kubelet.devices import manager
 from kajitori.kubelet.devices.cpu_topology import Position, format_cpus, parse_cpus, take_cpus
-from kajitori.testing.node import FakeNode, fake_node, pod_object
 from tests.support.kubelet.device_drivers import config_of, container
+from tools.harness.fakes.node import FakeNode, fake_node, pod_object
 
 TOPOLOGY = {cpu: Position(cpu % 4 // 2, cpu % 4 // 2, cpu % 4) for cpu in range(8)}
 

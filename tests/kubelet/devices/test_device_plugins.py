@@ -5,8 +5,8 @@ import pytest
 from kajitori.api.kinds.core import NODE, POD
 from kajitori.kubelet.devices.pod_resources import allocatable_message, pod_message
 from kajitori.kubelet.plugins.interface import CallFailed
-from kajitori.testing.node import NODE_NAME, fake_node, pod_object
 from tests.support.kubelet.device_drivers import GPU, DevicePlugin, config_of, container
+from tools.harness.fakes.node import NODE_NAME, fake_node, pod_object
 
 
 @pytest.fixture

@@ -14,10 +14,10 @@ from kajitori.kubelet.devices.dra_claims import DraClaims
 from kajitori.kubelet.devices.edits import DeviceProblem
 from kajitori.kubelet.plugins.interface import CallFailed
 from kajitori.kubelet.runtime.interface import RuntimeVersion
-from kajitori.testing.node import NODE_NAME, FakeNode, fake_node, pod_object
 from tests.support.devices import DRIVER, resource_claim, resource_slice, uses
 from tests.support.kubelet.device_drivers import GPU, DraDriver, config_of, container
 from tests.support.kubelet.scenarios import events_of
+from tools.harness.fakes.node import NODE_NAME, FakeNode, fake_node, pod_object
 
 
 class WithCdi(FakeNode):

@@ -5,7 +5,7 @@ import pytest
 from kajitori.api.kinds.core import EVENT
 from kajitori.api.kinds.dynamic_resources import RESOURCE_CLAIM
 from kajitori.api.objects.resource_claims import FAILED_PREPARE, as_consumer
-from kajitori.testing.node import pod_object
+from tools.harness.fakes.node import pod_object
 
 REQUESTS = {"devices": {"requests": [{"name": "gpu", "exactly": {"deviceClassName": "gpu"}}]}}
 RESULT = {"request": "gpu", "driver": "gpu.example.com", "pool": "a", "device": "gpu-0"}

@@ -15,7 +15,7 @@ from kajitori.kubelet.images.peer_images import ASKED_MAX, Peer, PeerImages, pee
 from kajitori.kubelet.server.access import Access
 from kajitori.kubelet.server.loaded_images import LoadedImages
 from kajitori.serving.reviews import Caller
-from kajitori.testing.node import fake_node, pod_object
+from tools.harness.fakes.node import fake_node, pod_object
 
 LOADED, PULLED = "docker.io/library/notes-web:1", "docker.io/library/busybox:1"
 CTR = f"""#!/bin/sh

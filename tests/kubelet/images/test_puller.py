@@ -21,7 +21,7 @@ from kajitori.kubelet.runtime.credentials import (
     places,
     secret_places,
 )
-from kajitori.testing.node import fake_node, pod_object
+from tools.harness.fakes.node import fake_node, pod_object
 
 
 def packed(text):

@@ -4,8 +4,8 @@ from dataclasses import replace
 from pathlib import Path
 
 from kajitori.api.kinds.core import NODE
-from kajitori.testing.cluster import ControlPlane
-from kajitori.testing.node import FakeNode
+from tools.harness.fakes.cluster import ControlPlane
+from tools.harness.fakes.node import FakeNode
 
 
 async def test_a_node_keeps_one_address_of_each_family_with_every_heartbeat(tmp_path: Path) -> None:

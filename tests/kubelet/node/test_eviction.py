@@ -23,7 +23,7 @@ from kajitori.kubelet.node.eviction import (
 from kajitori.kubelet.node.headroom import read_headroom
 from kajitori.kubelet.node.preemption import to_push_out
 from kajitori.kubelet.runtime.interface import ContainerUsage, ImageRecord
-from kajitori.testing.node import fake_node, pod_object
+from tools.harness.fakes.node import fake_node, pod_object
 
 GIB, MIB = 1024**3, 1024**2
 

@@ -17,8 +17,8 @@ from kajitori.kubelet.node.log_rotation import is_too_large, rotate, rotated_fil
 from kajitori.kubelet.pods.state import PodState
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
 from kajitori.kubelet.runtime.interface import RuntimeFailure, RuntimeHealth
-from kajitori.testing.runtime import FakeRuntime
 from tests.support.doubles import read_samples
+from tools.harness.fakes.runtime import FakeRuntime
 
 GIB, MIB = 1024**3, 1024**2
 

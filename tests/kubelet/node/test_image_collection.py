@@ -12,8 +12,8 @@ from kajitori.kubelet.images.puller import repository_of
 from kajitori.kubelet.node.eviction import Availability, Signal
 from kajitori.kubelet.node.housekeeping import IMAGES_EVERY_S, Housekeeping
 from kajitori.kubelet.runtime.interface import ImageRecord, RuntimeFailure
-from kajitori.testing.node import pod_object
 from tests.support.kubelet.scenarios import container, restart, use_silent_wire
+from tools.harness.fakes.node import pod_object
 
 GIB = 1024**3
 DIGEST = "sha256:" + "a" * 64

@@ -9,7 +9,7 @@ from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.node.document import allocatable, capacity, pods_limits
 from kajitori.kubelet.node.machine import Machine, read_huge_pages
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
-from kajitori.testing.node import fake_node, pod_object
+from tools.harness.fakes.node import fake_node, pod_object
 
 GIB = 1024**3
 MACHINE = Machine(

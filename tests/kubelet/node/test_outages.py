@@ -23,9 +23,9 @@ from kajitori.kubelet.runtime.interface import (
     RuntimeHealth,
     RuntimeUnavailable,
 )
-from kajitori.testing.node import pod_object
 from tests.support.doubles import read_samples, running, write_files
 from tests.support.kubelet.scenarios import container, events_of, restart
+from tools.harness.fakes.node import pod_object
 
 
 async def ready(node):

@@ -17,8 +17,8 @@ from kajitori.kubelet.pods import tear_down
 from kajitori.kubelet.pods.state import PodEnd
 from kajitori.kubelet.runtime.interface import ContainerUsage, ImageRecord, RuntimeFailure
 from kajitori.kubelet.volumes.pod_volumes import PodVolumes
-from kajitori.testing.node import pod_object
 from tests.support.kubelet.scenarios import container, restart
+from tools.harness.fakes.node import pod_object
 
 GIB = 1024**3
 

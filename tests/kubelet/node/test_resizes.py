@@ -5,7 +5,7 @@ from kajitori.api.meta import condition_of
 from kajitori.api.objects.pods import amount
 from kajitori.client.interface import PatchType
 from kajitori.kubelet.runtime.labels import POD_NAME
-from kajitori.testing.node import fake_node, pod_object
+from tools.harness.fakes.node import fake_node, pod_object
 
 
 def sized(milli, *, limited=True):

@@ -14,8 +14,8 @@ from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.node.logind import announced
 from kajitori.kubelet.node.shutdown import Shutdown
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
-from kajitori.testing.node import fake_node, pod_object
 from tests.support.doubles import running
+from tools.harness.fakes.node import fake_node, pod_object
 
 CONTAINERD = ContainerdConfig(root=Path("/r"), state=Path("/s"), cni_conf_dir=Path("/n"))
 CONFIG = KubeletConfig(node_name="n", node_ips=("192.0.2.1",), root_dir=Path("/k"), containerd=CONTAINERD)

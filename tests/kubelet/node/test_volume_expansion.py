@@ -15,7 +15,7 @@ from kajitori.kubelet.node.volume_expansion import VolumeExpansion, wanted_size
 from kajitori.kubelet.volumes import local
 from kajitori.kubelet.volumes.host_mounts import growing_command
 from kajitori.kubelet.volumes.problems import ExpansionFailed, ExpansionRejected, ExpansionWhileInUse
-from kajitori.testing.node import FakeNode, fake_node, pod_object
+from tools.harness.fakes.node import FakeNode, fake_node, pod_object
 
 pytestmark = pytest.mark.usefixtures("bind_local")
 

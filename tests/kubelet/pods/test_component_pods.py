@@ -12,9 +12,9 @@ from kajitori.client.cache import Cache
 from kajitori.client.interface import Disconnected
 from kajitori.kubelet.node.orphans import pods_with_directory
 from kajitori.kubelet.pods.component_pods import ComponentPods, MirroredComponent, Run
-from kajitori.testing.cluster import ControlPlane
 from tests.support.doubles import running
 from tests.support.successors import replace_before_deletion
+from tools.harness.fakes.cluster import ControlPlane
 
 NAME, BEGIN = "etcd-node-a", "2027-01-15T08:00:00Z"
 

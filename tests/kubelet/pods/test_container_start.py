@@ -8,9 +8,9 @@ import pytest
 from kajitori.api.kinds.core import CONFIG_MAP, POD, SECRET
 from kajitori.kubelet.runtime.interface import PortMapping, Resources
 from kajitori.kubelet.volumes.pod_volumes import PodVolumes
-from kajitori.testing.node import pod_object
 from tests.support.doubles import stub, write_files
 from tests.support.kubelet.scenarios import container, events_of, restart
+from tools.harness.fakes.node import pod_object
 
 VOLUMES, MOUNT = [{"name": "v", "emptyDir": {}}], {"name": "v", "mountPath": "/v"}
 

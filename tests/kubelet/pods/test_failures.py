@@ -16,10 +16,10 @@ from kajitori.kubelet.pods.action_results import ActionFailed
 from kajitori.kubelet.pods.action_runner import PodActions
 from kajitori.kubelet.runtime.interface import ExecResult, RuntimeFailure
 from kajitori.kubelet.volumes.pod_volumes import PodVolumes
-from kajitori.testing.node import pod_object
 from tests.support.doubles import stub
 from tests.support.kubelet.scenarios import container, events_of
 from tests.support.successors import replace_before_deletion
+from tools.harness.fakes.node import pod_object
 
 MAIN = "spec.containers{main} "
 

@@ -4,7 +4,7 @@ import pytest
 
 from kajitori.api.kinds.core import POD
 from kajitori.kubelet.pods.final_status import _reached_main_containers
-from kajitori.testing.node import fake_node, pod_object
+from tools.harness.fakes.node import fake_node, pod_object
 
 LOST = {
     "terminated": {

@@ -15,9 +15,9 @@ from kajitori.controllers.statefulset.controller import StatefulSetController
 from kajitori.kubelet.node.container_shutdown import ShutdownProgress, StoppingNode, shut_down_containers
 from kajitori.kubelet.pods.stop_notes import note_power_off
 from kajitori.kubelet.runtime.containerd_config import tasks_directory
-from kajitori.testing.node import pod_object
 from tests.support.doubles import running, write_files
 from tests.support.kubelet.scenarios import container
+from tools.harness.fakes.node import pod_object
 
 CONTROLLERS = (JobController, ReplicaSetController, StatefulSetController)
 OWNERS = {"Job": JOB, "ReplicaSet": REPLICA_SET, "StatefulSet": STATEFUL_SET}

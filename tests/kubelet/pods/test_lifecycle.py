@@ -8,8 +8,8 @@ import pytest
 from kajitori.client.interface import Disconnected
 from kajitori.kubelet.pods.actions import RemoveSandbox, StopSandbox
 from kajitori.kubelet.pods.lifecycle import _remove_dead_containers
-from kajitori.testing.node import pod_object
 from tests.support.kubelet.scenarios import container, events_of
+from tools.harness.fakes.node import pod_object
 
 
 async def break_sandbox(node):

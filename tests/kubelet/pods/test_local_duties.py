@@ -12,8 +12,8 @@ from kajitori.api.kinds.core import CONFIG_MAP, POD
 from kajitori.kubelet.object_source import Token
 from kajitori.kubelet.pods.objects import WatchedObjects
 from kajitori.kubelet.volumes import in_tree
-from kajitori.testing.node import pod_object
 from tests.support.kubelet.scenarios import container, events_of, restart, use_silent_wire
+from tools.harness.fakes.node import pod_object
 
 TOKEN = {"projected": {"sources": [{"serviceAccountToken": {"path": "value", "expirationSeconds": 600}}]}}
 

@@ -10,7 +10,7 @@ from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.pods.log_links import link_log, make_pod_logs, purge_logs, remove_log, settle_logs, views
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState, Mount
-from kajitori.testing.node import fake_node, pod_object
+from tools.harness.fakes.node import fake_node, pod_object
 
 WEB = {"metadata": {"name": "web", "namespace": "shop", "uid": "u-1"}}
 RUN = ContainerRecord(id="c" * 64, sandbox_id="s", name="main", attempt=2, state=ContainerState.RUNNING)

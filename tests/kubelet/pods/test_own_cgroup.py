@@ -9,8 +9,8 @@ from kajitori.api.meta import condition_of
 from kajitori.client.interface import PatchType
 from kajitori.kubelet import kubelet
 from kajitori.kubelet.node.machine import read_machine
-from kajitori.testing.node import pod_object
 from tests.support.doubles import write_files
+from tools.harness.fakes.node import pod_object
 
 MIB = 2**20
 RESTART = [{"resourceName": "memory", "restartPolicy": "RestartContainer"}]

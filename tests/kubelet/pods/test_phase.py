@@ -3,8 +3,8 @@
 from dataclasses import replace
 
 from kajitori.api.meta import condition_is
-from kajitori.testing.node import pod_object
 from tests.support.kubelet.scenarios import container
+from tools.harness.fakes.node import pod_object
 
 
 async def test_a_pod_is_pending_while_its_init_containers_run_again(node):

@@ -8,9 +8,9 @@ from kajitori.api.errors import ServiceUnavailable
 from kajitori.api.kinds.core import POD
 from kajitori.api.meta import condition_is
 from kajitori.kubelet.runtime.interface import ContainerState
-from kajitori.testing.node import pod_object
 from tests.kubelet.pods.test_stops import change_image
 from tests.support.kubelet.scenarios import container
+from tools.harness.fakes.node import pod_object
 
 
 @pytest.mark.parametrize(("policy", "then"), [("Never", []), ("Always", [("run_sandbox", 1)])])

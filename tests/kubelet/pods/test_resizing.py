@@ -9,7 +9,7 @@ from kajitori.api.meta import condition_is, condition_of
 from kajitori.client.interface import PatchType
 from kajitori.kubelet.pods.resize_message import resize_message
 from kajitori.kubelet.runtime.interface import ContainerUsage
-from kajitori.testing.node import pod_object
+from tools.harness.fakes.node import pod_object
 
 ONE = {"cpu": "100m"}
 

@@ -10,7 +10,7 @@ from kajitori.api.meta import condition_is, condition_of
 from kajitori.client.interface import PatchType
 from kajitori.kubelet.runtime.interface import ContainerState
 from kajitori.kubelet.runtime.labels import POD_UID
-from kajitori.testing.node import pod_object
+from tools.harness.fakes.node import pod_object
 
 pytestmark = pytest.mark.sweep
 

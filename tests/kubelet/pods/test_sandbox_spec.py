@@ -5,8 +5,8 @@ import json
 from kajitori.kubelet.pods.sandbox_spec import sandbox_config
 from kajitori.kubelet.runtime import labels
 from kajitori.kubelet.runtime.interface import DnsConfig, PortMapping
-from kajitori.testing.node import pod_object
 from tests.support.kubelet.scenarios import container
+from tools.harness.fakes.node import pod_object
 
 
 def sandbox(node, **spec):

@@ -18,8 +18,8 @@ from kajitori.kubelet.node.orphans import Orphans
 from kajitori.kubelet.pods import static_pods
 from kajitori.kubelet.pods.manifest_url import ManifestUrl
 from kajitori.kubelet.pods.static_manifest import BadManifest, static_pod
-from kajitori.testing.node import FakeNode, fake_node
 from tests.support.successors import replace_before_deletion
+from tools.harness.fakes.node import FakeNode, fake_node
 
 MANIFEST = """
 apiVersion: v1

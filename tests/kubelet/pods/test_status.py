@@ -11,9 +11,9 @@ from kajitori.api.meta import condition_of
 from kajitori.client.interface import PatchType
 from kajitori.kubelet.pods.container_status import _mount_status
 from kajitori.kubelet.runtime.interface import ProcessUser
-from kajitori.testing.node import pod_object
 from tests.support.doubles import write_files
 from tests.support.kubelet.scenarios import container
+from tools.harness.fakes.node import pod_object
 
 START, END = "2027-01-15T08:00:01Z", "2027-01-15T08:00:06Z"
 

@@ -7,8 +7,8 @@ import pytest
 from kajitori.api.kinds.core import POD
 from kajitori.client.interface import PatchType
 from kajitori.kubelet.pods.state import PodEnd
-from kajitori.testing.node import pod_object
 from tests.support.kubelet.scenarios import container
+from tools.harness.fakes.node import pod_object
 
 FAILS = {"exec": {"command": ["check"]}, "initialDelaySeconds": 5, "periodSeconds": 1, "failureThreshold": 1}
 

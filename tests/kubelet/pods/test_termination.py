@@ -5,7 +5,7 @@ from dataclasses import replace
 from kajitori.api.kinds.core import POD
 from kajitori.api.meta import condition_is, condition_of
 from kajitori.kubelet.pods.state import PodEnd
-from kajitori.testing.node import pod_object
+from tools.harness.fakes.node import pod_object
 
 
 async def test_deletion_stops_and_removes_containers_and_deletes_the_pod(node):

@@ -10,7 +10,7 @@ from kajitori.client.interface import PatchType
 from kajitori.kit.exposition import exposition
 from kajitori.kubelet.pods.worker import PodWorker
 from kajitori.kubelet.runtime.interface import ContainerState
-from kajitori.testing.node import fake_node, pod_object
+from tools.harness.fakes.node import fake_node, pod_object
 
 
 async def test_a_pod_becomes_ready(node):

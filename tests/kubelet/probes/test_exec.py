@@ -4,7 +4,7 @@ import pytest
 
 from kajitori.api.kinds.core import EVENT
 from kajitori.kubelet.runtime.interface import RuntimeDeadline, RuntimeFailure
-from kajitori.testing.node import pod_object
+from tools.harness.fakes.node import pod_object
 
 
 @pytest.mark.parametrize(

@@ -22,8 +22,8 @@ from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
 from kajitori.kubelet.runtime.credential_provider_config import read_providers
 from kajitori.kubelet.runtime.credential_providers import CredentialProviders
 from kajitori.kubelet.runtime.credentials import Origin
-from kajitori.testing.runtime import FakeRuntime
 from tests.support.doubles import read_samples
+from tools.harness.fakes.runtime import FakeRuntime
 
 V1 = "credentialprovider.kubelet.k8s.io/v1"
 PROVIDER = {"name": "cloud", "matchImages": ["*.cloud.test"], "defaultCacheDuration": "1h", "apiVersion": V1}

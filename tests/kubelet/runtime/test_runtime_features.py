@@ -22,7 +22,7 @@ from kajitori.kubelet.runtime.interface import (
     SelinuxLabel,
     UserRange,
 )
-from kajitori.testing.node import fake_node, pod_object
+from tools.harness.fakes.node import fake_node, pod_object
 
 ABLE = RuntimeHealth(handlers={"": HandlerFeatures(recursive_read_only=True, user_namespaces=True)}, strict_groups=True)
 

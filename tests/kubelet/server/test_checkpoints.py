@@ -7,7 +7,7 @@ import pytest
 from kajitori.kit.http_messages import Failure, Request
 from kajitori.kubelet.server.checkpoints import Checkpoints
 from kajitori.kubelet.server.lookup import Lookup
-from kajitori.testing.node import fake_node, pod_object
+from tools.harness.fakes.node import fake_node, pod_object
 
 
 async def asked(*wishes, reject=""):

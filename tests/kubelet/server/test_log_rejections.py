@@ -4,7 +4,7 @@ import pytest
 
 from kajitori.kit.http_messages import Failure
 from kajitori.kubelet.server.log_runs import log_record
-from kajitori.testing.node import fake_node, pod_object
+from tools.harness.fakes.node import fake_node, pod_object
 
 HELD = {"name": "main", "image": "app:1", "envFrom": [{"configMapRef": {"name": "missing"}}]}
 

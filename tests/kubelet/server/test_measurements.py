@@ -15,9 +15,9 @@ from kajitori.kubelet.node.volume_stats import measured as measure_volumes
 from kajitori.kubelet.runtime.interface import ContainerUsage
 from kajitori.kubelet.server import measurements, stats
 from kajitori.kubelet.server.measurements import Measurements
-from kajitori.testing.node import pod_object
 from tests.support.doubles import reroot, write_files
 from tests.support.kubelet.scenarios import container
+from tools.harness.fakes.node import pod_object
 
 TICKS, NOW = os.sysconf("SC_CLK_TCK"), "2027-01-15T08:00:12Z"
 COLUMNS = " ".join(map(str, range(1, 17)))

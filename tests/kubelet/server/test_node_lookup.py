@@ -8,7 +8,7 @@ import pytest
 from kajitori.api.kinds.core import POD
 from kajitori.kit.http_messages import Failure
 from kajitori.kubelet.server.lookup import WAIT_MAX_S, Lookup
-from kajitori.testing.node import pod_object
+from tools.harness.fakes.node import pod_object
 
 
 @pytest.fixture

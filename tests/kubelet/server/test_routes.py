@@ -18,8 +18,8 @@ from kajitori.kubelet.server.loaded_images import LoadedImages
 from kajitori.kubelet.server.passthrough import pass_through
 from kajitori.kubelet.server.server import NodeServer, forwarded_ports
 from kajitori.serving.reviews import Caller
-from kajitori.testing.node import fake_node, pod_object
 from tests.support.doubles import running, stub, write_files
+from tools.harness.fakes.node import fake_node, pod_object
 
 API_SERVER = Caller("kube-apiserver-kubelet-client")
 UPGRADE = "Connection: Upgrade\r\nUpgrade: SPDY/3.1\r\n"

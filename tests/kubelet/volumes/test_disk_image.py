@@ -23,8 +23,8 @@ from kajitori.kubelet.node.local_path_creation import LocalPathCreation
 from kajitori.kubelet.volumes.copying.source import Source
 from kajitori.kubelet.volumes.disk_image import grow_mounted_image, locked, mount_image, unmount_image
 from kajitori.kubelet.volumes.problems import ExpansionInfeasible
-from kajitori.testing.cluster import ControlPlane
-from kajitori.testing.node import NODE_NAME, FakeNode
+from tools.harness.fakes.cluster import ControlPlane
+from tools.harness.fakes.node import NODE_NAME, FakeNode
 
 PRIVATE = ("unshare", "--mount", "--propagation", "private")
 MIB = 2**20

@@ -12,7 +12,7 @@ from kajitori.api.objects import local_path
 from kajitori.controllers.volumes.local_path_volume import make_volume
 from kajitori.kubelet.volumes.local_directory import create_directory, require_directory
 from kajitori.kubelet.volumes.payload import MissingPart
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 
 def provisioned(folder: Path) -> dict[str, Any]:

@@ -5,8 +5,8 @@ import asyncio
 from kajitori.api.kinds.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
 from kajitori.api.objects import local_path
 from kajitori.kubelet.node.volume_stats import VolumeStats
-from kajitori.testing.csi import using
-from kajitori.testing.node import fake_node, pod_object
+from tools.harness.fakes.csi import using
+from tools.harness.fakes.node import fake_node, pod_object
 
 
 async def stats_of_claim(directory, annotations):

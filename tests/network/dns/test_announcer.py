@@ -15,8 +15,8 @@ from kajitori.controllers.garbage.collector import GarbageCollector
 from kajitori.controllers.run import ControllerManager
 from kajitori.network.dns import service
 from kajitori.network.dns.service import Announcer, announced_server, dns_slice
-from kajitori.testing.cluster import ControlPlane
 from tests.support.doubles import SkippingClock, running, stub
+from tools.harness.fakes.cluster import ControlPlane
 
 
 async def test_the_slice_follows_its_node() -> None:

@@ -3,8 +3,8 @@
 from kajitori.api.meta import name_of
 from kajitori.client.cache import Cache
 from kajitori.network.dns.directory import CacheDirectory
-from kajitori.testing.cluster import ControlPlane
 from tests.support.doubles import running
+from tools.harness.fakes.cluster import ControlPlane
 
 
 async def test_a_service_is_found_by_its_cluster_ip_only():

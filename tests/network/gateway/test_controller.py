@@ -30,11 +30,11 @@ from kajitori.network.gateway.envoy_listeners import LISTENER_PREFIX
 from kajitori.network.gateway.statuses import StatusUpdate
 from kajitori.network.ingress.controller import IngressConfig, IngressController
 from kajitori.network.sync.single_objects import SingleObjects
-from kajitori.testing.cluster import ControlPlane
 from tests.support.apiserver.included_crds import CRD, alpha_release, plane_with_crds
 from tests.support.network.fake_envoy import FakeEnvoy, held, hosts, install_fake_envoy
 from tests.support.network.gateways import POOL, conditions, gateway, grant, listener, of_route, route
 from tests.support.network.ingresses import compiled, key_pair, tls_secret
+from tools.harness.fakes.cluster import ControlPlane
 
 pytestmark = pytest.mark.sweep
 

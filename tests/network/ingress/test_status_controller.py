@@ -8,8 +8,8 @@ from kajitori.api.kinds.networking import INGRESS
 from kajitori.api.objects.machines import MACHINE_IP
 from kajitori.client.cache import Cache
 from kajitori.network.ingress.status_controller import IngressStatusController
-from kajitori.testing.cluster import ControlPlane
 from tests.support.network.ingresses import ingress
+from tools.harness.fakes.cluster import ControlPlane
 
 OWN = ("10.89.0.1", "fd00:10:89::1")
 

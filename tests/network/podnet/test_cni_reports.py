@@ -11,8 +11,8 @@ from kajitori.network.kernel.links import Link
 from kajitori.network.podnet import cni_reports, cni_results
 from kajitori.network.podnet.cni import plan_abandoned_bridges
 from kajitori.network.podnet.vxlan import plan_rival_removal
-from kajitori.testing.cluster import ControlPlane
 from tests.support.doubles import running, write_files
+from tools.harness.fakes.cluster import ControlPlane
 
 
 def start_pod(root, name, network, pods="pods"):

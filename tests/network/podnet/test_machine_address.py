@@ -13,7 +13,7 @@ from kajitori.client.cache import Cache
 from kajitori.network.layout import ClusterNetwork
 from kajitori.network.podnet.machine_address import MachineAddress
 from kajitori.network.podnet.next_hop import NextHop
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 ADDRESSES = {"node-1": "10.89.0.1", "node-2": "10.89.0.2", "joined": "192.0.2.12"}
 

@@ -9,8 +9,8 @@ import pytest
 from kajitori.client.cache import Cache
 from kajitori.network.layout import ClusterNetwork
 from kajitori.network.podnet.reachability import EVERY_S, TIMEOUT_S, Reachability, responds
-from kajitori.testing.cluster import ControlPlane
 from tests.support.doubles import stub
+from tools.harness.fakes.cluster import ControlPlane
 
 NETWORK = ClusterNetwork(machine_ip="192.0.2.12")
 

@@ -19,7 +19,7 @@ from kajitori.network.policy.controller import IDLE_S, START_TIMEOUT_S, PolicyCo
 from kajitori.network.policy.enforcement import INTERVAL_S, LEAVING_S, POLICIES_AT_ONCE
 from kajitori.network.policy.port_names import GRACE_S
 from kajitori.network.policy.table import TABLE
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 
 class Kernel:

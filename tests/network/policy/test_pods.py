@@ -9,7 +9,7 @@ from kajitori.client.informer import Informer
 from kajitori.network.family import IPV6
 from kajitori.network.policy.pods import identity_of, pod_of, trim
 from kajitori.network.policy.selections import Pod
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 
 def pod(name: str = "web", **spec: object) -> Object:

@@ -20,8 +20,8 @@ from kajitori.network.proxy import proxy
 from kajitori.network.proxy.endpoints import NodeView
 from kajitori.network.proxy.proxy import Proxy, ProxyConfig
 from kajitori.network.proxy.rules import RuleConfig, compile_service
-from kajitori.testing.cluster import ControlPlane
 from tests.support.doubles import running, stub
+from tools.harness.fakes.cluster import ControlPlane
 
 
 class Kernel:

@@ -17,9 +17,9 @@ from kajitori.network.proxy.endpoints import NodeView
 from kajitori.network.proxy.proxy import Proxy, ProxyConfig
 from kajitori.network.proxy.rules import RuleConfig
 from kajitori.network.proxy.udp_flows import is_stale
-from kajitori.testing.cluster import ControlPlane
 from tests.support.doubles import running
 from tests.support.network.namespace import Reconciling
+from tools.harness.fakes.cluster import ControlPlane
 
 NODE, CLUSTER_IP = "192.0.2.1", "10.96.0.7"
 VXLAN_HEADER = bytes.fromhex("08000000 00000100")

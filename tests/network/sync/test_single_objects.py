@@ -6,7 +6,7 @@ from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.api.meta import ObjectKey
 from kajitori.client.cache import Cache
 from kajitori.network.sync.single_objects import SingleObjects, shared_out
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 
 def test_namespace_with_many_objects_does_not_starve_others() -> None:

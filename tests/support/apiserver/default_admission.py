@@ -16,8 +16,8 @@ from kajitori.apiserver.admission.webhook_calls import CallFailed
 from kajitori.apiserver.authz.union import PrivilegedGroup
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation, User
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.objects import FakeObjects
-from kajitori.testing.requests import ADMIN
+from tools.harness.fakes.objects import FakeObjects
+from tools.harness.fakes.requests import ADMIN
 
 NODE = User("system:node:n1", ("system:nodes", "system:authenticated"))
 

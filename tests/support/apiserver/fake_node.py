@@ -20,8 +20,8 @@ from kajitori.apiserver.streams.kubelets import Kubelets
 from kajitori.apiserver.streams.pods import PodStreams
 from kajitori.apiserver.streams.proxies import Proxies, is_global_unicast
 from kajitori.apiserver.streams.service_endpoints import ServiceEndpoints
-from kajitori.testing.objects import FakeObjects
-from kajitori.testing.requests import ADMIN
+from tools.harness.fakes.objects import FakeObjects
+from tools.harness.fakes.requests import ADMIN
 
 Ends = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 Serve = Callable[[str, asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]

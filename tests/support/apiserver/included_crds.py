@@ -10,7 +10,7 @@ from kajitori.api.gateway.definitions import definitions
 from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION as CRD
 from kajitori.apiserver.customresources.definitions import CustomResourceDefinitions
 from kajitori.apiserver.extension import Extension
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 
 async def no_webhook(*_: Any) -> Any:

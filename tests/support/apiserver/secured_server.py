@@ -16,12 +16,12 @@ from kajitori.apiserver import wiring
 from kajitori.apiserver.authn import pki, pki_files
 from kajitori.apiserver.authn.keyring import SigningKey
 from kajitori.apiserver.authn.service_accounts import TokenIssuer
+from kajitori.apiserver.in_process import secured_server
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Connection, Request
 from kajitori.apiserver.server import ApiServer
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.secured import secured_server
 from tests.support.apiserver.tokens import issue_token
 
 ISSUER = wiring.CLUSTER_ISSUER

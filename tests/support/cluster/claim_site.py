@@ -39,10 +39,10 @@ from kajitori.kubelet.runtime.interface import ContainerState
 from kajitori.storage.copying import read_records
 from kajitori.storage.interface import Delete, Put
 from kajitori.storage.memory import MemoryStorage
-from kajitori.testing.cluster import ControlPlane
-from kajitori.testing.node import FakeNode
 from tests.support.cluster.used_directory import used_directory
 from tests.support.cluster.volumes import RECORD, start
+from tools.harness.fakes.cluster import ControlPlane
+from tools.harness.fakes.node import FakeNode
 
 NODE, NAMESPACE = "node-1", "default"
 SETTLE_S = 40

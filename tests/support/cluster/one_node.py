@@ -39,8 +39,8 @@ from kajitori.kubelet.node.purge import halt_node, purge_node, unmount_below
 from kajitori.kubelet.runtime.containerd import import_archive
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
 from kajitori.network.podnet.cni import PodNetwork, PodNetworkConfig
-from kajitori.testing.cluster import ControlPlane
 from tools.harness.cluster import LIMIT_S, RESPONSE_S, Late, Wait, eventually
+from tools.harness.fakes.cluster import ControlPlane
 
 CLONE_NEWNET, CLONE_NEWNS = 0x40000000, 0x00020000
 IMAGE = "busybox:test"

@@ -11,7 +11,7 @@ from kajitori.apiserver.bootstrap.policy import policy
 from kajitori.apiserver.requests.interfaces import Attributes, Verdict
 from kajitori.apiserver.requests.rejections import forbidden
 from kajitori.client.service_accounts import ACTING
-from kajitori.testing.objects import FakeObjects
+from tools.harness.fakes.objects import FakeObjects
 
 VERBS = {name: name for name in ("get", "list", "create", "update", "patch", "delete")}
 VERBS["delete_collection"] = "deletecollection"

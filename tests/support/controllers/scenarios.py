@@ -39,8 +39,8 @@ from kajitori.explore.verdict.checkpoints import Checkpoint, Step
 from kajitori.explore.verdict.outcome import Outcome
 from kajitori.explore.verdict.points import FaultType, Write, WriteLog, is_write, write_of
 from kajitori.scheduler.scheduler import NAME, Scheduler
-from kajitori.testing.cluster import ControlPlane
 from tests.support.controllers.transcripts import Transcript
+from tools.harness.fakes.cluster import ControlPlane
 
 CONTROLLERS = {loop.__name__: loop for loops in LOOPS.values() for loop in loops}
 SCHEDULER = "Scheduler"

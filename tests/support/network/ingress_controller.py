@@ -11,9 +11,9 @@ import pytest
 from kajitori.api.kinds.core import EVENT
 from kajitori.client.cache import Cache
 from kajitori.network.ingress.controller import IngressConfig, IngressController
-from kajitori.testing.cluster import ControlPlane
 from tests.support.network.fake_envoy import install_fake_envoy
 from tests.support.network.ingresses import ingress
+from tools.harness.fakes.cluster import ControlPlane
 
 
 class Bench:

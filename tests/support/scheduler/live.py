@@ -9,7 +9,7 @@ from kajitori.apiserver.pods.bindings import Bindings
 from kajitori.client.cache import Cache
 from kajitori.client.events import EventRecorder
 from kajitori.scheduler.scheduler import NAME, Scheduler
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 
 def node(name, cpu="4", **spec):

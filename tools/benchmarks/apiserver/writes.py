@@ -24,6 +24,7 @@ import uvloop
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
+from kajitori.apiserver.in_process import secured_server
 from kajitori.apiserver.memory_budget import MemoryBudget
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Attributes, Operation, User
 from kajitori.apiserver.requests.types import Request, RequestContext
@@ -38,7 +39,6 @@ from kajitori.apiserver.watch_cache.kind_cache import KindCache
 from kajitori.kit.clock import SystemClock
 from kajitori.storage.interface import ABSENT, Put, Record
 from kajitori.storage.sqlite import SqliteStorage
-from kajitori.testing.secured import secured_server
 
 T = TypeVar("T")
 

@@ -30,7 +30,7 @@ from kajitori.kit.clock import SystemClock
 from kajitori.kit.gc_pauses import logged_collections
 from kajitori.scheduler.scheduler import Scheduler
 from kajitori.sim.nodes import SimConfig, SimulatedNodes
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 
 PODS_PER_NODE = 100
 CLIENTS = 16

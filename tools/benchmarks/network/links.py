@@ -27,7 +27,7 @@ from kajitori.network.podnet.pod_routes import PROTOCOL, RouteReconciler, RouteR
 from kajitori.network.proxy.endpoints import NodeView
 from kajitori.network.proxy.proxy import Proxy, ProxyConfig
 from kajitori.network.proxy.rules import RuleConfig
-from kajitori.testing.cluster import ControlPlane
+from tools.harness.fakes.cluster import ControlPlane
 from tools.harness.measured_cluster import Measurement
 
 PREFIX = "kajitori-bench-"

@@ -25,10 +25,10 @@ from kajitori.kit.clock import SystemClock
 from kajitori.kubelet.plugins.api import csi_pb2
 from kajitori.kubelet.plugins.interface import CSI_PLUGIN, Plugin
 from kajitori.kubelet.plugins.sockets import SocketEndpoint
-from kajitori.testing.cluster import ControlPlane
-from kajitori.testing.csi import DRIVER, MockDriver, attach_all, bound_claim, using
-from kajitori.testing.node import FakeNode, pod_object
-from kajitori.testing.runtime import FakeRuntime
+from tools.harness.fakes.cluster import ControlPlane
+from tools.harness.fakes.csi import DRIVER, MockDriver, attach_all, bound_claim, using
+from tools.harness.fakes.node import FakeNode, pod_object
+from tools.harness.fakes.runtime import FakeRuntime
 
 
 class _RealTimeNode(FakeNode):

@@ -11,10 +11,10 @@ from collections.abc import Awaitable, Callable
 from kajitori.api.meta import Object, name_of, spec_of, value_at
 from kajitori.api.patch import merge
 from kajitori.client.interface import Client
-from kajitori.testing.cluster import ControlPlane
 from tools.chaos.controllers.admission import WEBHOOK_TIMEOUT_S
 from tools.chaos.controllers.objects import DEVICE_KINDS, INTEGERS, SKELETONS, Objects
 from tools.chaos.controllers.scenario import NODES, Scenario, Step
+from tools.harness.fakes.cluster import ControlPlane
 
 _WORKLOADS = {
     "Deployment": 4,

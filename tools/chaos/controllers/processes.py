@@ -23,10 +23,10 @@ from kajitori.kit.clock import Clock
 from kajitori.scheduler.configuration.document import configuration_of
 from kajitori.scheduler.scheduler import NAME, Scheduler
 from kajitori.sim.virtual_cluster import cancel_all
-from kajitori.testing.faults import NONE, FaultyWire
 from kajitori.upstream.features import active
 from tools.chaos.controllers.admission import CLIENT_LEFT
 from tools.chaos.controllers.machines import HEARTBEAT_S
+from tools.harness.fakes.faults import NONE, FaultyWire
 
 OnResponse = Callable[[str, str, bytes, WireResponse], None]
 """Takes a request's method, its target, its body and its response."""

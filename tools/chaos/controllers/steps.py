@@ -15,12 +15,12 @@ from kajitori.api.objects.node_fit import taints_of
 from kajitori.api.objects.pods import node_name
 from kajitori.client.interface import Client
 from kajitori.kit.clock import VirtualClock
-from kajitori.testing.faults import NONE, Faults
 from tools.chaos.controllers.admission import Admission
 from tools.chaos.controllers.machines import Machines
 from tools.chaos.controllers.processes import Processes
 from tools.chaos.controllers.scenario import NODES, PLAY, RESOURCES, namespace_for
 from tools.chaos.controllers.world import USER, World
+from tools.harness.fakes.faults import NONE, Faults
 
 Target = str | int
 _LAGGING_STALENESS_S = 120.0

@@ -13,11 +13,11 @@ from kajitori.client.verbs import WireClient
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.runtime import labels
 from kajitori.kubelet.runtime.interface import ContainerState, ExecResult, RuntimeEventKind
-from kajitori.testing.cluster import ControlPlane
-from kajitori.testing.node import NODE_NAME, FakeNode, fake_node
-from kajitori.testing.runtime import FakeRuntime
 from tools.compare.node.cases import STAYS, Case
 from tools.compare.node.trial import Subject, run_trial
+from tools.harness.fakes.cluster import ControlPlane
+from tools.harness.fakes.node import NODE_NAME, FakeNode, fake_node
+from tools.harness.fakes.runtime import FakeRuntime
 from tools.harness.kubelets import IMAGE, NEW_IMAGE
 from tools.harness.silent_wire import SilentWire
 

@@ -11,6 +11,7 @@ from kajitori.api.errors import Forbidden
 from kajitori.api.kinds.core import NODE, SECRET
 from kajitori.api.meta import Object
 from kajitori.apiserver.bootstrap.joining import JoiningFacts
+from kajitori.apiserver.in_process import Secured, secured_server
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.app.commands.joining.admission import joined_record, node_name, reject_taken_name, this_machine
@@ -28,7 +29,6 @@ from kajitori.cluster.datadir.record import ClusterRecord, write_record
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.errors import CommandError
 from kajitori.network.family import IPV4, IPV6, IPFamily
-from kajitori.testing.secured import Secured, secured_server
 from tests.support.cluster.interfaces import give_addresses
 
 SERVER = "192.0.2.1:6443"

@@ -8,8 +8,8 @@ from kajitori.network.envoy.control.secrets import Secrets
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import Lookup
 from kajitori.network.ingress.compiler import compile_ingress
-from kajitori.testing.cluster import ControlPlane
 from tests.support.network.ingresses import WEB, WEB_SLICE, ingress
+from tools.harness.fakes.cluster import ControlPlane
 
 
 async def test_secret_beyond_the_limit_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:

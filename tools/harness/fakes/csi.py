@@ -16,7 +16,7 @@ from kajitori.client.interface import Client
 from kajitori.kubelet.csi.client import Capability
 from kajitori.kubelet.plugins.interface import CSI_PLUGIN, CallFailed, Plugin, Response
 from kajitori.kubelet.plugins.paths import host_path
-from kajitori.testing.node import FakeNode
+from tools.harness.fakes.node import FakeNode
 
 DRIVER = "mock.example.com"
 DATA = "data"

@@ -27,8 +27,8 @@ from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.images.puller import Copy
 from kajitori.kubelet.kubelet import Kubelet
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
-from kajitori.testing.cluster import ControlPlane
-from kajitori.testing.runtime import FakeRuntime
+from tools.harness.fakes.cluster import ControlPlane
+from tools.harness.fakes.runtime import FakeRuntime
 
 NODE_NAME = "node-a"
 

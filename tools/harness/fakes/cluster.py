@@ -1,4 +1,4 @@
-"""An API server in this process, for tests of controllers and the scheduler. `simulated.py` has a whole cluster."""
+"""An API server in this process, for tests of controllers and the scheduler."""
 
 import random
 from types import TracebackType
