@@ -131,17 +131,23 @@ def test_redacted_values_and_unread_namespaces_get_replacements(tmp_path):
 
 @pytest.mark.parametrize("archive", ["gztar", "zip"])
 @pytest.mark.parametrize(
-    "limit", ["archives.FILES_MAX", "archives.UNPACKED_BYTES_MAX", "files.FILE_BYTES_MAX", "files.KEPT_BYTES_MAX"]
+    "limit",
+    [
+        "kit.archives.ENTRIES_MAX",
+        "kit.packed_files.UNPACKED_BYTES_MAX",
+        "kit.packed_files.FILE_BYTES_MAX",
+        "clone.files.KEPT_BYTES_MAX",
+    ],
 )
 def test_an_archive_beyond_a_limit_is_rejected(tmp_path, monkeypatch, archive, limit):
-    monkeypatch.setattr(f"kajitori.clone.{limit}", 3)
+    monkeypatch.setattr(f"kajitori.{limit}", 3)
     with pytest.raises(CloneError, match=r"(more|larger) than"):
         read_dump(write(tmp_path, BUNDLE, archive))
 
 
 @pytest.mark.parametrize("archive", ["gztar", "zip", "gzip", ""])
 def test_a_file_beyond_the_limit_is_rejected_before_it_is_in_memory(tmp_path, monkeypatch, archive):
-    monkeypatch.setattr("kajitori.clone.files.FILE_BYTES_MAX", 16 << 20)
+    monkeypatch.setattr("kajitori.kit.packed_files.FILE_BYTES_MAX", 16 << 20)
     if archive == "gzip":
         (path := tmp_path / "pods.gz").write_bytes(gzip.compress(bytes(17 << 20), 1))
     else:
@@ -166,5 +172,5 @@ def test_a_truncated_archive_is_rejected(tmp_path, archive, end):
 def test_a_huge_header_is_not_read_into_memory(tmp_path):
     with tarfile.open(tmp_path / "dump", "w:gz") as archive:
         archive.addfile(tarfile.TarInfo("a" * (2 << 20)))
-    with pytest.raises(CloneError, match="header is too long"):
+    with pytest.raises(CloneError, match="header is longer than 1 MiB"):
         read_dump(tmp_path / "dump")

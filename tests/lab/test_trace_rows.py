@@ -9,7 +9,6 @@ import zipfile
 import pytest
 
 from kajitori import lab
-from kajitori.lab.inputs.traces import files
 from tests.support.traces import jobs_of, load_trace, read_jobs
 
 JOBS = """\
@@ -33,9 +32,9 @@ def zipped(data, names=("jobs.csv", "__MACOSX/._jobs.csv")):
 @pytest.mark.parametrize("pack", [gzip.compress, bz2.compress, lzma.compress, zipped])
 def test_compressed_files(tmp_path, pack, monkeypatch):
     assert [job.name for job in read_jobs(tmp_path, pack(JOBS.encode()), columns=COLUMNS)] == list("abcd")
-    with pytest.raises(lab.BadConfiguration, match=r"t\.csv: cannot be unpacked"):
+    with pytest.raises(lab.BadConfiguration, match=r"t\.csv is a damaged or incomplete archive"):
         load_trace(tmp_path, pack(JOBS.encode())[:-20], columns=COLUMNS)
-    monkeypatch.setattr(files, "BYTES_MAX", 2000)
+    monkeypatch.setattr("kajitori.kit.packed_files.FILE_BYTES_MAX", 2000)
     with pytest.raises(lab.BadConfiguration, match="has more than"):
         load_trace(tmp_path, pack(JOBS.encode() * 50), columns=COLUMNS)
 

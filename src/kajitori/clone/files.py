@@ -4,7 +4,6 @@ A dump of several files may have others, which are skipped and counted. A file t
 read is not skipped: its kinds are `Source.failed`.
 """
 
-import io
 import re
 from contextlib import closing, suppress
 from pathlib import Path
@@ -13,12 +12,12 @@ import orjson
 
 from kajitori.api.meta import Object, name_of
 from kajitori.api.resource import Resource
-from kajitori.clone.archives import FILE_BYTES_MAX, PIECE_BYTES, DumpFile, files_of, reading
 from kajitori.clone.dump_paths import Place, is_from_api, is_of_collector, kind_named, log_key_of, place_of
 from kajitori.clone.dump_text import LOG_BYTES_MAX, Contents, Unreadable, parse_contents, split_logs, tail_of, to_utf8
 from kajitori.clone.report import Action
 from kajitori.clone.source import CloneError, LogKey, Source
 from kajitori.kit.console import progress
+from kajitori.kit.packed_files import FILE_BYTES_MAX, PIECE_BYTES, CannotUnpack, PackedFile, files_of, unpacking
 
 KEPT_BYTES_MAX = 4 << 30
 """For the files with objects and the ends of the logs together."""
@@ -34,11 +33,14 @@ _NOT_READ = re.compile("forbidden|could not find the requested resource", re.IGN
 def read_dump(path: Path, *, with_logs: bool = False, with_long_logs: bool = False) -> Source:
     """Raises CloneError."""
     reader = _Reader(path, with_logs, with_long_logs)
-    with reading(path), closing(files_of(path)) as files:
-        for count, file in enumerate(files, 1):
-            reader.read(file)
-            if count % _PROGRESS_FILES == 0:
-                progress(f"read {count:,} files of {path}")
+    try:
+        with unpacking(path), closing(files_of(path)) as files:
+            for count, file in enumerate(files, 1):
+                reader.read(file)
+                if count % _PROGRESS_FILES == 0:
+                    progress(f"read {count:,} files of {path}")
+    except CannotUnpack as error:
+        raise CloneError(str(error)) from error
     return reader.finish()
 
 
@@ -56,7 +58,7 @@ class _Reader:
         self._is_cluster_info = False
         """Whether the dump is the standard output of `cluster-info dump`, which by default covers two namespaces."""
 
-    def read(self, file: DumpFile) -> None:
+    def read(self, file: PackedFile) -> None:
         if not file.name:
             self._read_only_file(file)
         elif (key := log_key_of(file.name)) or file.name.endswith("/logs.txt"):
@@ -67,7 +69,7 @@ class _Reader:
         elif not any(part.startswith(".") for part in Path(file.name).parts):
             self._skip(file.name, f"files whose names do not end with {', '.join(_SUFFIXES)}")
 
-    def _read_only_file(self, file: DumpFile) -> None:
+    def _read_only_file(self, file: PackedFile) -> None:
         data = self._load(file)
         try:
             rest = self._take_logs(data)
@@ -81,7 +83,7 @@ class _Reader:
         if contents.others and not contents.objects:
             raise CloneError(f"{self._path} has an entry without apiVersion, kind or metadata.name: {_DUMP}")
 
-    def _read_objects(self, file: DumpFile, place: Place) -> None:
+    def _read_objects(self, file: PackedFile, place: Place) -> None:
         data = self._load(file)
         self._count(len(data))
         if place.lists_errors and place.resource and _reports_failure(data):
@@ -97,7 +99,7 @@ class _Reader:
             kinds = [place.resource] if place.resource else filter(None, named)
             self._failures += [(file.name, kind, str(error)) for kind in kinds]
 
-    def _read_log(self, file: DumpFile, key: LogKey | None) -> None:
+    def _read_log(self, file: PackedFile, key: LogKey | None) -> None:
         if key is None:
             try:
                 self._take_logs(self._load(file))
@@ -131,12 +133,9 @@ class _Reader:
     def _log_bytes(self) -> int:
         return _LONG_LOG_BYTES_MAX if self._spare_bytes > 0 else LOG_BYTES_MAX
 
-    def _load(self, file: DumpFile) -> bytes:
-        data = io.BytesIO()
-        with file.open() as stream:
-            while max(file.size_bytes, data.getbuffer().nbytes) <= FILE_BYTES_MAX:
-                if not data.write(stream.read(PIECE_BYTES)):
-                    return to_utf8(data.getvalue())
+    def _load(self, file: PackedFile) -> bytes:
+        if (data := file.read()) is not None:
+            return to_utf8(data)
         problem = f"{file.name or self._path} is larger than {FILE_BYTES_MAX >> 30} GiB"
         raise CloneError(f"{problem}: split it into files in one directory")
 

@@ -11,10 +11,12 @@ from typing import IO, Any
 
 from kajitori.api.meta import Object
 from kajitori.images.platforms import Platform
+from kajitori.kit.archives import TooLarge
 
 INDEX_DEPTH_MAX = 4
 DOCUMENTS_MAX = 10_000
 DOCUMENT_BYTES_MAX = 16 << 20
+ALL_DOCUMENTS_BYTES_MAX = 64 << 20
 UNREADABLE = (tarfile.TarError, ValueError, LookupError, TypeError, AttributeError, RecursionError)
 """The errors of an archive that is damaged, or has another format."""
 _NAMES = ("io.containerd.image.name", "org.opencontainers.image.ref.name")
@@ -44,6 +46,7 @@ class ArchiveContents:
         self._archive = archive
         self._members = {posixpath.normpath(member.name): member for member in archive}
         self._documents_read = 0
+        self._bytes_read = 0
 
     def open(self, name: str) -> IO[bytes]:
         if (file := self._archive.extractfile(self._members[posixpath.normpath(name)])) is None:
@@ -75,8 +78,10 @@ class ArchiveContents:
 
     def _variants(self, entry: Object, depth: int) -> Iterator[Variant]:
         is_attestation = Platform.of(entry.get("platform") or {}).os == "unknown"
-        if _path(entry) not in self._members or is_attestation or depth > INDEX_DEPTH_MAX:
+        if _path(entry) not in self._members or is_attestation:
             return
+        if depth > INDEX_DEPTH_MAX:
+            raise TooLarge(f"its indexes are nested more than {INDEX_DEPTH_MAX} levels deep")
         document = self._json(_path(entry))
         if "config" in document and _path(document["config"]) in self._members:
             yield self._variant(_path(document["config"]), [_path(each) for each in document.get("layers") or ()])
@@ -89,8 +94,14 @@ class ArchiveContents:
     def _json(self, name: str) -> Any:
         self._documents_read += 1
         if self._documents_read > DOCUMENTS_MAX:
-            raise ValueError(f"it has more than {DOCUMENTS_MAX} manifests")
-        return json.loads(self.open(name).read(DOCUMENT_BYTES_MAX))
+            raise TooLarge(f"it has more than {DOCUMENTS_MAX:,} manifests")
+        content = self.open(name).read(DOCUMENT_BYTES_MAX + 1)
+        if len(content) > DOCUMENT_BYTES_MAX:
+            raise TooLarge(f"its {name} is larger than {DOCUMENT_BYTES_MAX >> 20} MiB")
+        self._bytes_read += len(content)
+        if self._bytes_read > ALL_DOCUMENTS_BYTES_MAX:
+            raise TooLarge(f"its manifests are larger than {ALL_DOCUMENTS_BYTES_MAX >> 20} MiB")
+        return json.loads(content)
 
 
 def _path(descriptor: Object) -> str:

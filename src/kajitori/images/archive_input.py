@@ -1,23 +1,20 @@
 """Prepares an image archive for containerd: decompresses it, and leaves out the layers that a node already has."""
 
-import bz2
-import gzip
-import lzma
 import os
 import shutil
 import subprocess
 import sys
 import tarfile
 import tempfile
-import zlib
-from collections.abc import Callable, Collection
+from collections.abc import Collection
 from contextlib import ExitStack, suppress
 from pathlib import Path
-from typing import IO, Any
+from typing import IO
 
 from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.space_limit import read_space_limit
+from kajitori.kit.archives import DAMAGED, HEAD_BYTES, Compression, compression_of, decompress, open_tar, scan_tar
 from kajitori.kit.disk_space import MIB
 from kajitori.kit.distribution import install_command
 from kajitori.kit.errors import CommandError
@@ -26,14 +23,7 @@ from kajitori.kit.waiting import TRANSFER_S
 STANDARD_INPUT = Path("-")
 SKIPPED_BYTES_MIN = 1 << 20
 """Smaller blobs, such as manifests, are always sent."""
-_ZSTD = b"\x28\xb5\x2f\xfd"
 _ZSTD_RATIO = 3
-_GZIP = b"\x1f\x8b"
-_DECOMPRESSORS: dict[bytes, Callable[[IO[bytes]], Any]] = {
-    _GZIP: gzip.open,
-    b"BZh": bz2.open,
-    b"\xfd7zXZ\x00": lzma.open,
-}
 
 
 def shown(archive: Path) -> str:
@@ -52,16 +42,17 @@ def plain_tar(archive: Path, directory: Path, stack: ExitStack) -> Path:
             raise CommandError(f"{shown(archive)} is a terminal: use `docker save IMAGE | kajitori image load -`")
         if not source.seekable():
             source = _copied(source, temporary(), directory)
-        head = os.pread(source.fileno(), 8, 0)
+        head = os.pread(source.fileno(), HEAD_BYTES, 0)
         if not head:
             raise CommandError(f"{shown(archive)} is empty: check the command that was to write the archive")
-        if head.startswith(_ZSTD):
+        compression = compression_of(head)
+        if compression is Compression.ZSTD:
             unpacked_bytes = _ZSTD_RATIO * os.fstat(source.fileno()).st_size
             read_space_limit(Layout(directory)).require(directory, unpacked_bytes, shown(archive))
             source = _unzstd(archive, source, temporary())
-        elif opener := next((opener for magic, opener in _DECOMPRESSORS.items() if head.startswith(magic)), None):
-            source = _copied(opener(source), temporary(), directory)
-    except (EOFError, gzip.BadGzipFile, lzma.LZMAError, zlib.error) as error:
+        elif compression:
+            source = _copied(decompress(source, compression), temporary(), directory)
+    except DAMAGED as error:
         raise CommandError(f"{shown(archive)} cannot be decompressed ({error}): save the image again") from error
     except OSError as error:
         raise CommandError(about_file(error, archive)) from error
@@ -92,14 +83,14 @@ def _unzstd(archive: Path, source: IO[bytes], copy: IO[bytes]) -> IO[bytes]:
 def loaded_bytes(archive: Path) -> int:
     """Estimate the space that a node needs for an archive: it keeps each layer, and also unpacks it."""
     size_bytes = archive.stat().st_size
-    with suppress(tarfile.TarError), archive.open("rb") as file, tarfile.open(fileobj=file, mode="r:") as members:
+    with suppress(tarfile.TarError), archive.open("rb") as file, scan_tar(file) as members:
         for member in members:
-            head = os.pread(file.fileno(), len(_ZSTD), member.offset_data) if member.size > len(_ZSTD) else b""
-            if head.startswith(_GZIP):  # its last bytes have the unpacked size, modulo 4 GiB
+            compression = compression_of(os.pread(file.fileno(), min(member.size, HEAD_BYTES), member.offset_data))
+            if compression is Compression.GZIP:  # its last bytes have the unpacked size, modulo 4 GiB
                 end = os.pread(file.fileno(), 4, member.offset_data + member.size - 4)
                 size_bytes += max(int.from_bytes(end, "little"), member.size)
             else:
-                size_bytes += member.size * (_ZSTD_RATIO if head == _ZSTD else 1)
+                size_bytes += member.size * (_ZSTD_RATIO if compression is Compression.ZSTD else 1)
     return size_bytes
 
 
@@ -109,7 +100,7 @@ def write_missing(archive: Path, present: Collection[str], output: IO[bytes]) ->
     With 0, nothing was written: the archive has no such layer, or is not an OCI archive.
     """
     try:
-        with tarfile.open(archive, "r:") as source:
+        with open_tar(archive) as source:
             members = source.getmembers()
             if "oci-layout" not in {os.path.normpath(member.name) for member in members}:
                 return 0

@@ -2,10 +2,10 @@
 
 import posixpath
 import stat
-import tarfile
 from pathlib import Path
 
 from kajitori.images.sources import SourceFile, Sources
+from kajitori.kit.archives import scan_tar
 from kajitori.kit.errors import CommandError
 
 _LINKS_MAX = 40
@@ -21,7 +21,7 @@ class _Tree:
         self.links: dict[str, str] = {}
         self.files: set[str] = set()
         if packages is not None:
-            with tarfile.open(packages) as layer:
+            with packages.open("rb") as file, scan_tar(file, may_be_compressed=True) as layer:
                 for entry in layer:
                     name = posixpath.normpath(f"/{entry.name}").lstrip("/")
                     self.add(name, entry.linkname if entry.issym() else "", is_directory=entry.isdir())

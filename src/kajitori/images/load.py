@@ -4,7 +4,6 @@ import errno
 import os
 import re
 import subprocess
-import tarfile
 import tempfile
 import threading
 from collections.abc import Sequence
@@ -23,6 +22,7 @@ from kajitori.images.image_users import listed, nodes_having, pods_and_nodes, po
 from kajitori.images.node_images import NodeImages, local_nodes
 from kajitori.images.platforms import Platform
 from kajitori.images.repair import discard_damaged_layers
+from kajitori.kit.archives import TooLarge, open_tar
 from kajitori.kit.console import progress, warn
 from kajitori.kit.durability import syncing_file_system
 from kajitori.kit.errors import CommandError
@@ -78,8 +78,10 @@ def _open(archive: Path, directory: Path, stack: ExitStack) -> Path:
 def _check(archive: Path, source: Path) -> None:
     """Reject an archive that would add no usable image, before it replaces a tag. Warn about another platform."""
     try:
-        with tarfile.open(source, "r:") as files:
+        with open_tar(source) as files:
             images = ArchiveContents(files).images()
+    except TooLarge as error:
+        raise CommandError(f"{shown(archive)} cannot be loaded, because {error}: save the image again") from error
     except UNREADABLE:
         return  # containerd reports the fault
     if not (named := [image for image in images if image.name]):

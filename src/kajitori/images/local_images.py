@@ -4,7 +4,6 @@ import contextlib
 import hashlib
 import json
 import os
-import tarfile
 import tempfile
 from collections.abc import Callable, Iterable
 from pathlib import Path
@@ -14,6 +13,7 @@ from kajitori.images.cache import mark_used
 from kajitori.images.node_images import NodeImages, StoredImage
 from kajitori.images.oci_layout import ImageLayout, unpack
 from kajitori.images.platforms import Platform
+from kajitori.kit.archives import open_tar
 from kajitori.kit.console import progress, warn
 
 
@@ -79,6 +79,6 @@ def _exported(node: NodeImages, name: str, archive: Path) -> Path:
 
 
 def _digest_of(archive: Path) -> str:
-    with tarfile.open(archive, "r:") as files:
+    with open_tar(archive) as files:
         index = files.extractfile("index.json")
         return str(json.load(index)["manifests"][0]["digest"]) if index else ""

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from kajitori.api.values.images import full_repository, parse_image
+from kajitori.kit.archives import open_tar
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import draft_of
 
@@ -114,7 +115,7 @@ def write_image(
 def _truncate_to_members(path: Path, wanted: Container[str]) -> list[str]:
     """Cut an archive off before its first member that is not wanted, and return the names of those that remain."""
     kept, end = [], 0
-    with suppress(tarfile.TarError), tarfile.open(path, "r:") as archive:
+    with suppress(tarfile.TarError), open_tar(path) as archive:
         # A member is complete if another one follows it.
         for member, following in pairwise(archive):
             if member.name not in wanted:

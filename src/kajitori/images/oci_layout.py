@@ -3,7 +3,6 @@
 import hashlib
 import json
 import shutil
-import tarfile
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -13,9 +12,10 @@ from kajitori.api.meta import Object
 from kajitori.images.archive_contents import UNREADABLE, ArchiveContents
 from kajitori.images.oci import CONFIG_TYPE, MANIFEST_TYPE, Layer, descriptor_of, layer_descriptor, write_image
 from kajitori.images.platforms import Platform
+from kajitori.kit.archives import HEAD_BYTES, Compression, compression_of, open_tar
 from kajitori.kit.errors import CommandError
 
-_COMPRESSIONS = {b"\x1f\x8b": "+gzip", b"\x28\xb5\x2f\xfd": "+zstd"}
+_SUFFIXES: dict[Compression | None, str] = {Compression.GZIP: "+gzip", Compression.ZSTD: "+zstd"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,7 +60,7 @@ def unpack(archive: Path, platform: Platform, directory: Path) -> ImageLayout:
     layout = ImageLayout(directory)
     layout.blob("sha256").mkdir(parents=True)
     try:
-        with tarfile.open(archive, "r:") as source:
+        with open_tar(archive) as source:
             files = ArchiveContents(source)
             if not (variants := [variant for image in files.images() for variant in image.variants]):
                 raise ValueError("it has no complete image")
@@ -85,12 +85,12 @@ def _stored(layout: ImageLayout, media_type: str, content: bytes) -> Object:
 
 
 def _stored_layer(layout: ImageLayout, content: IO[bytes]) -> Object:
-    draft, head = layout.directory / "layer", content.read(4)
+    draft, head = layout.directory / "layer", content.read(HEAD_BYTES)
     with draft.open("wb") as file:
         file.write(head)
         shutil.copyfileobj(content, file, 1 << 20)
     layer = Layer.of(draft)
     descriptor = layer_descriptor(layer)
     draft.replace(layout.blob(descriptor["digest"]))
-    compression = next((suffix for magic, suffix in _COMPRESSIONS.items() if head.startswith(magic)), "")
+    compression = _SUFFIXES.get(compression_of(head), "")
     return descriptor | {"mediaType": descriptor["mediaType"] + compression}

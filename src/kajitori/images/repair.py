@@ -2,7 +2,6 @@
 
 import hashlib
 import os
-import tarfile
 import time
 from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
@@ -10,6 +9,7 @@ from typing import IO, Any
 
 from kajitori.images.archive_contents import UNREADABLE, ArchiveContents
 from kajitori.images.node_images import NodeImages
+from kajitori.kit.archives import open_tar, scan_tar
 from kajitori.kit.console import progress, warn
 from kajitori.kit.errors import CommandError
 
@@ -53,7 +53,7 @@ def with_descendants(keys: Collection[str], parents: Mapping[str, str]) -> list[
 
 def _find_damaged_layers(node: NodeImages, source: Path, unpacked: Collection[str]) -> Iterator[tuple[str, str]]:
     """The chain ID of each, and one of its damaged files."""
-    with tarfile.open(source, "r:") as archive:
+    with open_tar(source) as archive:
         contents, layers = ArchiveContents(archive), dict[str, str]()
         for variant in (variant for image in contents.images() for variant in image.variants):
             layers.update(zip(contents.chain_ids(variant), variant.layers, strict=True))
@@ -67,7 +67,7 @@ def _find_damaged_layers(node: NodeImages, source: Path, unpacked: Collection[st
 def find_damaged_file(layer: IO[bytes], directory: Path) -> str:
     """The name of a file of the layer that is missing or has other content in `directory`; empty without one."""
     expected: dict[str, bytes | None] = {}
-    with tarfile.open(fileobj=layer, mode="r|*") as members:
+    with scan_tar(layer, may_be_compressed=True) as members:
         for member in members:
             name = os.path.normpath(f"/{member.name.lstrip('/')}")
             expected.pop(name, None)

@@ -6,5 +6,6 @@
 - Observability: `log`, `health`, `activity`, and for metrics `series` and `exposition`.
 - Protocols: `http_parser`, `http_messages`, `websocket`, `streams`, `rpc`.
 - Files and the host: `files`, `durability`, `disk_reserve`, `inotify`, `mounts`, `linux`.
+- Users' files: `archives` (tar and compression), `packed_files`, `encodings`.
 - Differences between operating systems: `system`.
 """

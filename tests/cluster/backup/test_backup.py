@@ -112,6 +112,14 @@ def test_foreign_archive_is_rejected_and_leaves_no_files(tmp_path: Path, name: s
     assert list(tmp_path.iterdir()) == [archive]
 
 
+def test_a_huge_header_is_not_read(tmp_path: Path) -> None:
+    entry = tarfile.TarInfo("pki")
+    entry.type, entry.size = tarfile.GNUTYPE_LONGNAME, 1 << 30
+    (archive := tmp_path / "backup.tar.gz").write_bytes(gzip.compress(entry.tobuf()))
+    with pytest.raises(CommandError, match=r"is not a backup.*a header is longer than 1 MiB"):
+        restore(tmp_path / "new", archive)
+
+
 def test_truncated_archive_is_rejected(layout: Layout, tmp_path: Path) -> None:
     archive = tmp_path / "backup.tar.gz"
     asyncio.run(written(layout.store))

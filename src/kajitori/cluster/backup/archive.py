@@ -6,6 +6,7 @@ that it has chosen. So those need no space until they are extracted.
 
 import asyncio
 import errno
+import io
 import json
 import os
 import sys
@@ -30,6 +31,7 @@ from kajitori.cluster.backup.archive_format import (
 )
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.kit import tar
+from kajitori.kit.archives import scan_tar
 from kajitori.kit.disk_space import SpaceLimit
 from kajitori.kit.errors import CommandError
 from kajitori.kit.waiting import waiting_for
@@ -91,7 +93,7 @@ class Archive:
     def _list_single_member(self, content: IO[bytes] | None) -> None:
         sizes: dict[str, list[int]] = {}
         image_files = set()
-        with tarfile.open(fileobj=content, mode="r|", bufsize=PIECE_BYTES >> 4) as file:
+        with scan_tar(content or io.BytesIO()) as file:
             for member in file:
                 if parts := PurePosixPath(member.name).parts:
                     self._single_members.setdefault(parts[0], "./" * member.name.startswith("./") + parts[0])
@@ -140,7 +142,7 @@ class Archive:
         with (
             waiting_for(describe),
             _checked_stream(self.path, self._file) as stream,
-            tarfile.open(fileobj=stream, mode="r:") as file,
+            scan_tar(stream) as file,
         ):
             yield file
 
@@ -169,7 +171,7 @@ def has_volumes(path: Path) -> bool:
     """A pipe can be read only once, so it is assumed to have some."""
     if path == STANDARD_STREAM or path.is_fifo():
         return True
-    with suppress(OSError, *_DAMAGE), igzip.open(path) as stream, tarfile.open(fileobj=stream, mode="r:") as file:
+    with suppress(OSError, *_DAMAGE), igzip.open(path) as stream, scan_tar(stream) as file:
         return any(member.name.partition("/")[0] in _OF_VOLUMES for member in file)
     return False  # `unpack` reports the fault
 

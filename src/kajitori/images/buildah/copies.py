@@ -2,8 +2,8 @@
 
 import posixpath
 import stat
-import tarfile
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from itertools import groupby
 from pathlib import Path, PurePosixPath
@@ -14,9 +14,9 @@ from kajitori.images.dockerfile.context import Context, has_wildcards, tree
 from kajitori.images.dockerfile.copy_step import changed_mode, is_symbolic, is_url
 from kajitori.images.dockerfile.ignore import Pattern, Patterns, clean
 from kajitori.images.dockerfile.steps import Copy
+from kajitori.kit.archives import DAMAGED, HEAD_BYTES, Compression, compression_of, scan_tar
 
 SOURCES_PER_LINE_MAX = 500
-_ZSTD = b"\x28\xb5\x2f\xfd"
 _FROM_FILES = f"COPY --from={FILES}"
 
 
@@ -127,4 +127,8 @@ def _is_archive(path: Path) -> bool:
     if not path.is_file():
         return False
     with path.open("rb") as file:
-        return file.read(len(_ZSTD)) == _ZSTD or tarfile.is_tarfile(path)
+        if compression_of(file.peek(HEAD_BYTES)) is Compression.ZSTD:
+            return True
+        with suppress(*DAMAGED), scan_tar(file, may_be_compressed=True):
+            return True
+    return False

@@ -19,10 +19,12 @@ def pass_on(archive: IO[bytes], image: str, to: IO[bytes]) -> None:
     """Writes the archive again with this image alone. Raises ValueError if it lacks the image, or is no archive."""
     import tarfile
 
+    from kajitori.kit.archives import scan_tar
+
     found = False
     try:
         with (
-            tarfile.open(fileobj=archive, mode="r|", bufsize=PIECE_BYTES) as old,
+            scan_tar(archive) as old,
             tarfile.open(fileobj=to, mode="w|", bufsize=PIECE_BYTES) as new,
         ):
             for number, part in enumerate(old):

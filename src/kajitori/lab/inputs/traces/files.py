@@ -1,20 +1,14 @@
 """The text of a trace file, which may be compressed and in any encoding."""
 
-import bz2
-import gzip
-import io
-import lzma
 import re
-import tarfile
-import zipfile
-import zlib
+from contextlib import closing
+from itertools import islice
 from pathlib import Path, PurePosixPath
-from typing import IO, NamedTuple
+from typing import NamedTuple
 
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.encodings import WESTERN, decoded, detected, doubtful_words, is_garbled, readings
-
-BYTES_MAX = 2**30
+from kajitori.kit.packed_files import FILE_BYTES_MAX, CannotUnpack, files_of, unpacking
 
 
 class Text(NamedTuple):
@@ -26,7 +20,7 @@ class Text(NamedTuple):
 
 def read_trace(path: Path, codec: str) -> Text:
     """`codec` is empty if the user named no encoding. Raises BadConfiguration."""
-    data = _unpacked(path)
+    data = _unpack(path)
     found = detected(data)
     if codec and found.startswith("utf") and not codec.startswith("utf"):
         is_marked = found != "utf-8"
@@ -57,42 +51,20 @@ def read_trace(path: Path, codec: str) -> Text:
     return Text(content, f"{path}:{line}: {why}: name its encoding, such as `encoding: Shift_JIS`, or save it as UTF-8")
 
 
-def _unpacked(path: Path) -> bytes:
+def _unpack(path: Path) -> bytes:
+    """Return the content of a file, or of the only file in an archive."""
+    if path.is_dir():
+        raise BadConfiguration(f"{path}: is a directory: give the path of a file")
     try:
-        with path.open("rb") as file:
-            data = _bounded(path, file)
-        if data.startswith(b"\x1f\x8b"):
-            data = _bounded(path, gzip.GzipFile(fileobj=io.BytesIO(data)))
-        elif re.match(rb"BZh\d1AY&SY", data):
-            data = _bounded(path, bz2.BZ2File(io.BytesIO(data)))
-        elif data.startswith(b"\xfd7zXZ\0"):
-            data = _bounded(path, lzma.LZMAFile(io.BytesIO(data)))  # noqa: SIM115 - in memory
-        elif data.startswith(b"PK\x03\x04"):
-            with zipfile.ZipFile(io.BytesIO(data)) as zipped:
-                name = _single(path, [each.filename for each in zipped.infolist() if not each.is_dir()])
-                data = _bounded(path, zipped.open(name))
-        if data[257:263] in (b"ustar\0", b"ustar "):
-            with tarfile.open(fileobj=io.BytesIO(data)) as archive:
-                name = _single(path, [each.name for each in archive if each.isfile()])
-                data = _bounded(path, archive.extractfile(name) or io.BytesIO())
-    except (OSError, EOFError, RuntimeError, zlib.error, lzma.LZMAError, zipfile.BadZipFile, tarfile.TarError) as error:
-        why = getattr(error, "strerror", None) or f"cannot be unpacked ({error})"
-        raise BadConfiguration(f"{path}: {why}: give the path of a complete, readable file") from None
-    return data
-
-
-def _bounded(path: Path, file: IO[bytes] | io.BufferedIOBase) -> bytes:
-    content = bytearray()
-    while chunk := file.read(2**24):
-        content += chunk
-        if len(content) > BYTES_MAX:
-            raise BadConfiguration(f"{path}: has more than {BYTES_MAX / 2**30:g} GiB of text: use a part of it")
-    return bytes(content)
-
-
-def _single(path: Path, names: list[str]) -> str:
-    """macOS adds hidden files to archives."""
-    files = [name for name in names if not PurePosixPath(name).name.startswith(".")]
-    if len(files) != 1:
-        raise BadConfiguration(f"{path}: is not a text file, and holds {len(files)}: unpack it, or export it as CSV")
-    return files[0]
+        with unpacking(path), closing(files_of(path)) as files:
+            # macOS adds hidden files to archives.
+            visible = (file for file in files if not PurePosixPath(file.name).name.startswith("."))
+            contents = [file.read() for file in islice(visible, 1)]
+            count = len(contents) + sum(1 for _ in visible)
+    except CannotUnpack as error:
+        raise BadConfiguration(str(error)) from None
+    if count != 1:
+        raise BadConfiguration(f"{path}: is not a text file, and holds {count}: unpack it, or export it as CSV")
+    if contents[0] is None:
+        raise BadConfiguration(f"{path}: has more than {FILE_BYTES_MAX >> 30} GiB of text: use a part of it")
+    return contents[0]
