@@ -5,15 +5,11 @@ import inspect
 import json
 import subprocess
 import sys
-from dataclasses import replace
 from importlib import import_module
 
 import pytest
 from sphinx.pycode import ModuleAnalyzer
 
-from kajitori.kit.renamed import renamed_parameters
-from kajitori.scheduler.extender import ExtenderResults
-from kajitori.scheduler.framework import Decision
 from tools.generate.stable_api import PACKAGES, SNAPSHOT, accepts_calls, exported, find_breaks, own_classes
 
 RELEASED = json.loads(SNAPSHOT.read_bytes())
@@ -33,7 +29,6 @@ def test_a_lost_name_member_or_parameter_is_reported():
     ("function", "is_compatible"),
     [
         (lambda a, b=0, c=0, d=0: None, True),
-        (renamed_parameters(a="x")(lambda x, b=0, *, c: None), True),
         (lambda x, b=0, *, c: None, False),
         (lambda a, b, *, c: None, False),
         (lambda a, d=0, b=0, *, c: None, False),
@@ -43,14 +38,6 @@ def test_a_lost_name_member_or_parameter_is_reported():
 )
 def test_only_optional_parameters_may_be_added(function, is_compatible):
     assert accepts_calls("a b= :c", function) == is_compatible
-
-
-def test_renamed_fields_work_under_both_names():
-    assert replace(Decision(), refused_by=("plugin",)).rejected_by == ("plugin",)
-    assert Decision(rejected_by=("plugin",)).refused_by == ("plugin",)
-    results = ExtenderResults([])
-    results.refused = {"node": "full"}
-    assert results.rejected == {"node": "full"}
 
 
 @pytest.mark.parametrize("package", PACKAGES)

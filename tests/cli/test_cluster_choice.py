@@ -22,13 +22,12 @@ DEFAULT, KUBECTLS, REJECTED = "default", ".kube", None
 """The results: the default directory, kubectl's own configuration, and none."""
 
 GROUPS = {
-    "operates": "down, restart, kubectl get pods, kubeconfig, status, logs, backup, certificates, token, token create, "
+    "operates": "down, restart, kubectl get pods, kubeconfig, status, logs, backup, certificates, token create, "
     "token list, node list, node add, node exec, component stop, component start, image build, image load, image list, "
     "image save",
     "queries": "why, dashboard, history, mcp, rolling, lab snapshot",
     "destroys": "down --purge, restore --claim a/b, kubectl delete pod web, node remove, image remove, image prune, "
-    "token delete, store rejoin, store force-new-cluster, store alone, certificates rotate-ca, "
-    "certificates rotate-authority",
+    "token delete, store rejoin, store force-new-cluster, certificates rotate-ca",
     "creates": "up, restore",
     "indifferent": "doctor, join, node run, apiserver, controllers, scheduler, simulator, etcd, switch, keepalived",
 }

@@ -124,25 +124,16 @@ def test_repeated_disable_options_add_up(command: str) -> None:
     assert found == [{"proxy", "dns", "ingress"}, set()]
 
 
-@pytest.mark.parametrize(
-    ("former", "present"),
-    [
-        ("certificates rotate-authority --without a", "certificates rotate-ca --without a"),
-        ("store alone --yes", "store force-new-cluster --yes"),
-        ("token", "token create"),
-        ("token --ttl 1h --data-dir /d", "token create --ttl 1h --data-dir /d"),
-        ("token --control-plane", "token create --control-plane"),
-        ("node --node a --disable dns", "node run --node a --disable dns"),
-    ],
-)
-def test_former_commands_do_the_same_as_their_successors(
-    capsys: pytest.CaptureFixture[str], former: str, present: str
-) -> None:
-    fake, outputs = Recorded(), []
-    for line in (former, present):
+def test_a_bare_token_command_creates_no_token() -> None:
+    fake = Recorded()
+    assert (_run(fake, "token"), _run(fake, "token", "--control-plane"), fake.calls) == (2, 2, [])
+
+
+def test_the_previous_releases_supervisor_can_start_a_node_agent() -> None:
+    fake = Recorded()
+    for line in ("node --node a --disable dns", "node run --node a --disable dns"):
         assert _run(fake, *line.split()) == 0
-        outputs.append(capsys.readouterr())
-    assert (fake.calls[0], outputs[0]) == (fake.calls[1], outputs[1])
+    assert fake.calls[0] == fake.calls[1]
 
 
 def _single_options(command: click.Command, *path: str) -> Iterator[tuple[str, ...]]:

@@ -42,9 +42,7 @@ COMMANDS = dict(commands(build_cli())) | {
     "certificates": "",
     "component start": "scheduler",
     "component stop": "scheduler",
-    "token": "",
     "store force-new-cluster": "--yes",
-    "store alone": "--yes",
 }
 
 

@@ -7,12 +7,12 @@ import sys
 
 import orjson
 import pytest
-from kajitori.testing.nursery import Nursery
 
 from kajitori.api.yaml_documents import dump_yaml
 from kajitori.apiserver.extension import ADMIN
 from kajitori.apiserver.http.listener import HttpServer
 from kajitori.kit.wrapping import display_width
+from kajitori.testing.pool import ClusterPool
 from kajitori.testing.report import sections
 from kajitori.testing.simulated import simulated_cluster
 from tests.support.command_line import kajitori
@@ -32,7 +32,7 @@ def misspell_a_secret(cluster):
 
 @pytest.fixture
 def cluster():
-    with Nursery() as nursery, nursery.cluster() as found:
+    with ClusterPool() as pool, pool.cluster() as found:
         yield found
 
 

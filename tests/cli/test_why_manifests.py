@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 import yaml
-from kajitori.testing.nursery import Nursery
 
+from kajitori.testing.pool import ClusterPool
 from kajitori.why.check import all_checks
 from kajitori.why.rehearsal.judging import OF_MANIFESTS, OF_THE_CLUSTER
 from tests.support.command_line import kajitori
@@ -53,7 +53,7 @@ def check(tmp_path, monkeypatch, capsys):
 
 @pytest.fixture
 def cluster():
-    with Nursery() as nursery, nursery.cluster() as found:
+    with ClusterPool() as pool, pool.cluster() as found:
         yield found
 
 

@@ -8,7 +8,7 @@ from kajitori.app.commands.preflight import check_start
 from kajitori.app.commands.up import record_of
 from kajitori.app.test_cluster.requests import UNDISTURBED_KUBECONFIG
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.record import COPY, ClusterRecord, require_record, write_record
+from kajitori.cluster.datadir.record import ClusterRecord, require_record, write_record
 from kajitori.kit.errors import CommandError
 from tests.support.clone import DUMP
 from tests.support.command_line import kajitori, stopped_cluster
@@ -51,7 +51,6 @@ def test_a_stored_copy_starts_neither_with_real_nodes_nor_half_written(tmp_path,
     write_record(layout, ClusterRecord(nodes=0, is_copy=True))
     for path in (layout.store, layout.unfinished_copy)[:files]:
         path.touch()
-    assert require_record(layout).format == COPY
     record = record_of(UpOptions(data_dir=layout.root, given={"nodes": 1}), require_record(layout))
     with pytest.raises(CommandError, match=message):
         check_start(layout, record)

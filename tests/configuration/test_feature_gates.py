@@ -119,15 +119,6 @@ def test_status_shows_the_version_and_the_changed_gates(tmp_path, capsys):
     assert "version       Kubernetes 1.35 with EnvFiles=false\n" in capsys.readouterr().out
 
 
-@pytest.mark.parametrize(
-    ("stored", "number"),
-    [(record(), 1), (record(gates="GenericWorkload=true"), 1), (record("1.35"), 5), (record(gates="EnvFiles=0"), 5)],
-)
-def test_earlier_releases_do_not_open_a_cluster_with_other_features(stored, number, tmp_path):
-    write_record(Layout(tmp_path), stored)
-    assert require_record(Layout(tmp_path)) == replace(stored, format=number)
-
-
 def test_a_cluster_of_an_earlier_release_is_1_36(tmp_path):
     Layout(tmp_path).record.write_text(json.dumps({"format": 1}))
     assert version_of(require_record(Layout(tmp_path))).startswith("v1.36.")

@@ -1,11 +1,9 @@
 """The terminal and the editor below every page, in Chromium, and the route behind them."""
 
-import json
-
 import pytest
 from playwright.sync_api import expect
 
-from tests.support.dashboard import MARKUP, Api, faults_in_every_look, press, visit, watched
+from tests.support.dashboard import MARKUP, faults_in_every_look, press, visit, watched
 from tools.harness.dashboard import Terminal, dashboard, signed_in
 
 pytestmark = pytest.mark.slow
@@ -222,15 +220,10 @@ def test_the_files_and_the_ticks_outlive_the_dashboard_and_include_those_of_the_
         expect(page.locator(".lessons li").first.get_by_role("img", name="Completed")).to_be_visible()
 
 
-@pytest.mark.parametrize("files", [{"a": 1}, {"a": "x" * 1_000_001}, {str(number): "" for number in range(1001)}])
-def test_files_are_bounded(api, files):
-    assert api.post("/shell", {"text": "ls", "files": files})[0] == 400
-
-
-def test_the_terminal_of_a_read_only_dashboard_changes_only_files(viewer, cluster):
-    text = "kubectl get deployment web -o name > found; kubectl create configmap forbidden"
-    body = Api(viewer).request("POST", "/shell", json.dumps({"text": text, "namespace": "shop"}))[2]
-    files, error, end = (json.loads(line) for line in body.splitlines())
-    assert files == {"files": {"found": "deployment.apps/web\n"}}
-    assert "read-only" in error["stderr"] and end == {"exit": 1}
+def test_the_terminal_of_a_read_only_dashboard_changes_only_files(browser, viewer, cluster):
+    with signed_in(browser, viewer) as page:
+        press(page, "Terminal", ".dock-bar")
+        terminal = Terminal(page)
+        assert terminal.run("kubectl -n shop get deployment web -o name > found; cat found") == "deployment.apps/web\n"
+        assert "read-only" in terminal.run("kubectl -n shop create configmap forbidden")
     assert "forbidden" not in cluster.kubectl("-n", "shop", "get", "configmaps")

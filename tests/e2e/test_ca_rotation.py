@@ -13,7 +13,7 @@ def test_ca_rotation_keeps_containers_and_the_api_server_running(web: Web) -> No
     before = _parts(web)
     server.run("cp", "/var/lib/kajitori/kubeconfig", "/run/copy")
 
-    done = server.run("kajitori", "certificates", "rotate-authority")
+    done = server.run("kajitori", "certificates", "rotate-ca")
     assert "waiting for a2" in done.stderr
 
     assert _parts(web) == before, "no part of a machine starts again"

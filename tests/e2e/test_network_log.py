@@ -96,5 +96,4 @@ def test_failures_of_a_silent_client_are_recorded_and_explained(new_cluster):
 
         cluster.down()
         cluster.up("--disable=ingress,network-log")
-        assert json.loads((cluster.data_dir / "cluster.json").read_text())["format"] == 9
         assert read() == {"recorded": False, "sinceSeconds": 0, "items": [], "incomplete": []}

@@ -85,7 +85,7 @@ def raft(machine: Machine, running: set[str]) -> dict[str, Any]:
 @pytest.fixture(scope="module")
 def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Laboratory]:
     def join(name: str) -> None:
-        line = found["a1"].kajitori("token", "--control-plane").split()
+        line = found["a1"].kajitori("token", "create", "--control-plane").split()
         found[name].run(*line, "--detach", "--wait")
 
     folder = tmp_path_factory.mktemp("lab") / f"servers-{os.getpid()}"
@@ -125,7 +125,7 @@ def test_no_write_is_lost_or_duplicated_when_a_server_fails(servers: Laboratory)
 
 def test_writes_continue_during_ca_rotation(servers: Laboratory) -> None:
     """The command ends half way, because nobody reads what it says any more, and another server goes on with it."""
-    rotate = "kajitori certificates rotate-authority"
+    rotate = "kajitori certificates rotate-ca"
     keys = "/var/lib/kajitori/pki/etcd/ca.crt", "/var/lib/kajitori/etcd/trusted.crt"
     before = servers["a1"].run("cat", keys[0]).stdout
     writers = [Writer(servers[name], f"{name}-later") for name in ("a2", "a3")]

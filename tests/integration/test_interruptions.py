@@ -133,7 +133,7 @@ class Restore:
         restore(self.layout.root, self.archive, force=True, keep_volumes=False)
 
     def outcome(self):
-        if json.loads(self.layout.record.read_text())["format"] == 1:  # any version would start this cluster
+        if "restore" not in json.loads(self.layout.record.read_text()):
             assert cluster_in(self.layout) in (self.old, self.new), "a mixture of both states"
         recover(self.layout)
         if cluster_in(self.layout) == self.old:

@@ -5,8 +5,6 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.volume_format import OWN_NODES, PLAIN_VOLUMES, volume_format
 from kajitori.kubelet import node_files
 from kajitori.kubelet.config import NodeFilesConfig
 from kajitori.kubelet.node_files import NodeFiles
@@ -43,10 +41,9 @@ def test_a_new_path_belongs_to_one_node(files: Files, tmp_path: Path, path: str)
     assert first.is_relative_to(tmp_path) and second.is_relative_to(tmp_path)
 
 
-def test_paths_of_the_host_keep_their_meaning_and_the_format(files: Files, tmp_path: Path, private: Path) -> None:
+def test_paths_of_the_host_keep_their_meaning(files: Files, tmp_path: Path, private: Path) -> None:
     for path in (Path("/usr"), Path("/dev/null"), private / "group", tmp_path / "new/output"):
         assert files().prepare(path, creates=True) == path
-    assert volume_format(Layout(tmp_path)) == PLAIN_VOLUMES
 
 
 def test_data_stays_when_the_host_gets_the_same_path(files: Files, tmp_path: Path, private: Path) -> None:
@@ -54,7 +51,6 @@ def test_data_stays_when_the_host_gets_the_same_path(files: Files, tmp_path: Pat
     (private / "agent").mkdir()
     assert files().locate(private / "agent/state") == own / "state"
     assert files("b").locate(private / "agent") == private / "agent"
-    assert volume_format(Layout(tmp_path)) == OWN_NODES
 
 
 def test_a_private_directory_has_the_hosts_entries_without_links(files: Files, private: Path) -> None:

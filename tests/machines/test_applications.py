@@ -5,15 +5,13 @@ import json
 import pytest
 
 from kajitori.api.kinds.apps import DEPLOYMENT
-from kajitori.api.kinds.coordination import LEASE
 from kajitori.api.kinds.core import CONFIG_MAP, NAMESPACE, NODE, PERSISTENT_VOLUME_CLAIM, POD
-from kajitori.api.meta import controller_uid_of, name_of, uid_of
+from kajitori.api.meta import name_of, uid_of
 from kajitori.api.objects.pods import is_ready
 from kajitori.app.commands.node_drain import plan_removal, verify_drain
 from kajitori.client.discovery import discover_group
 from kajitori.kit.errors import CommandError
-from kajitori.machines.rolling.plan import RollingOptions
-from kajitori.machines.rolling.progress import NAME, read_lease, task_of
+from kajitori.machines.rolling.progress import read_lease
 from kajitori.machines.rolling.replicas import find_shortfalls, read_baseline, read_census
 from tests.support.rolling import THREE, TWO, WORKER, Command, budget, cordoned, deploy, new_run, pods, set_cordon
 from tests.why.catalogue.manifests import DATA, DATABASES, app, claim, doc, flow, volume
@@ -127,14 +125,6 @@ async def test_no_pod_is_evicted_while_a_budget_waits_for_another(machines):
     assert list(map(uid_of, await pods(machines))) == before and not await cordoned(machines)
 
 
-async def test_a_server_that_cannot_try_a_drain_is_reported(machines, capsys):
-    await deploy(machines, *DISK, app(pod=DATA))
-    raw = machines.raw
-    machines.raw = lambda method, path, body=b"", *rest: raw(method, path, body.replace(b'"drain"', b'"other"'), *rest)
-    assert await machines.finish(new_run(machines, drain=True).preview())
-    assert "a server runs an earlier release" in capsys.readouterr().err
-
-
 @pytest.mark.parametrize("kind", ["Deployment", "StatefulSet", "DaemonSet"])
 async def test_absent_pods_stop_the_run_and_its_repetition_with_the_reason(machines, capsys, kind):
     await deploy(machines, app(pod=PINNED, kind=kind))
@@ -182,21 +172,6 @@ async def test_an_operator_owes_its_pods_until_its_resource_changes(machines):
     ]
     await machines.patch(resource, "db", {"spec": {"size": 0}}, "default")
     assert not await find_shortfalls(machines, baseline, census)
-
-
-async def test_the_run_of_an_earlier_release_is_continued_with_its_counts(machines):
-    await machines.cluster.apply([app(SETTINGS)])
-    await machines.cluster.advance(5)
-    unready = {f"default/{controller_uid_of((await pods(machines))[0])}": 0}
-    turn = {"machine": THREE, "unready": unready, "phase": "returning", "boot_id": "0", "version": "1"}
-    stored = json.dumps({"task": task_of(RollingOptions(command=("ssh", "{}"))), "done": [TWO], "turn": turn})
-    await machines.create(
-        LEASE, doc("Lease", NAME, "spec: {}", f"annotations: {{kajitori.io/progress: '{stored}'}}"), "kube-system"
-    )
-    command = Command(machines)
-    with pytest.raises(CommandError, match="web has 0 of 1"):
-        await command.roll(timeout_s=20)
-    assert not command.calls
 
 
 async def test_a_node_stays_if_an_application_would_end_with_it(machines):

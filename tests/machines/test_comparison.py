@@ -75,7 +75,7 @@ def test_no_disagreement_is_made_up(name):
 
 def test_a_worker_cannot_blame_or_hide_other_machines():
     cluster = survey(node("worker", version="9.0.0", nodes=["worker", "old"]), node("old", reports=False))
-    assert [list(each.machines) for each in compare(cluster)] == [["worker"], ["old"]]
+    assert [list(each.machines) for each in compare(cluster)] == [["worker"]]
     assert cluster.machine("old").state == "unknown" and cluster.machine("worker").nodes == ["worker"]
 
 
@@ -83,7 +83,7 @@ def test_a_worker_cannot_blame_or_hide_other_machines():
     ("cluster", "state", "words"),
     [
         (survey(), "healthy", ""),
-        (survey(node("server-2", reports=False)), "unknown", "earlier release"),
+        (survey(node("server-2", reports=False)), "unknown", "reports no facts"),
         (survey(node("server-2", ready="Unknown")), "unknown", "stopped reporting"),
         (survey(leases=[lease("server-2", NOW_S - 41)]), "unknown", "41 s old"),
         (survey(leases=[lease("server-2", NOW_S + 90)]), "unhealthy", "90 s ahead"),

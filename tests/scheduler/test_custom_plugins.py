@@ -50,7 +50,7 @@ def test_all_views_of_a_decision_agree(asked):
     assert profile.totals(*asked) == ([-np.inf, 4, 6], ["ByRow"])
     assert (profile.feasible_nodes(*asked), profile.best_node(*asked)) == (["b", "c"], "c")
     assert [profile.best_node(*asked, np.arange(3) < count) for count in (1, 2)] == ["", "b"]
-    assert profile.judge(*asked).rejected().tolist() == [True, False, False]
+    assert profile.run_filters(*asked).rejected().tolist() == [True, False, False]
     pod, cluster = asked
     assert [profile.reasons(pod, row, cluster) for row in (0, 1)] == [{"first": 1}, {}]
 
@@ -65,7 +65,7 @@ def test_an_unschedulable_pod_fits_nowhere(asked):
 def test_mistakes_name_the_plugin_and_the_fix(asked):
     pod, cluster = asked
     with pytest.raises(PluginError, match=r'"NotFirst" filter plugin: .*returned True: return a reason'):
-        Profile([NotFirst(True)]).judge(*asked)
+        Profile([NotFirst(True)]).run_filters(*asked)
     with pytest.raises(PluginError, match='running PostFilter plugin "Unfinished": NotImplementedError'):
         Profile(steps=by_step([Unfinished()])).remedy(pod, Decision(), cluster, random.Random(1))
 

@@ -30,20 +30,6 @@ spec:
 """
 
 
-def test_former_names_still_work(pytester: pytest.Pytester):
-    pytester.makeconftest('pytest_plugins = ["kajitori.testing.fixtures"]')
-    pytester.makepyfile("""
-        from kajitori.testing.nursery import BAD_DAY, Cluster, Condition, Nursery
-
-        def test_old(cluster, nursery, cluster_pool, bad_day):
-            assert nursery is cluster_pool and isinstance(nursery, Nursery)
-            assert bad_day == 7 and list(cluster.faults[0].rules) == list(BAD_DAY)
-            assert list(cluster.have_bad_day(1).rules) == list(BAD_DAY)
-            assert not cluster.disturb().rules
-    """)
-    pytester.runpytest_subprocess("--cluster-seed=7").assert_outcomes(passed=1)
-
-
 def test_a_failed_test_reports_events_and_changes(pytester: pytest.Pytester):
     pytester.makeconftest('pytest_plugins = ["kajitori.testing.fixtures"]')
     pytester.makepyfile("""

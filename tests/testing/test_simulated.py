@@ -27,10 +27,3 @@ async def test_a_day_has_all_its_jobs_and_its_nodes_stay_ready():
         assert len(jobs) == 24
         assert all(condition_is(job, "Complete") for job in jobs)
         assert condition_is(await cluster.client.get(NODE, "simulated-1"), "Ready")
-
-
-async def test_former_keyword_for_seconds_still_advances_time():
-    async with simulated_cluster(nodes=1) as cluster:
-        began_s = cluster.clock.now()
-        await cluster.advance(duration_s=3)
-        assert cluster.clock.now() >= began_s + 3

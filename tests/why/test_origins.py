@@ -6,8 +6,6 @@ import pytest
 
 from kajitori.api.kinds import apps, core
 from kajitori.api.objects.failing_requests import FAILING, RECOVERED, describe_failing, describe_recovered
-from kajitori.why.explanation import Cause
-from kajitori.why.filters import Criteria, Matcher
 from kajitori.why.scan import scan
 from kajitori.why.text import render_scan
 from kajitori.why.view import View
@@ -123,12 +121,6 @@ def test_the_failures_of_a_probe_that_has_passed_since_are_history(last, count, 
     web = pod("web", "livenessProbe: {grpc: {port: 80}}")
     failed = event(web, "Unhealthy", NO_CONNECTION) | {"lastTimestamp": f"2026-12-29T{last}Z", "count": count}
     assert [each.case for each in findings(web, failed)] == cases
-
-
-def test_a_filter_for_an_earlier_case_still_matches():
-    cause = Cause("network", "", "", check="service-port", case="disagrees")
-    assert all(Matcher(Criteria(checks=["service-port/closed"]), ()).match(cause, ()))
-    assert not any(Matcher(Criteria(checks=["service-port/silent"]), ()).match(cause, ()))
 
 
 def test_errors_count_although_long_traces_separate_them():

@@ -1,6 +1,7 @@
 """Records the members and parameters of the stable Python API, and of the values that it passes or returns.
 
-`./run reference` adds new ones to the snapshot, but never drops or changes a released one.
+A test compares the code with the snapshot, to detect a break by accident. `./run reference` overwrites the snapshot,
+and prints each break, which then needs an upgrade step in the changelog.
 """
 
 import inspect
@@ -55,13 +56,12 @@ def format_parameters(member: object) -> str:
         for each in inspect.signature(member).parameters.values()
         if each.name not in ("self", "cls")
     ]
-    return " ".join([*words, *(f":{old}=" for old in getattr(member, "renamed_parameters", ()))])
+    return " ".join(words)
 
 
 def accepts_calls(released: str, member: object) -> bool:
     """Whether every call that the released parameters allowed still works."""
-    renamed = getattr(member, "renamed_parameters", {})
-    before = re.sub(r"(?<![:\w])\w+", lambda name: renamed.get(name[0], name[0]), released).split()
+    before = released.split()
     now = format_parameters(member).split()
     positions_before, positions = ([word.rstrip("=") for word in each if word[0] not in ":*"] for each in (before, now))
     required_before, required = (
@@ -106,9 +106,9 @@ def take_snapshot() -> Snapshot:
 
 def main() -> None:
     released: Snapshot = json.loads(SNAPSHOT.read_bytes())
-    if breaks := list(find_breaks(released)):
-        sys.exit("\n".join(["keep the released names as aliases (kit/renamed.py):", *breaks]))
-    SNAPSHOT.write_text(json.dumps(released | take_snapshot(), indent=1, sort_keys=True) + "\n")
+    for each in find_breaks(released):
+        print(f"the changelog needs an upgrade step: {each}")
+    SNAPSHOT.write_text(json.dumps(take_snapshot(), indent=1, sort_keys=True) + "\n")
 
 
 if __name__ == "__main__":

@@ -20,7 +20,7 @@ from tools.harness.cluster import ROOT
 _SETTINGS = {
     "project": "Kajitori",
     "release": __version__,
-    "extensions": "myst_parser,sphinx.ext.autodoc,sphinx_copybutton,sphinx_reredirects,tools.site.extension",
+    "extensions": "myst_parser,sphinx.ext.autodoc,sphinx_copybutton,tools.site.extension",
     "root_doc": "README",
     "include_patterns": "*.md,docs/**.md,examples/**.md",
     "exclude_patterns": ".*,build,docs/configuration.md,src,tests,tools,web",

@@ -1,14 +1,12 @@
 """The Sphinx extension of the site."""
 
 import re
-from pathlib import Path
 
 from sphinx.application import Sphinx
 from sphinx.search.en import SearchEnglish
 from sphinx.search.ja import DefaultSplitter
 
 from tools.site import pages
-from tools.site.redirects import find_redirects
 
 
 class BilingualSearch(SearchEnglish):
@@ -39,7 +37,6 @@ def _complete_page(app: Sphinx, name: str, source: list[str]) -> None:
 
 
 def setup(app: Sphinx) -> None:
-    app.config.redirects = find_redirects(Path(app.srcdir))
     app.add_config_value("has_playground", False, "env")
     app.add_search_language(BilingualSearch)
     app.connect("source-read", _complete_page)

@@ -68,7 +68,6 @@ from kajitori.kit.clock import Clock, within
 from kajitori.kit.exposition import Family, exposed
 from kajitori.kit.health import ENDPOINTS, Health
 from kajitori.kit.randomness import BlockRandom
-from kajitori.kit.renamed import renamed_parameters
 from kajitori.kit.version import served_version, version_document
 from kajitori.serving import profiles
 from kajitori.storage.interface import Storage, StorageError
@@ -262,12 +261,10 @@ class ApiServer:
         """Listen at one address or several; returns the port (port 0 takes a free one). Raises OSError."""
         return await self._http.start(host, port, tls)
 
-    @renamed_parameters(authorities="cas")
     async def serve_locally(self, path: Path, cas: CAs) -> None:
         """Listen on a Unix socket too, for this process's own user. Raises OSError."""
         await self._http.start_locally(path, cas)
 
-    @renamed_parameters(authorities="cas")
     def serve_handed_over(self, channel: socket.socket, tls: ssl.SSLContext, cas: CAs) -> None:
         """Serve the connections that the server's main process accepts, instead of listening."""
         self._http.start_handed_over(channel, tls, cas)
@@ -303,8 +300,6 @@ class ApiServer:
     async def respond(self, request: Request, user: User) -> Response:
         """A request from inside the process, by a user who needs no authentication."""
         return await self._pipeline.respond(request, user)
-
-    answer = respond  # the released name
 
     def _dispatch(self, info: RequestInfo, context: RequestContext) -> Awaitable[Response]:
         is_write = info.verb in _WRITES and info.subresource not in LONG_SUBRESOURCES

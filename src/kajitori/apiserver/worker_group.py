@@ -17,8 +17,6 @@ T = TypeVar("T")
 
 CALL_S = 60.0
 """The limit for a call to another worker, which is upstream's limit for a request."""
-PING = "ping"
-"""Only a main process of release 3bfc2367 or earlier sends it, to a worker that it restarts after an upgrade."""
 _WORKERS, _ENDED_LOOPS, _COMMITTED = range(3)
 """Places in the shared memory. A revision for each worker follows, and then the table of seats."""
 
@@ -42,10 +40,6 @@ def committed(memory: SharedNumbers) -> memoryview:
 def end_all_loops(memory: SharedNumbers) -> None:
     """For the main process, while the first worker cannot start."""
     memory.values[_ENDED_LOOPS] = (1 << 64) - 1
-
-
-async def respond_to_ping() -> bool:
-    return True
 
 
 class WorkerGroup:

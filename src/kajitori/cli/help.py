@@ -42,7 +42,7 @@ class Group(Command, click.Group):
     command_class = Command
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        if self.invoke_without_command:
+        if any(parameter.name == "data_dir" for parameter in self.params):
             # Click sets this only after the options' callbacks, which have to know whether the group acts itself.
             _, rest, _ = self.make_parser(ctx).parse_args(list(args))
             ctx.invoked_subcommand = rest[0] if rest else None
@@ -60,13 +60,6 @@ class Group(Command, click.Group):
         if rows := [(name.ljust(width), summary(command)) for name, command in commands if not command.hidden]:
             with formatter.section(title):
                 formatter.write_dl(rows)
-
-    def add_alias(self, alias: str, name: str) -> None:
-        """Accept a subcommand's former name, without listing it."""
-        command = self.commands[name]
-        self.add_command(
-            Command(alias, callback=command.callback, params=command.params, help=command.help, hidden=True)
-        )
 
 
 def summary(command: click.Command) -> str:

@@ -15,8 +15,7 @@ class HttpClient(WireClient):
     """An asynchronous client with a small connection pool and no timers. `families` yields its metrics.
 
     With `acts`, each request is sent as the service account that the context variable `ACTING` names. Concurrent pod
-    bindings are sent in batches; with `batches`, other small writes are too. `needs_managers` has no effect, and is
-    accepted only for compatibility: objects always have their `managedFields`.
+    bindings are sent in batches; with `batches`, other small writes are too.
     """
 
     _transport_type: type[Transport] = UserTransport
@@ -30,7 +29,6 @@ class HttpClient(WireClient):
         *,
         acts: bool = False,
         batches: bool = False,
-        needs_managers: bool = True,
     ) -> None:
         settings = settings or TransportSettings()
 

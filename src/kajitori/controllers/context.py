@@ -41,7 +41,6 @@ class Context:
         self.writes = Writes(client, cache, clock)
         cache.on_drop += [self.asked.discard, self.writes.forget]
         self.metrics = Metrics()
-        self.figures = self.metrics  # the released name
         """The controllers' metrics, with upstream's names."""
         self.kinds = Kinds(client, self.informer, cache, clock)
 

@@ -117,13 +117,6 @@ class Loop(Generic[K]):
         """Subscribe to the events that wake the controller; called once, before the caches run."""
         raise NotImplementedError
 
-    def look_again(self) -> None:
-        """The released name of `requeue_all`. The manager calls it, so that a subclass may override either.
-
-        :meta private:
-        """
-        self.requeue_all()
-
     def requeue_all(self) -> None:
         """Requeue all keys after `run` has stopped: its queue was lost, and another leader may have acted since.
 

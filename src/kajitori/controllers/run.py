@@ -136,7 +136,7 @@ class ControllerManager:
             log.warning("%s %s", name, self.troubles[name])
             await asyncio.gather(*(informer.synced() for informer in self._needed[name]))
         if again:
-            controller.look_again()
+            controller.requeue_all()
         while True:
             self.troubles.pop(name, None)
             began_s = self._clock.monotonic()
@@ -152,4 +152,4 @@ class ControllerManager:
             log.warning("%s: %s", name, self.troubles[name])
             await self._clock.sleep(pause_s)
             # The controller's queue was closed when it ended, so all its keys must be queued again.
-            controller.look_again()
+            controller.requeue_all()

@@ -3,13 +3,11 @@
 from collections.abc import AsyncGenerator, Iterator
 from contextlib import aclosing
 
-from kajitori.api.errors import BadRequest
 from kajitori.api.meta import Object
 from kajitori.dashboard.cluster import Cluster
-from kajitori.dashboard.home import CHARACTERS_MAX, FILES_MAX
 from kajitori.dashboard.params import Params
 from kajitori.learn.shell.engine import Engine
-from kajitori.learn.shell.filesystem import Volume, printable
+from kajitori.learn.shell.filesystem import Volume
 from kajitori.learn.shell.session import Exit, Shell
 from kajitori.learn.shell.streams import Output
 
@@ -56,36 +54,6 @@ class Workspace:
 
 def message_of(event: Output | Exit) -> Object:
     return {"exit": event.code} if isinstance(event, Exit) else {"stderr" if event.is_error else "stdout": event.text}
-
-
-def run(cluster: Cluster, params: Params, *, read_only: bool) -> AsyncGenerator[Object]:
-    """One text for a caller without an interpreter, with its own `files`. Closing the generator ends it. Raises
-    BadRequest."""
-    files = params.document("files")
-    if not all(isinstance(text, str) for text in files.values()):
-        raise BadRequest("files must map names to texts")
-    if len(files) > FILES_MAX or sum(map(len, files.values())) > CHARACTERS_MAX:
-        raise BadRequest(f"a command takes at most {FILES_MAX} files with {CHARACTERS_MAX} characters: delete some")
-    workspace = Workspace(cluster, Volume(dict(files)), read_only=read_only)
-    workspace.update(params)
-    return _messages(workspace, params.text("text"), files)
-
-
-async def _messages(workspace: Workspace, text: str, known: dict[str, str]) -> AsyncGenerator[Object]:
-    """The changed `files` come before the next output; a removed one is None."""
-    files = workspace.shell.context.files
-    try:
-        async with aclosing(workspace.shell.run(text)) as events:
-            async for event in events:
-                if files != known:
-                    changed = {printable(name): printable(e) for name, e in files.items() if known.get(name) != e}
-                    removed = dict.fromkeys(map(printable, known.keys() - files))
-                    known = dict(files)
-                    yield {"files": removed | changed}
-                for message in (*workspace.take_changes(), message_of(event)):
-                    yield message
-    finally:
-        await workspace.shell.close()
 
 
 async def run_action(cluster: Cluster, params: Params) -> AsyncGenerator[Object]:

@@ -4,10 +4,9 @@ GET  /, /resources/..., /static/FILE    the page; it holds no data and needs no 
 POST /sign-in                           exchanges the one-time code for the token
 POST /call/NAME                         a query or change of `calls.py`
 POST /kubectl                           an action; the response is its output as JSON lines
-POST /shell                             the same for a command line; the page's terminals use /live
 GET  /live, /terminal                   WebSockets
 
-The last four take the kubeconfig's context as `?context=NAME`.
+The last three take the kubeconfig's context as `?context=NAME`.
 """
 
 import asyncio
@@ -24,7 +23,7 @@ import orjson
 
 from kajitori.api.errors import BadRequest, Forbidden, NotFound
 from kajitori.api.meta import Object
-from kajitori.dashboard import commands, course, kubectl, live_socket, terminal
+from kajitori.dashboard import course, kubectl, live_socket, terminal
 from kajitori.dashboard.assets import Assets
 from kajitori.dashboard.backend import ERRORS, problem_from
 from kajitori.dashboard.calls import WRITES
@@ -152,9 +151,6 @@ class Dashboard:
             kubectl.check(arguments := params.texts("arguments"))
             output = kubectl.run(self._settings.kubectl, context.cluster.access, arguments, params.text("stdin"))
             await _stream(output, reader, writer)
-        elif route == ("POST", "/shell"):
-            params = await self._params(request, reader)
-            await _stream(commands.run(context.cluster, params, read_only=self._settings.read_only), reader, writer)
         elif route == ("GET", "/live"):
             _upgrade(request, writer)
             with context.tab():

@@ -49,8 +49,6 @@ class NodeFilesConfig:
     """Whether own files in private directories get a link there, for the programs of a CNI plugin."""
     check_directory: Callable[[], None] = field(default=lambda: None, compare=False)
     """Raises OSError if `directory` must not be used now."""
-    claimed: Callable[[], None] = field(default=lambda: None, compare=False)
-    """Called when a path has become the node's own."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

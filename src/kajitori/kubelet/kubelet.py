@@ -89,15 +89,13 @@ class Kubelet:
         guard: Guard | None = None,
         copy_image: Copy | None = None,
         around_pull: AroundPull | None = None,
-        volumes_changed: Callable[[], None] = lambda: None,
         component_pods: ComponentPods | None = None,
         services_ready: asyncio.Event | None = None,
         network_log: "NetworkLog | None" = None,
     ) -> None:
         """`cache` must be run by the caller, who may share it with other components of the node.
 
-        `furnish` prepares the runtime before the node takes pods. `volumes_changed` is called in a thread when the
-        directory of a local-path volume appears or disappears, and may raise OSError.
+        `furnish` prepares the runtime before the node takes pods.
         """
         self.component_pods = component_pods
         self._furnish = furnish
@@ -105,7 +103,6 @@ class Kubelet:
         self._network_log = network_log
         self._services_ready = services_ready
         self._copy_image = copy_image
-        self._volumes_changed = volumes_changed
         self.config = config
         self._client = client
         self._clock = clock
@@ -174,9 +171,7 @@ class Kubelet:
             machine.apparmor, self.config.allowed_unsafe_sysctls, min(mapped_ids(), mapped_ids("gid"))
         )
         events = EventRecorder(self._client, self._clock, "kubelet", self.config.node_name)
-        volumes = VolumeReconciler(
-            self._client, self._cache, self._clock, events, self.config, self.workers, self._volumes_changed
-        )
+        volumes = VolumeReconciler(self._client, self._cache, self._clock, events, self.config, self.workers)
         await volumes.recover()
         self._context = self._new_context(events, machine, volumes)
         limits = pods_limits(machine, self.config)

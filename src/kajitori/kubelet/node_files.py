@@ -246,7 +246,6 @@ class NodeFiles:
         if not path.is_relative_to(_RUN) and self._claims.isdisjoint((path, *path.parents)):
             claims = sorted(map(str, {*self._claims, path}))
             replace_file(self._config.directory / CLAIMS_FILE, json.dumps(claims).encode(), durable=True)
-            self._config.claimed()
 
     def _make_skeleton(self) -> None:
         """Without the host's files, agents still expect the usual directories and a few files in /etc."""

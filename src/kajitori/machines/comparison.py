@@ -72,12 +72,6 @@ KINDS = {
         "run `kajitori down` and `kajitori up --kubernetes-version {wanted}` there",
         is_urgent=False,
     ),
-    "earlier_release": Kind(
-        "VersionsDiffer",
-        "an earlier release of Kajitori, which reports no facts, runs on {machines}",
-        "install the same version on every machine, and run `kajitori restart` there",
-        is_urgent=False,
-    ),
 }
 _NAMED_MAX = 10
 
@@ -181,9 +175,6 @@ def _compare_versions(survey: Survey, servers: Mapping[str, MachineFacts]) -> It
             if version != versions[newest]:
                 about = {"machines": _listed(names), "version": version, "wanted": versions[newest], "server": newest}
                 yield Disagreement(kind, names, about)
-    earlier = [each.name for each in survey.machines if each.runs_kajitori and not each.facts and not each.silence]
-    if earlier:
-        yield Disagreement("earlier_release", earlier, {"machines": _listed(earlier)})
 
 
 def _group(values: Mapping[str, str]) -> dict[str, list[str]]:

@@ -121,8 +121,8 @@ class Machine:
             return self.outages()
         found = [*self.outages(), *self.warnings()]
         if self.facts is None:
-            program = "an earlier release" if self.runs_kajitori else "another kubelet"
-            found.append(f"it reports no facts, because it runs {program}")
+            reason = "" if self.runs_kajitori else ", because it runs another kubelet"
+            found.append(f"it reports no facts{reason}")
         return found
 
 

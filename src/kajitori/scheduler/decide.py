@@ -9,7 +9,6 @@ from typing import Any, TypeVar
 
 import numpy as np
 
-from kajitori.kit.renamed import renamed_parameters
 from kajitori.scheduler.extender import ExtenderResults
 from kajitori.scheduler.feasibility.filtering import Filters, Rejected, Verdict, unschedulable
 from kajitori.scheduler.framework import (
@@ -137,7 +136,6 @@ class Profile:
     def _names(self) -> set[str]:
         return {plugin.name for plugin in self.plugins()}
 
-    @renamed_parameters(opinions="extenders", lap="step_done", log="score_log")
     def decide(
         self,
         pod: PodView,
@@ -228,9 +226,6 @@ class Profile:
         """Begin an attempt: apply every filter to every node. Raises Rejected and PluginError."""
         pod.state = {}  # what plugins keep during one attempt, like upstream's CycleState
         return self.filtering.run(pod, cluster, prefers_nominated=prefers_nominated)
-
-    judge = run_filters
-    """The name in earlier releases."""
 
     def feasible_nodes(self, pod: PodView, cluster: Cluster) -> list[str]:
         """Names of the nodes that every filter accepts."""

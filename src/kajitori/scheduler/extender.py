@@ -16,7 +16,6 @@ from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.client.transport import Transport, TransportSettings
 from kajitori.kit.clock import Clock
-from kajitori.kit.renamed import renamed_fields
 from kajitori.scheduler.framework import SCORE_MAX, Handle
 from kajitori.scheduler.model.pod_view import PodView
 
@@ -52,7 +51,6 @@ class ExtenderFailed(Exception):
     """An extender failed or returned an error; the message names it."""
 
 
-@renamed_fields(refused="rejected")
 @dataclass(slots=True)
 class ExtenderResults:
     """The extenders' responses about the nodes that the plugins left."""
@@ -65,9 +63,6 @@ class ExtenderResults:
     scores: dict[str, float] = field(default_factory=dict)
     victims: dict[str, tuple[list[str], int]] | None = None
     """Maps a node to the uids of the pods to evict and the number of broken budgets; None if no extender was asked."""
-
-
-Opinions = ExtenderResults  # the released name
 
 
 class Extender:

@@ -30,7 +30,6 @@ from numpy.typing import NDArray
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock
-from kajitori.kit.renamed import renamed_fields
 from kajitori.scheduler.model.cluster import Change as Change
 from kajitori.scheduler.model.cluster import Cluster as Cluster
 from kajitori.scheduler.model.cluster import Event as Event
@@ -234,7 +233,6 @@ def normalize_score(raw: Scores, feasible: Mask, *, reverse: bool = False) -> Sc
     return SCORE_MAX - result if reverse else result
 
 
-@renamed_fields(refused_by="rejected_by")
 @dataclass(frozen=True, slots=True)
 class Decision:
     """`node` is empty when no node is feasible; `message` then says why, and `plugins` names those that rejected the

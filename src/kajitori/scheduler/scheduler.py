@@ -114,9 +114,6 @@ class Scheduler:
         """The scheduler's Prometheus metrics."""
         return self._metrics.families()
 
-    figures = metrics
-    """The name in earlier releases."""
-
     @property
     def is_writing(self) -> bool:
         """Whether bindings or other results of attempts are being written."""

@@ -142,18 +142,6 @@ def chaos(cluster: Cluster, request: pytest.FixtureRequest) -> int:
 
 
 @pytest.fixture(scope="session")
-def nursery(cluster_pool: ClusterPool) -> ClusterPool:
-    """The former name of `cluster_pool`."""
-    return cluster_pool
-
-
-@pytest.fixture
-def bad_day(chaos: int) -> int:
-    """The former name of `chaos`."""
-    return chaos
-
-
-@pytest.fixture(scope="session")
 def shared_cluster(cluster_pool: ClusterPool) -> Iterator[Cluster]:
     """One cluster with three nodes for all tests."""
     with cluster_pool.cluster(nodes=3) as found:

@@ -183,10 +183,6 @@ class Cluster:
         """Inject a random mix of API faults into client requests. The same seed makes the same choices."""
         return self.inject_faults(*CHAOS_RULES, seed=seed)
 
-    # Former names, kept for existing test suites.
-    disturb = inject_faults
-    have_bad_day = inject_chaos
-
     def restart_server(self, down_s: float = 1.0) -> None:
         """Drop all connections, and accept no new ones for a while, as a restart of the API server does."""
         self.client.request("PUT", f"/kajitori/outage?seconds={down_s:f}")

@@ -56,11 +56,9 @@ class SimulatedCluster:
         minutes: float = 0.0,
         hours: float = 0.0,
         days: float = 0.0,
-        duration_s: float = 0.0,
     ) -> None:
-        """Let this much time pass; `duration_s` is the earlier name of `seconds`. Raises the error of a started
-        component that has failed."""
-        await self.clock.advance(seconds + duration_s + 60.0 * (minutes + 60.0 * (hours + 24.0 * days)))
+        """Let this much time pass. Raises the error of a started component that has failed."""
+        await self.clock.advance(seconds + 60.0 * (minutes + 60.0 * (hours + 24.0 * days)))
         raise_failure(self._tasks)
 
     async def apply(self, manifests: Manifests) -> list[Object]:

@@ -28,8 +28,7 @@ _PARAMETER_MAX, _EVIDENCE_MAX = 2000, 8000
 
 class Text(NamedTuple):
     """One case of a check. `message` and `fix` are format strings of a finding's parameters. A fix with a `risk`
-    never has a command. The case for an error that `is_unrecognized` is only a possible cause. A filter for
-    one of the cases in `formerly`, under which earlier releases reported the same, matches this one too."""
+    never has a command. The case for an error that `is_unrecognized` is only a possible cause."""
 
     reason: str
     message: str
@@ -37,7 +36,6 @@ class Text(NamedTuple):
     category: Category | None = None
     risk: Risk | None = None
     is_unrecognized: bool = False
-    formerly: tuple[str, ...] = ()
 
 
 def unrecognized(message: str, where: str, category: Category | None = None, reason: str = "") -> Text:

@@ -32,12 +32,6 @@ class Matcher:
 
     def __init__(self, criteria: Criteria, served: Sequence[Resource]) -> None:
         self._checks = set(map(_verify_check, criteria.checks))
-        self._checks |= {
-            f"{check.id}/{case}"
-            for check in all_checks()
-            for case, text in check.cases.items()
-            if any(f"{check.id}/{each}" in criteria.checks for each in text.formerly)
-        }
         self._kinds = {_resolve_kind(word, served) for word in criteria.kinds}
         if not all(each.strip() for each in criteria.selectors):
             raise BadArguments("a label selector is empty: give one like team=shop")

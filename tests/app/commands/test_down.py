@@ -18,9 +18,9 @@ from kajitori.cluster.credentials.prepare import prepare
 from kajitori.cluster.datadir import data_dir
 from kajitori.cluster.datadir.data_dir import is_ours, reject_foreign, reject_unmountable
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.locks import hold_pod_stop, is_running, lock_data_dir
+from kajitori.cluster.datadir.locks import hold_pod_stop, lock_data_dir
 from kajitori.cluster.datadir.record import ClusterRecord, write_record
-from kajitori.cluster.host.processes import ComponentState, is_component, started_now, write_state
+from kajitori.cluster.host.processes import started_now, write_state
 from kajitori.kit.errors import CommandError
 from tests.support.cluster.admin_key import shared_admin_key
 from tests.support.command_line import kajitori
@@ -127,25 +127,6 @@ def test_orphans_are_recognized_by_their_identity_whatever_their_command_line(la
         assert (of_original.poll(), reused.poll()) == (None, None)
     finally:
         for process in processes:
-            process.kill()
-            process.wait()
-
-
-def test_orphans_of_release_d4ccf4ad_are_recognized_by_their_command_line(layout: Layout) -> None:
-    program = "import signal; signal.pause()"
-    orphan = subprocess.Popen([sys.executable, "-c", program, "kajitori", str(layout.root)])
-    other = subprocess.Popen([sys.executable, "-c", program, "kajitori", "/elsewhere"])
-    try:
-        write_state(layout, "apiserver", ComponentState(orphan.pid, 0.0, 0))
-        write_state(layout, "controllers", ComponentState(other.pid, 0.0, 0))
-        while not is_component(ComponentState(orphan.pid, 0.0, 0), layout):
-            pass  # Until exec, the child has this process's own command line.
-        assert not is_running(layout)
-        down(layout.root, purge=False)
-        assert orphan.wait(10) != 0
-        assert other.poll() is None
-    finally:
-        for process in (orphan, other):
             process.kill()
             process.wait()
 

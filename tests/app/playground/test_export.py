@@ -16,7 +16,7 @@ from kajitori.kit.errors import CommandError
 from tests.support.lessons import lesson_text
 
 PIN = Pin("example", "1.0", hashlib.sha256(b"right\n").hexdigest())
-SERVER_ONLY = ("aliases.", "api.protobuf.decoding", "apiserver.encryption.", "kit.", "kubelet.", "network.", "storage.")
+SERVER_ONLY = ("api.protobuf.decoding", "apiserver.encryption.", "kit.", "kubelet.", "network.", "storage.")
 """Shipped modules that need not work in a browser, unless another one imports them."""
 IMPORT_ALL = """
 import importlib, sys

@@ -3,7 +3,7 @@
 import orjson
 import pytest
 
-from kajitori.app.playground import store
+from kajitori.learn.playground import store
 from kajitori.learn.playground.store import SavedStorage
 from kajitori.storage.interface import Delete, Put, TooLarge
 

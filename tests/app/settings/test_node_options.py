@@ -1,6 +1,5 @@
 """The options of `up` for nodes and registries."""
 
-import json
 from pathlib import Path
 
 import pytest
@@ -11,7 +10,7 @@ from kajitori.app.settings import node_options
 from kajitori.cli.commands.lifecycle import up
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.node_options import taints_of
-from kajitori.cluster.datadir.record import ClusterRecord, encode_record
+from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.controllers.nodes.roles import options_patch
 from kajitori.kit.errors import CommandError
 
@@ -55,10 +54,6 @@ def test_the_hosts_own_cluster_has_no_mounts() -> None:
 def test_a_node_keeps_its_name() -> None:
     with pytest.raises(CommandError, match="node-1 cannot be renamed"):
         node_options.check_node_options(ClusterRecord(), ClusterRecord(node_name=("main",)))
-
-
-def test_earlier_releases_reject_a_cluster_with_these_options(tmp_path: Path) -> None:
-    assert json.loads(encode_record(Layout(tmp_path), ClusterRecord(host_files=False)))["format"] == 6
 
 
 def test_changed_options_replace_only_their_own_labels_and_taints() -> None:

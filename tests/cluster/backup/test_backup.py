@@ -348,14 +348,6 @@ def test_a_path_is_saved_only_if_it_can_be_restored(layout: Layout, archive: Pat
     assert not has_volumes(tmp_path / "too-long.tar.gz")
 
 
-def test_a_backup_of_a_volume_with_an_enforced_size_has_its_format(layout: Layout, archive: Path) -> None:
-    for name in ("disk.img", "size"):
-        (layout.volumes / "pvc-1" / name).touch()
-    archive.unlink()
-    back_up(layout.root, archive)
-    assert b'"format": 2' in gzip.decompress(archive.read_bytes())
-
-
 def test_containers_are_stopped_before_their_volumes_are_replaced(
     layout: Layout, archive: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

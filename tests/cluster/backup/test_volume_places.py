@@ -184,14 +184,6 @@ def test_the_backup_of_another_server_brings_only_the_objects(layout, archive, c
     assert "not restored: the volumes of node-1" in capsys.readouterr().err and not volumes_in(layout.volumes)
 
 
-def test_the_format_follows_a_restore_at_once(layout, archive):
-    add_volume(layout, "b", "local")
-    back_up(layout.root, later := archive.with_name("later"))
-    for backup, wanted in ((archive, 1), (later, 8)):
-        restore(layout.root, backup, keep_volumes=False)
-        assert require_record(layout).format == wanted
-
-
 def test_a_lost_volume_fails_the_backup_and_the_status_but_the_others_are_saved(layout, tmp_path):
     add_volume(layout, "b")
     shutil.rmtree(rows(layout).parent)

@@ -39,7 +39,6 @@ async def test_supervisor_is_signalled_until_the_machine_reports_the_new_bundle(
     """Also if it has the wanted CAs already: it may have led an attempt that was interrupted."""
     reported: list[tuple[int, int]] = []
     monkeypatch.setattr(ca_followers, "supervisor_of", lambda _: 7)
-    monkeypatch.setattr(ca_followers, "handles", lambda *_: True)
     monkeypatch.setattr(os, "kill", lambda *call: reported.append(call))
     node = OneNode()
 

@@ -1,7 +1,6 @@
 """The stages of a rotation on the machine that runs it, and how it waits for the others."""
 
 import asyncio
-import subprocess
 from pathlib import Path
 from unittest.mock import AsyncMock, Mock
 
@@ -90,7 +89,7 @@ async def test_rotation_waits_for_remote_nodes_and_names_them(tmp_path: Path) ->
 
 
 async def test_servers_rotate_the_etcd_ca_one_at_a_time(tmp_path: Path) -> None:
-    """Their members of etcd start again. A server of an older version follows only with the other CAs."""
+    """Their members of etcd start again. A server that has only the other CAs has not followed."""
     clock, reported = VirtualClock(), []
     for name in ("ca.crt", "etcd/ca.crt"):
         (tmp_path / name).parent.mkdir(exist_ok=True)
@@ -118,7 +117,7 @@ async def test_servers_rotate_the_etcd_ca_one_at_a_time(tmp_path: Path) -> None:
         await annotate(plane.client, "a3", FOLLOWED, wanted)
         await clock.advance(POLL_S)
         assert waiting.done()
-    assert reported[1:] == ["waiting for a3", "waiting for a3, which has an older version of Kajitori: upgrade it"]
+    assert reported[1:] == ["waiting for a3"]
 
 
 def test_rotation_requires_a_server_of_a_running_cluster(tmp_path: Path) -> None:
@@ -129,21 +128,6 @@ def test_rotation_requires_a_server_of_a_running_cluster(tmp_path: Path) -> None
     write_record(layout, ClusterRecord())
     with pytest.raises(CommandError, match="start it with `kajitori up --data-dir "):
         rotate_ca(tmp_path, ())
-
-
-def test_rotation_does_not_terminate_an_older_supervisor(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """It runs until `kajitori restart`, and does not know the signal."""
-    write_record(Layout(tmp_path), ClusterRecord())
-    old = subprocess.Popen(["sleep", "60"])
-    try:
-        monkeypatch.setattr("kajitori.cluster.certificates.ca_rotation.require_running", lambda _: None)
-        monkeypatch.setattr("kajitori.cluster.certificates.ca_rotation.supervisor_of", lambda _: old.pid)
-        with pytest.raises(CommandError, match="kajitori restart"):
-            rotate_ca(tmp_path, ())
-        assert old.poll() is None
-    finally:
-        old.kill()
-        old.wait()
 
 
 async def test_a_rotation_gives_up_when_no_node_has_followed_for_a_long_time(tmp_path, monkeypatch):

@@ -59,7 +59,6 @@ def world(tmp_path, monkeypatch):
     for name, result in {
         "require_running": None,
         "supervisor_of": 7,
-        "handles": True,
         "member_names": ["second"],
         "Followers": AsyncMock(),
     }.items():
@@ -121,8 +120,7 @@ async def test_an_outage_of_the_control_plane_is_reported_once_and_ends_the_rota
 
 
 def test_a_rotation_ends_if_the_cluster_has_stopped(world):
-    running = [7, None]
-    ca_rotation.supervisor_of.side_effect = lambda layout: layout.root and running.pop(0)
+    ca_rotation.supervisor_of.side_effect = lambda layout: None
     with pytest.raises(CommandError, match="the cluster was stopped"):
         rotate_ca(world.layout.root, [])
     assert not world.signal.called

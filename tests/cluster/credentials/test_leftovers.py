@@ -32,14 +32,13 @@ def test_an_interrupted_promotion_leaves_no_key_of_the_cluster(tmp_path):
     assert [each.name for each in layout.pki.iterdir()] == ["ca.crt"]
 
 
-def test_a_named_clusters_kubeconfig_also_has_the_context_of_earlier_releases(tmp_path, monkeypatch):
+def test_a_named_clusters_kubeconfig_has_one_context_with_its_name(tmp_path, monkeypatch):
     layout = Layout(tmp_path)
     monkeypatch.setattr("kajitori.cluster.credentials.prepare.cluster_name", {tmp_path: "dev"}.get)
     prepare(layout, ClusterRecord(nodes=0), NOW_S)
     found = load_yaml(layout.kubeconfig.read_bytes())
     assert [(each["name"], each["context"]["cluster"], each["context"]["user"]) for each in found["contexts"]] == [
         ("dev", "dev", "dev"),
-        ("admin@kajitori", "dev", "dev"),
     ]
     assert found["current-context"] == "dev" and not layout.kubeconfig.stat().st_mode & 0o077
 

@@ -7,14 +7,13 @@ import pytest
 from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.app.settings.apiserver import read_settings
 from kajitori.cluster.credentials.prepare import alternative_names
-from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.network_options import (
     DOMAIN_LENGTH_MAX,
     checked_domain,
     reject_changes,
     reject_further_nodes,
 )
-from kajitori.cluster.datadir.record import ClusterRecord, require_record, update_format, write_record
+from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.kit.errors import CommandError
 from kajitori.network.dns.custom_rules_sources import read_custom_rules
 
@@ -63,13 +62,6 @@ def test_a_cluster_without_cni_has_one_node(change):
     reject_further_nodes(ClusterRecord(**change))
     with pytest.raises(CommandError, match="only one real node"):
         reject_further_nodes(replace(WITHOUT_CNI, **change))
-
-
-@pytest.mark.parametrize(("record", "number"), [(ClusterRecord(), 1), (CORP, 3), (WITHOUT_CNI, 3)])
-def test_earlier_versions_do_not_open_a_cluster_that_they_would_misread(record, number, tmp_path):
-    write_record(Layout(tmp_path), record)
-    update_format(Layout(tmp_path))
-    assert require_record(Layout(tmp_path)) == replace(record, format=number)
 
 
 def test_the_certificate_and_the_issuer_follow_the_domain():

@@ -48,7 +48,6 @@ def test_etcd_and_join_commands_use_the_chosen_address(tmp_path: Path, option: s
     record = at_present_address(Layout(tmp_path), ClusterRecord(node_ip=option, first_server_ip=stored))
     assert (member_address(record), reached_at(record)) == (chosen, f"{chosen}:6443")
     write_record(Layout(tmp_path), record)
-    assert require_record(Layout(tmp_path)).format == (7 if option else 1)
     assert not record.machine_ip, "earlier releases would take it for a joined machine"
 
 
@@ -190,19 +189,16 @@ def test_a_worker_without_a_route_to_a_server_does_not_start(tmp_path, monkeypat
 
 
 @pytest.mark.parametrize(
-    ("stored", "supervisor", "handles", "signalled"),
+    ("stored", "supervisor", "signalled"),
     [
-        ("198.51.100.1", 7, True, True),
-        ("198.51.100.1", 7, False, False),
-        ("198.51.100.1", None, True, False),
-        (UPLINK, 7, True, False),
+        ("198.51.100.1", 7, True),
+        ("198.51.100.1", None, False),
+        (UPLINK, 7, False),
     ],
 )
-def test_certificates_are_renewed_only_for_a_new_address(tmp_path, monkeypatch, stored, supervisor, handles, signalled):
-    """The signal would end a supervisor of an older version, which does not handle it."""
+def test_certificates_are_renewed_only_for_a_new_address(tmp_path, monkeypatch, stored, supervisor, signalled):
     write_record(Layout(tmp_path), ClusterRecord(first_server_ip=stored))
     stub(monkeypatch, address_change, "supervisor_of", supervisor)
-    stub(monkeypatch, address_change, "handles", handles)
     send = stub(monkeypatch, address_change.signals, "send")
     assert update_first_server(Layout(tmp_path), "") == require_record(Layout(tmp_path)).address == UPLINK
     assert [call.args for call in send.mock_calls] == [(7, signal.SIGUSR2)] * signalled

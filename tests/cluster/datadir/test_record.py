@@ -2,7 +2,6 @@
 
 import json
 import os
-import shutil
 from pathlib import Path
 
 import pytest
@@ -15,7 +14,6 @@ from kajitori.cluster.datadir.record import (
     ClusterRecord,
     read_record,
     require_record,
-    update_format,
     write_record,
 )
 from kajitori.kit.errors import CommandError
@@ -98,27 +96,9 @@ def test_a_locked_data_directory_counts_as_running(tmp_path: Path) -> None:
     assert not is_running(layout)
 
 
-@pytest.mark.parametrize(
-    ("files", "wanted"),
-    [
-        (["pvc-1/disk.img"], 1),
-        (["snapshot-1/file", ".snapshot-2.draft/file"], 1),
-        ([".before-restore.1/pvc-1/disk.img", ".before-restore.1/pvc-1/size"], 1),
-        (["pvc-1/disk.img", "pvc-1/size"], 2),
-        ([".pvc-1.draft/file"], 2),
-    ],
-)
-def test_the_format_is_raised_only_while_volumes_need_it(tmp_path: Path, files: list[str], wanted: int) -> None:
-    layout = Layout(tmp_path)
-    write_record(layout, ClusterRecord(port=7443))
-    for path in map(layout.volumes.joinpath, files):
-        path.parent.mkdir(parents=True, exist_ok=True)
-        path.touch()
-    update_format(layout)
-    assert read_record(layout) == ClusterRecord(port=7443, format=wanted)
-    shutil.rmtree(layout.volumes)
-    update_format(layout)
-    assert read_record(layout) == ClusterRecord(port=7443, format=1)
+def test_every_record_has_the_format_that_the_previous_release_reads(tmp_path: Path) -> None:
+    write_record(layout := Layout(tmp_path), ClusterRecord())
+    assert json.loads(layout.record.read_text())["format"] == 9
 
 
 def test_chosen_names_are_those_of_the_first_nodes():

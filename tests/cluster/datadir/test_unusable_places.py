@@ -17,8 +17,7 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locations import default_data_dir, usual_data_dir
 from kajitori.cluster.datadir.locks import is_running, lock_data_dir, supervisor_of
 from kajitori.cluster.datadir.network_options import reject_copy
-from kajitori.cluster.datadir.record import ClusterRecord, read_record, update_format
-from kajitori.cluster.datadir.volume_format import OWN_NODES, volume_format
+from kajitori.cluster.datadir.record import ClusterRecord, read_record
 from kajitori.kit.errors import CommandError
 from kajitori.kit.system import users
 from kajitori.kit.system.locks import open_lock_file
@@ -77,12 +76,6 @@ def test_kinds_configuration_is_no_foreign_file(tmp_path):
 def test_options_that_do_not_fit_the_machine(check, record, fix):
     with pytest.raises(CommandError, match=fix):
         check(record)
-
-
-def test_a_format_needs_a_cluster_and_follows_the_files_of_nodes(tmp_path):
-    with pytest.raises(OSError, match="no cluster"):
-        update_format(Layout(tmp_path))
-    assert volume_format(Layout(write_files(tmp_path, {"volumes/node-1/paths.json": ""}))) == OWN_NODES
 
 
 def test_the_variable_overrides_roots_directory(monkeypatch):

@@ -226,7 +226,7 @@ def test_member_restarts_only_when_a_ca_is_removed(layout: Layout) -> None:
     for step in steps:
         step()
         prepare(layout, ALONE, now_s)
-        found.append(trust._trusts_former(layout))
+        found.append(trust._trusts_removed_ca(layout))
     assert found == [False, False, True]
     served, vouching = x509.load_pem_x509_certificates((layout.pki / "etcd" / "server.crt").read_bytes())
     served.verify_directly_issued_by(vouching)

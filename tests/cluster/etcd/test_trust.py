@@ -24,8 +24,6 @@ async def test_the_restart_waits_for_other_members_but_not_forever(etcd, layout,
 
 async def test_a_rotation_ends_only_when_the_restarted_member_serves(etcd, layout):
     clock = SkippingClock()
-    with pytest.raises(CommandError, match="older version"):
-        await until_trusted(layout, clock)
     set_ca(layout, "old")
     note_trusted(layout)
     set_ca(layout, "new")

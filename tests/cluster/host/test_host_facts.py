@@ -72,7 +72,7 @@ def test_a_server_has_a_process_for_each_enabled_component():
     assert {each.name: " ".join(each.arguments) for each in components_of(record)} == {
         **{name: name for name in ("switch", "etcd", "apiserver", "keepalived", "simulator")},
         "controllers": "controllers --disable a,b --scheduler-config /s",
-        "node-1": "node --node node-1 --disable a,b",
+        "node-1": "node run --node node-1 --disable a,b",
     }
     assert (workers_of(record), workers_of(ClusterRecord())) == (["apiserver-1", "apiserver-2"], [])
 

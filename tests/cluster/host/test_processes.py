@@ -2,7 +2,6 @@
 
 import os
 import signal
-import subprocess
 from dataclasses import replace
 from pathlib import Path
 
@@ -12,7 +11,6 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.host import processes
 from kajitori.cluster.host.processes import (
-    ComponentState,
     command_of,
     components_of,
     is_component,
@@ -44,19 +42,6 @@ def test_the_record_determines_the_commands(settings, commands):
     assert [each.name for each in found] == [each.split()[0] for each in commands]
 
 
-@pytest.mark.parametrize(
-    ("words", "is_ours"), [("kajitori /d", True), ("kajitori /other", False), ("editor /d", False)]
-)
-def test_a_process_of_an_old_release_is_known_by_its_command_line(words, is_ours):
-    with subprocess.Popen(
-        ["sh", "-c", "echo; read line", *words.split()], stdin=subprocess.PIPE, stdout=subprocess.PIPE
-    ) as process:
-        process.stdout.readline()
-        state = ComponentState(process.pid, 0, 0)
-        assert is_component(state, Layout(Path("/d"))) is is_ours
-    assert not is_component(state, Layout(Path("/d")))
-
-
 def test_a_state_is_read_back_but_does_not_hold_for_a_copy_of_the_directory(tmp_path):
     layout = Layout(tmp_path)
     state = replace(started_now(os.getpid(), layout, 3), is_ready=True)
@@ -79,10 +64,6 @@ async def test_a_process_is_killed_only_if_that_is_allowed_and_waiting_sends_no_
         (7, (signal.SIGTERM,), 3),
         (7, (0,), 3),
     ]
-
-
-def test_a_missing_supervisor_handles_no_signal():
-    assert processes.handles(None, signal.SIGUSR2) is False
 
 
 def test_a_cluster_with_a_broken_shutdown_flag_can_still_be_stopped():

@@ -1,7 +1,6 @@
 """The supervisor's work around its components: locks, signals, and the cleanup at its end."""
 
 import asyncio
-import json
 import os
 import re
 import signal
@@ -14,7 +13,6 @@ from kajitori.cluster.datadir import locks
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import hold_pod_stop, host_holder, is_running, lock_data_dir
 from kajitori.cluster.datadir.record import ClusterRecord, require_record, write_record
-from kajitori.cluster.host.processes import Component, ComponentState
 from kajitori.cluster.supervisor import final_stop, program
 from kajitori.cluster.supervisor.program import main
 from kajitori.cluster.supervisor.supervise import StartLimits
@@ -41,10 +39,10 @@ def world(tmp_path, monkeypatch):
     monkeypatch.setattr(Layout, "runtime", tmp_path / "run")
     monkeypatch.setattr(final_stop, "subprocess", world.subprocess)
 
-    def run(options="", notes=""):
+    def run(options=""):
         monkeypatch.setattr("sys.argv", ["supervisor", str(tmp_path), *options.split()])
         with pytest.raises(SystemExit) as ending:
-            main(notes)
+            main()
         return ending.value.code
 
     world.run = run
@@ -161,7 +159,7 @@ def test_the_api_waits_for_a_down_only_while_that_holds_its_lock(world):
             world.signals.on_signal.call_args.args[1](signal.SIGTERM)
             waiting = asyncio.ensure_future(world.supervisor.stop_api_last.call_args.args[0]())
             await asyncio.sleep(0)
-            assert not waiting.done() and world.supervisor.stop_api_last.call_args.kwargs == {"keeps_dns": True}
+            assert not waiting.done()
         await waiting
 
     world.supervisor.run.side_effect = stop
@@ -187,18 +185,3 @@ def test_a_second_supervisor_reports_to_its_up_and_stops_nothing(world, tmp_path
         monkeypatch.setenv("KAJITORI_NOTIFY_FD", str(pipe.fileno()))
         assert world.run() == 1
     assert re.match("failed .*already running", (tmp_path / "pipe").read_text()) and not world.subprocess.mock_calls
-
-
-def test_the_processes_of_release_d4ccf4ad_are_adopted_even_without_a_log(world):
-    world.log.configure.side_effect = OSError("full")
-    assert world.run() == 1
-    state = {
-        "kept": {"log_level": "debug", "locks": [lock_data_dir(world.layout)]},
-        "supervisor": {"parts": [["a", ["b"], [7, 1.0, 2]]], "stop_limit_s": 9},
-    }
-    assert world.run(notes=f"7 {os.dup(2)} 0 0 {json.dumps(state)}") == 0
-    assert world.supervisor.mock_calls == [
-        call.adopt({Component("a", ("b",)): ComponentState(7, 1.0, 2)}, 9),
-        call.run(),
-    ]
-    assert not is_running(world.layout)

@@ -1,7 +1,6 @@
 """The supervisor's program."""
 
 import os
-import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -10,8 +9,7 @@ import pytest
 
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord, write_record
-from kajitori.cluster.host.processes import NOTIFY, read_state
-from tools.harness.cluster import eventually
+from kajitori.cluster.host.processes import NOTIFY
 
 pytestmark = pytest.mark.sweep
 
@@ -44,43 +42,11 @@ program.FinalStop.run = lambda _: None
 program.main()
 """
 
-FROM_D4CCF4AD = """
-import json, os, signal, sys
-import kajitori
-sys.meta_path[:] = [each for each in sys.meta_path if type(each).__module__ != "kajitori.aliases"]
-from kajitori.app.supervisor import program
-from kajitori.cluster.supervisor import supervise
-supervise.command_of = lambda part, layout: ["sleep", "999"]
-pids = {name: os.posix_spawnp("sleep", ["sleep", "999"], {}) for name in ("apiserver", "controllers")}
-print(*pids.values(), flush=True)
-signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM, signal.SIGUSR1, signal.SIGCHLD])
-if sys.argv.pop() == "stop":
-    os.kill(os.getpid(), signal.SIGTERM)
-parts = [[name, [name], [pid, 1.0, 4]] for name, pid in pids.items()]
-kept = {"locks": [os.dup(0)], "nodes": 0, "log_level": "info"}
-state = {"supervisor": {"parts": parts, "stop_limit_s": 15.0}, "addresses": [], "kept": kept}
-program.main(f"{pids['apiserver']},{pids['controllers']} {os.dup(0)} 1.0 2.0 {json.dumps(state)}")
-"""
-
-
-@pytest.mark.parametrize("reason", ["stop", "crash"])
-def test_it_takes_over_from_an_idle_supervisor_of_release_d4ccf4ad(reason: str, tmp_path: Path) -> None:
-    """That process has no aliases. It imports `kajitori.app.supervisor.program`, and calls `main`."""
-    layout = Layout(tmp_path)
-    layout.logs.mkdir()
-    command = [sys.executable, "-c", FROM_D4CCF4AD, str(tmp_path), reason]
-    with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE) as program:
-        server, controllers = map(int, program.stdout.readline().split())
-        if reason == "crash":
-            try:
-                os.kill(controllers, signal.SIGKILL)
-                eventually(lambda: (now := read_state(layout, "controllers")) and now.pid != controllers, "a restart")
-                assert read_state(layout, "controllers").restarts == 5
-                assert Path(f"/proc/{server}").exists()
-            finally:
-                program.terminate()
-    assert program.returncode == 0
-    assert not any(Path(f"/proc/{pid}").exists() for pid in (server, controllers))
+SIGNALLED_BEFORE_ITS_HANDLERS = f"""
+import os
+from kajitori.cluster.supervisor import program
+program.forget_stops = lambda _: os.kill(os.getpid(), program.READ_AGAIN)
+{WITH_SMALL_COMPONENTS}"""
 
 
 def test_supervisor_imports_only_the_standard_library() -> None:
@@ -91,12 +57,13 @@ def test_supervisor_imports_only_the_standard_library() -> None:
     assert others - {"_missing_stdlib_info"} == {"kajitori"}  # Python 3.15 generates it, and does not list it
 
 
-def test_supervisor_reports_readiness_and_exits_with_its_components(tmp_path: Path) -> None:
+@pytest.mark.parametrize("code", [WITH_SMALL_COMPONENTS, SIGNALLED_BEFORE_ITS_HANDLERS], ids=["plain", "signalled"])
+def test_supervisor_reports_readiness_and_exits_with_its_components(tmp_path: Path, code: str) -> None:
     layout = Layout(tmp_path)
     layout.logs.mkdir()
     write_record(layout, ClusterRecord(nodes=0))
     reader, writer = os.pipe()
-    command = [sys.executable, "-c", WITH_SMALL_COMPONENTS, str(tmp_path), "--wait"]
+    command = [sys.executable, "-c", code, str(tmp_path), "--wait"]
     with subprocess.Popen(command, pass_fds=(writer,), env=os.environ | {NOTIFY: str(writer)}) as program:
         os.close(writer)
         with os.fdopen(reader) as reports:

@@ -273,16 +273,15 @@ async def test_pods_stop_after_the_agents_and_before_the_api(tmp_path, monkeypat
 
 
 @pytest.mark.parametrize(
-    ("handler", "limit_s", "keeps_dns", "serves"),
+    ("handler", "limit_s", "serves"),
     [
-        ("confirm", 60, True, True),
-        ("confirm", 60, False, False),
-        ("signal.SIG_IGN", 0, True, False),
-        ("signal.SIG_DFL", 60, True, False),
+        ("confirm", 60, True),
+        ("signal.SIG_IGN", 0, False),
+        ("signal.SIG_DFL", 60, False),
     ],
 )
 async def test_only_an_agent_without_its_kubelet_runs_while_the_pods_stop(
-    tmp_path, monkeypatch, handler, limit_s, keeps_dns, serves
+    tmp_path, monkeypatch, handler, limit_s, serves
 ):
     agent = f"""
 import os, pathlib, signal
@@ -302,6 +301,6 @@ signal.signal(signal.SIGUSR2, {handler})
 
     running = asyncio.ensure_future(harness.supervisor.run())
     await harness.reports("done")
-    harness.supervisor.stop_api_last(stop_pods, keeps_dns=keeps_dns)
+    harness.supervisor.stop_api_last(stop_pods)
     await running
     assert seen == [(serves, serves)] and harness.state("node-1")["restarts"] == 0

@@ -2,9 +2,7 @@
 
 import asyncio
 import re
-from contextlib import nullcontext
-from types import SimpleNamespace
-from unittest.mock import AsyncMock, Mock, call
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -24,17 +22,6 @@ def supervisor(tmp_path, monkeypatch):
     stub(monkeypatch, supervise, "RenewalScheduler", AsyncMock())
     stub(monkeypatch, supervise, "components_of", (Component("a", ("apiserver",)),))
     return Supervisor(Layout(tmp_path), ClusterRecord(), Mock(), StartLimits(frozenset("a"), deaths_max=1))
-
-
-async def test_an_adopted_process_is_stopped_even_if_the_request_came_first(supervisor, monkeypatch):
-    exited = asyncio.Future()
-    process = Mock(send_signal=Mock(side_effect=lambda number: number == 9 and exited.set_result(-9)))
-    child = stub(monkeypatch, supervise, "Child", process)
-    stub(monkeypatch, supervise, "exit_code_of", nullcontext(exited))
-    supervisor.adopt({Component("a", ()): SimpleNamespace(pid=7, restarts=0)}, 0)
-    supervisor.stop()
-    await supervisor.run()
-    assert (child.call_args, process.send_signal.mock_calls) == (call(7), [call(15), call(9)])
 
 
 async def test_a_component_that_cannot_start_fails_the_start_with_the_reason(supervisor, monkeypatch):

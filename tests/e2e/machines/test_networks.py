@@ -151,7 +151,7 @@ def test_servers_on_external_etcd_have_real_nodes(lab: Laboratory) -> None:
     assert second.kubectl("get", "nodes", "-l", "node-role.kubernetes.io/edge", "-o", "name") == "node/a2\n"
     second.kajitori("image", "load", str(busybox_archive()))
     run_pod(second, "node-1")
-    assert "several servers" in second.kajitori("certificates", "rotate-authority", check=False)
+    assert "several servers" in second.kajitori("certificates", "rotate-ca", check=False)
 
     first.kajitori("down", "--purge", "--keep-volumes")
     await_page(second, "a3", run_pod(second, "a3"))

@@ -50,14 +50,13 @@ async def test_unfinished_work_is_retried_and_the_cleanup_knows_the_sources_of_c
     )
     indexed = {key: [{"metadata": {"name": "pv"}}] for key in ((BY_CLAIM, "shop/c"), (BY_SOURCE, "/source"))}
     volumes, config = Mock(by_index=lambda *key: indexed.get(key, []), get=lambda _: {"metadata": {}}), Mock()
-    reconciler = VolumeReconciler("client", Mock(informer=lambda _: volumes), None, None, config, {}, print)
+    reconciler = VolumeReconciler("client", Mock(informer=lambda _: volumes), None, None, config, {})
     await reconciler.mounted("shop", "c")
     assert handler.add.mock_calls == [call("pv")] * is_retried
     cleanup.assert_called_once_with(
         "client",
         config.node_name,
         ANY,
-        print,
         claims_dir=config.claims_dir,
         owns_volumes_in=config.owns_volumes_in,
         check_path=config.check_volume_path,

@@ -73,13 +73,11 @@ def test_a_purge_leaves_the_logs_of_others(config):
     assert list(config.pod_logs_dir.iterdir()) == []
 
 
-def test_logs_of_an_earlier_version_move_while_they_are_written(config):
-    with written(replace(config, system_logs=None)).open("a") as writer:
-        (config.pod_logs_dir / "shop_gone_u-9").mkdir()
-        settle_logs(config, {"u-1"})
-        writer.write(" and more")
-    assert (config.system_logs / "pods/shop_web_u-1/main/2.log").read_text() == "a line and more"
-    assert (config.log_directory("shop", "web", "u-1") / "main/2.log").read_text() == "a line and more"
+def test_a_start_removes_only_the_logs_of_pods_that_are_gone(config):
+    log = written(config)
+    (config.pod_logs_dir / "shop_gone_u-9").mkdir()
+    settle_logs(config, {"u-1"})
+    assert log.read_text() == "a line"
     assert [entry.name for entry in config.pod_logs_dir.iterdir()] == ["shop_web_u-1"]
 
 

@@ -82,7 +82,7 @@ def test_sysctl_changed_by_somebody_else_is_kept(host: Host) -> None:
 
 
 @pytest.mark.parametrize("upgraded", [False, True])
-def test_a_cluster_of_an_earlier_version_closes_loopback(host: Host, upgraded: bool) -> None:
+def test_a_cluster_without_a_record_closes_loopback(host: Host, upgraded: bool) -> None:
     host.set({FORWARDING: "1", LOCALNET: "1"})
     host.bridges.append(NETWORK.bridge)
     if upgraded:

@@ -150,16 +150,6 @@ async def test_another_network_is_ignored_wherever_its_file_sorts(node, single):
     assert (node.ignored, node.reports) == (list(files), [])
 
 
-async def test_another_network_that_an_earlier_release_published_never_counts_as_the_last_valid_one(node):
-    write_files(node.config.runtime_conf_dir, {CONFLIST: json.dumps(FLANNEL)})
-    write_files(node.config.conf_dir, {"05-broken.conflist": ""})
-    assert await node.published() == OURS["plugins"]
-    write_files(node.config.runtime_conf_dir, {CONFLIST: json.dumps(FLANNEL)})
-    node.file.unlink()
-    await node.chain.sync()
-    assert not any(node.config.runtime_conf_dir.iterdir())
-
-
 async def test_the_runtimes_file_is_private_even_if_an_earlier_version_left_it_open(node):
     await node.chain.sync()
     (published := node.config.runtime_conf_dir / CONFLIST).chmod(0o644)

@@ -79,7 +79,7 @@ def three_machines(folder: Path) -> Iterator[Web]:
 
     def install(name: str) -> None:
         if name != "a1":
-            line = machines["a1"].kajitori("token").split("kajitori ")[-1].split()
+            line = machines["a1"].kajitori("token", "create").split("kajitori ")[-1].split()
             machines[name].kajitori(*line, "--detach", "--wait")
         machines[name].kajitori("image", "load", archive)
 

@@ -8,16 +8,6 @@ import { isOpen, shown } from "./progress";
 import { Line } from "./prose";
 import { useSiteLessons } from "./site-lessons";
 
-/** Links to the lessons of earlier releases keep working. */
-const RENAMED = new Map([
-  ["healing", "replicasets"],
-  ["node", "replicasets"],
-  ["rollout", "deployments"],
-  ["config", "configmaps"],
-  ["application", "notes-application"],
-  ["notes-application", "application"],
-]);
-
 function show(name: string): void {
   shown.value = name;
 }
@@ -31,7 +21,7 @@ export default function Panel() {
     <Await result={useCall("lessons", problems && {})}>
       {(items) => {
         const names = items.map((each) => each.name);
-        const name = names.includes(shown.value) ? shown.value : (RENAMED.get(shown.value) ?? shown.value);
+        const name = shown.value;
         const place = names.indexOf(name);
         const lesson = items[place];
         const unknown = name ? [t(`There is no lesson “${name}”.`, `レッスン「${name}」は見つかりません。`)] : [];

@@ -12,8 +12,8 @@ The claim of a clone is bound only afterwards.
 
 The data of a VolumeSnapshot is a clone with `SNAPSHOT_ANNOTATION`, reserved for a name that no claim can have.
 
-The cluster's class is named `standard`, which leaves `local-path` to the add-on that is known by this name. Claims of
-the first releases named `local-path`: the provisioner makes that class when a claim asks for it and nobody else has.
+The cluster's class is named `standard`, which leaves `local-path` to the add-on that is known by this name. Manifests
+for k3s name `local-path`: the provisioner makes that class when a claim asks for it and nobody else has.
 """
 
 from kajitori.api.meta import Object, annotations_of, is_deleting
@@ -51,7 +51,7 @@ its pods' directories, where backup agents read it, and follows their `fsGroup`.
 LOCAL, HOST_PATH = "local", "hostPath"
 SHARED_MODES = frozenset(("ReadWriteMany", "ReadOnlyMany"))
 
-CLASS, FORMER_CLASS = "standard", "local-path"
+CLASS, K3S_CLASS = "standard", "local-path"
 
 PROVISIONED_BY_ANNOTATION = "pv.kubernetes.io/provisioned-by"
 

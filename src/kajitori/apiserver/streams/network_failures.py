@@ -69,7 +69,7 @@ def join_records(own: Object, others: Iterable[Object]) -> Object:
         total = totals.setdefault((each["type"], each["host"], each["port"], each["protocol"]), public | {"count": 0})
         total["count"] += each["count"]
     listed = {"items": list(totals.values()), "incomplete": sorted(incomplete)}
-    if own.get("listening") is not None:  # an older node does not report them
+    if own.get("listening") is not None:  # absent if the pod has no sandbox, or its sockets cannot be read
         listed["listening"] = own["listening"]
     return {"recorded": True, "sinceSeconds": own["sinceSeconds"], **listed}
 

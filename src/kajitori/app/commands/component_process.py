@@ -41,9 +41,6 @@ def write_request(layout: Layout, component: Stoppable, *, is_stopped: bool) -> 
 
 def stop_process(layout: Layout, record: ClusterRecord, component: Stoppable) -> None:
     """End the process. A node loses its power: nothing on it gets a signal that it could handle."""
-    state = read_state(layout, component.process)
-    if state is None or not state.can_be_held:
-        raise CommandError("the running supervisor is of an earlier version: run `kajitori restart`, then retry")
     write_request(layout, component, is_stopped=True)
     is_node = component.name == WHOLE_NODE
     signalled: set[int] = set()

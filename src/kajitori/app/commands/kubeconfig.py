@@ -33,8 +33,6 @@ def kubeconfig_text(data_dir: Path, server: str) -> str:
     document = yaml.safe_load(layout.kubeconfig.read_text("utf-8"))
     cluster = document["clusters"][0]["cluster"]
     cluster["server"] = url
-    if not record.exports_former_context:  # all clusters have that name, so one would hide the others
-        del document["contexts"][1:]
     others = (
         []
         if server or is_sandboxed or not record.has_switch

@@ -31,7 +31,7 @@ from kajitori.cluster.datadir.volume_mark import format_time
 from kajitori.cluster.etcd.member_removal import forget
 from kajitori.cluster.etcd.stopped_api import stopped_api
 from kajitori.cluster.host.doctor import reject_missing
-from kajitori.cluster.host.processes import READ_AGAIN, handles, read_state
+from kajitori.cluster.host.processes import READ_AGAIN, read_state
 from kajitori.cluster.host.stopped import start_command
 from kajitori.cluster.nodes.deregistration import forget_server, let_go
 from kajitori.cluster.nodes.removal_request import RESPONSE_LIMIT_S, request_removal
@@ -115,8 +115,6 @@ def _reject_what_cannot_change(layout: Layout, before: ClusterRecord, after: Clu
         raise CommandError(f"{first} is this machine and cannot be removed: stop the cluster with `kajitori down`")
     if not is_root():
         raise CommandError("real nodes need root: run this with sudo")
-    if not handles(supervisor_of(layout), READ_AGAIN):
-        raise CommandError(f"this cluster was started by an older version, which cannot change its nodes: {restart}")
 
 
 @contextmanager

@@ -57,9 +57,6 @@ def restart(data_dir: Path, given: Mapping[str, Any]) -> None:
 def _is_in_foreground(layout: Layout) -> bool:
     supervisor = supervisor_of(layout)
     try:
-        if layout.foreground_pid.exists():
-            return layout.foreground_pid.read_text() == str(supervisor)
-        # Releases up to d4ccf4ad wrote no such file.
-        return b"--foreground" in Path(f"/proc/{supervisor}/cmdline").read_bytes().split(b"\0")
+        return layout.foreground_pid.read_text() == str(supervisor)
     except OSError:
         return False

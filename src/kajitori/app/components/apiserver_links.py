@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import cast
 
 from kajitori import __version__
-from kajitori.apiserver.worker_group import PING, WorkerGroup, committed, respond_to_ping
+from kajitori.apiserver.worker_group import WorkerGroup, committed
 from kajitori.apiserver.workers.barrier import AnnouncingStorage
 from kajitori.cluster.datadir.flags import Flags
 from kajitori.cluster.host.worker import Worker
@@ -39,7 +39,7 @@ class WorkerLinks:
         self._worker = worker
         self._clock = clock
         self._memory = SharedNumbers(worker.memory)
-        self._link = Link({PING: respond_to_ping})
+        self._link = Link({})
         self.worker_group = WorkerGroup(worker.number, worker.identity, self._memory, self._link, clock)
         self.worker_group.restart = stopping.set
         self.connections = socket.socket(fileno=worker.connections)

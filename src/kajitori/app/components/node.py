@@ -35,7 +35,7 @@ from kajitori.cluster.datadir.cluster_network import cluster_network
 from kajitori.cluster.datadir.failure import leaves
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.node_options import taints_of
-from kajitori.cluster.datadir.record import ClusterRecord, require_record, update_format
+from kajitori.cluster.datadir.record import ClusterRecord, require_record
 from kajitori.cluster.datadir.sandbox import this_sandbox
 from kajitori.cluster.datadir.space_limit import write_space_limit
 from kajitori.cluster.host.readiness import notify_ready
@@ -234,7 +234,6 @@ class _Node:
             guard=self._admit if self._record.has_pod_network else None,
             copy_image=elsewhere.copy,
             around_pull=self._around_pull(config.containerd),
-            volumes_changed=partial(update_format, self._layout),
             component_pods=mirrors,
             services_ready=self._services_ready,
             network_log=self._failures,

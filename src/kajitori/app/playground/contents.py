@@ -23,7 +23,7 @@ COPIED = {"PyYAML": "yaml", "tzdata": "tzdata"}
 """Dependencies that work without compiled code, and their packages."""
 
 _OWN_SHIPPED = re.compile(
-    r"(__init__\.py|aliases|api|apiserver|client|configuration|controllers|dashboard(?!/static)|history|kit|learn"
+    r"(__init__\.py|api|apiserver|client|configuration|controllers|dashboard(?!/static)|history|kit|learn"
     r"|kubelet|machines|network|scheduler|serving|sim|storage|upstream|why"
     r"|images/(__init__\.py|dockerfile|platforms\.py)"
     r"|app/__init__\.py|app/playground/(__init__|worker)\.py)(/|$)"

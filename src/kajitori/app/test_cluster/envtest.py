@@ -172,7 +172,3 @@ def main(program: str, *arguments: str) -> None:
         sys.exit(f"{program}: {error}")
     except KeyboardInterrupt:
         os._exit(130)
-
-
-if __name__ == "__main__":  # in the programs that earlier releases wrote
-    main(*sys.argv[1:])

@@ -93,6 +93,3 @@ def rotate_ca(data_dir: Path, without: tuple[str, ...]) -> None:
 
     run_rotate_ca(data_dir, without)
     progress("done; replace copies of the kubeconfig with `kajitori kubeconfig` or `kajitori kubeconfig --merge`")
-
-
-certificates.add_alias("rotate-authority", "rotate-ca")

@@ -14,31 +14,29 @@ from kajitori.cli.options.shared import EXISTING_FILE, data_dir_option
 from kajitori.cluster.component_options import ComponentOptions
 from kajitori.cluster.datadir.options import CLUSTER, sections
 
-_OWN = OwnOptions({"Options": [option for option in sections()[CLUSTER] if option.name in ("disable", "log-level")]})
-
 
 def component_command(
     name: str, help_text: str, table: OptionTable | None = None, unused: Collection[str] = (), **more: Any
 ) -> Command:
-    """The command that runs a component. It accepts the `unused` options, as earlier versions did, but hides them."""
+    """The command that runs a component. It lacks the `unused` ones of the common options."""
+    names = {"disable", "log-level"}.difference(unused)
+    own = OwnOptions({"Options": [option for option in sections()[CLUSTER] if option.name in names]})
 
     @click.command(name, cls=Command, help=help_text, **more)
     @data_dir_option
     @click.option("--kubeconfig", type=EXISTING_FILE, help="Kubeconfig of another cluster to connect to.")
     @click.option("--node", default="", metavar="NAME", help="Name of the node to run.")
     def command(**options: Any) -> None:
-        given: dict[str, Any] = _OWN.take(options) | (table.take(options) if table else {})
+        given: dict[str, Any] = own.take(options) | (table.take(options) if table else {})
         given["disable"] = frozenset(given.get("disable", ()))
         from kajitori.app.components.run import run_component
 
         run_component(name, ComponentOptions(**options, **given))
 
-    _OWN.add_to(command)
+    own.add_to(command)
     if table is not None:
         table.add_to(command)
-    for option in command.params:
-        if isinstance(option, click.Option) and option.name in unused:
-            option.hidden = True
+    command.params = [option for option in command.params if option.name not in unused]
     return command
 
 

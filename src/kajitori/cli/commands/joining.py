@@ -17,7 +17,7 @@ from kajitori.cli.options.shared import data_dir_option, detach_option, only_dat
 from kajitori.cli.output import print_json, print_table
 from kajitori.cluster.datadir.options import Scope, in_scope, sections
 from kajitori.cluster.host.linux_features import require_linux
-from kajitori.kit.console import is_interactive, progress, warn
+from kajitori.kit.console import warn
 
 _TOKEN = re.compile(r"[a-z0-9]{6}\.[a-z0-9]{16}")
 _HASH = re.compile(r"sha256:[0-9a-f]{64}")
@@ -51,25 +51,11 @@ def _matching(pattern: re.Pattern[str], form: str) -> Callable[[click.Context, c
 
 @click.group(
     cls=Group,
-    invoke_without_command=True,
-    subcommand_metavar="COMMAND [ARGS]...",
     examples=("sudo kajitori token create --ttl 1h", "sudo kajitori token create --control-plane"),
 )
 @data_dir_option
-@click.option("--ttl", callback=_seconds, hidden=True)
-@click.option("--control-plane", is_flag=True, hidden=True)
-@click.pass_context
-def token(context: click.Context, data_dir: Path, ttl: float | None, control_plane: bool) -> None:
-    """Manage the bootstrap tokens with which machines join.
-
-    Without a command, this is `kajitori token create`.
-    """
-    if context.invoked_subcommand is None:
-        context.invoke(create, data_dir=data_dir, ttl=ttl, control_plane=control_plane, output="text")
-        if is_interactive():
-            progress("created a token, as `kajitori token create` does; `kajitori token list` shows all tokens")
-    elif ttl is not None or control_plane:
-        raise click.UsageError("--ttl and --control-plane go after `token create`")
+def token(data_dir: Path) -> None:
+    """Manage the bootstrap tokens with which machines join."""
 
 
 @token.command()

@@ -33,7 +33,8 @@ def node(context: click.Context, /, **options: Any) -> None:
         _run.callback(**options)
 
 
-# `kajitori node --node NAME` means `kajitori node run --node NAME`: supervisors of all versions use it.
+# `kajitori node --node NAME` means `kajitori node run --node NAME`: a running supervisor of the previous release
+# restarts its agents so.
 for _option in map(copy.copy, _run.params):
     assert isinstance(_option, click.Option)
     _option.hidden = True

@@ -62,6 +62,3 @@ def force_new_cluster(data_dir: Path, yes: bool) -> None:
 
     revision = run_force_new_cluster(data_dir)
     progress(f"this server is now the only etcd member, at revision {revision}: {_START}")
-
-
-store.add_alias("alone", "force-new-cluster")

@@ -26,7 +26,7 @@ _USES = {
     Use.QUERIES: "why, dashboard, history, mcp, rolling, lab snapshot",
     Use.CREATES: "up, restore",
     Use.DESTROYS: "node remove, image remove, image prune, token delete, store rejoin, store force-new-cluster, "
-    "store alone, certificates rotate-ca, certificates rotate-authority",
+    "certificates rotate-ca",
     Use.INDIFFERENT: "doctor, join, node, node run, apiserver, controllers, scheduler, simulator, etcd, switch, "
     "keepalived",
 }

@@ -27,9 +27,9 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import require_running
 from kajitori.cluster.datadir.record import ClusterRecord, require_server
 from kajitori.cluster.datadir.restore_commit import remove_drafts
+from kajitori.cluster.datadir.sized_volumes import holds_image
 from kajitori.cluster.datadir.volume_claims import known_claims, read_claims, write_claims
 from kajitori.cluster.datadir.volume_copies import describe_unusable
-from kajitori.cluster.datadir.volume_format import holds_image
 from kajitori.cluster.datadir.volume_inventory import is_same_place
 from kajitori.cluster.datadir.volume_mark import format_time
 from kajitori.cluster.datadir.volume_use import VolumeGuard

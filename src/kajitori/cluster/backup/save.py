@@ -209,7 +209,7 @@ class Backup:
     def _encode_record(self) -> bytes:
         """Return the record with the mark of the volumes, and the saved ones with their claims and history."""
         layout, included = self._layout, self.volumes.included
-        document = json.loads(encode_record(layout, self.record))
+        document = json.loads(encode_record(self.record))
         if expected := read_expected(layout):
             document[MARK_FIELD] = encode_mark(expected)
         if included:

@@ -14,9 +14,9 @@ from kajitori.cluster.backup.volume_data import read_inventory
 from kajitori.cluster.datadir.claim_guard import select_lost
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import require_record
+from kajitori.cluster.datadir.sized_volumes import holds_image
 from kajitori.cluster.datadir.space_limit import read_space_limit
 from kajitori.cluster.datadir.volume_copies import describe_wrong_copy
-from kajitori.cluster.datadir.volume_format import holds_image
 from kajitori.cluster.datadir.volume_inventory import Volume, describe_elsewhere, describe_missing_disk
 from kajitori.cluster.nodes.daemons import machine_containers
 from kajitori.kit.console import progress

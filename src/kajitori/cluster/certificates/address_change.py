@@ -10,7 +10,7 @@ from kajitori.cluster.datadir.locks import supervisor_of
 from kajitori.cluster.datadir.node_ip import with_chosen_address
 from kajitori.cluster.datadir.record import ClusterRecord, require_record, write_record
 from kajitori.cluster.etcd.member import known_members, other_servers
-from kajitori.cluster.host.processes import RENEW_NOW, handles
+from kajitori.cluster.host.processes import RENEW_NOW
 from kajitori.kit.errors import CommandError
 from kajitori.kit.system import signals
 
@@ -48,6 +48,6 @@ def update_first_server(layout: Layout, towards_workers: str) -> str:
     moved = at_present_address(layout, wanted)
     if moved.address and moved.address != record.address:
         write_record(layout, require_record(layout).with_address_of(moved))
-        if (supervisor := supervisor_of(layout)) and handles(supervisor, RENEW_NOW):
+        if supervisor := supervisor_of(layout):
             signals.send(supervisor, RENEW_NOW)
     return moved.address

@@ -20,7 +20,7 @@ from kajitori.client.cache import Cache
 from kajitori.client.interface import Client, Disconnected, WatchEventType
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import supervisor_of
-from kajitori.cluster.host.processes import RENEW_NOW, handles
+from kajitori.cluster.host.processes import RENEW_NOW
 from kajitori.kit.clock import Clock
 from kajitori.kit.errors import CommandError
 
@@ -37,7 +37,7 @@ def fingerprint(pki: Path) -> str:
 
 def fingerprints(pki: Path) -> tuple[str, ...]:
     """Those by which this machine counts as one that has followed. That of a server comes first, and covers the
-    CA of the embedded etcd too; servers of older versions know only the other one."""
+    CA of the embedded etcd too; a worker has only the other one."""
     common = fingerprint(pki)
     try:
         return fingerprint_of((pki / "ca.crt").read_bytes() + (pki / f"{STORE_CA}.crt").read_bytes()), common
@@ -82,7 +82,7 @@ async def follow_servers(cache: Cache, layout: Layout, node: str) -> None:
         # A machine that has the CAs already, because it led an earlier attempt, still has to say so.
         if wanted in ("", reported, annotations.get(FOLLOWED)):
             return
-        if supervisor and handles(supervisor, RENEW_NOW):
+        if supervisor:
             reported = wanted
             os.kill(supervisor, RENEW_NOW)
 
@@ -142,13 +142,11 @@ class Followers:
                 except NotFound:
                     continue
             server_reported = server_reported or name in servers
-            found.append(_described(node, is_old=name in servers and followed == common))
+            found.append(_described(node))
         return found
 
 
-def _described(node: Object, *, is_old: bool) -> str:
-    if is_old:
-        return f"{name_of(node)}, which has an older version of Kajitori: upgrade it"
+def _described(node: Object) -> str:
     if condition_is(node, "Ready"):
         return name_of(node)
     return f"{name_of(node)}, which is not Ready: start it, or pass `--without {name_of(node)}` and join it again later"

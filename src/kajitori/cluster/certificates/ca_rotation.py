@@ -33,7 +33,7 @@ from kajitori.cluster.datadir.locks import require_running, supervisor_of
 from kajitori.cluster.datadir.record import ETCD, ClusterRecord, require_server
 from kajitori.cluster.etcd.cluster import member_names
 from kajitori.cluster.etcd.trust import until_trusted
-from kajitori.cluster.host.processes import RENEW_NOW, handles
+from kajitori.cluster.host.processes import RENEW_NOW
 from kajitori.kit.clock import Clock, SystemClock
 from kajitori.kit.console import progress
 from kajitori.kit.errors import CommandError
@@ -93,8 +93,6 @@ def rotate_ca(data_dir: Path, without: Sequence[str]) -> None:
     layout = Layout(data_dir)
     record = require_server(layout)
     require_running(layout)
-    if not handles(supervisor_of(layout), RENEW_NOW):
-        raise CommandError("this cluster was started by an older version: run `kajitori restart`, then retry")
     if record.has_switch and not record.runs_etcd:
         servers = ask(layout, lambda client: client.list(NODE, label_selector=LABEL_ROLE_CONTROL_PLANE))
         if len(servers.items) > 1:

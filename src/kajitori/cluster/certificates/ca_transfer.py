@@ -75,9 +75,7 @@ def install(pki: Path, copies: Iterable[bytes]) -> None:
     one that has followed as soon as it has that. Raises CommandError."""
     found = _unseal(pki, copies)
     new = {name: found[name].encode() for name in SHARED_FILES if name in found}
-    # A server of an older version does not send the CA of etcd.
-    sent = [name for name in reversed(CAS) if f"{name}.crt" in new]
-    cas = {name: Pair(new.pop(f"{name}.crt"), new.pop(f"{name}.key")) for name in sent}
+    cas = {name: Pair(new.pop(f"{name}.crt"), new.pop(f"{name}.key")) for name in reversed(CAS)}
     if new["sa.key"] != (pki / "sa.key").read_bytes():
         TokenKeys(pki).forget_next()
     for name, content in new.items():

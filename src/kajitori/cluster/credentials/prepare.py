@@ -134,12 +134,12 @@ def _prepare(layout: Layout, record: ClusterRecord, now_s: float, admin_key: pki
 
 
 def _write_named_kubeconfig(path: Path, access: ClusterAccess, name: str) -> None:
-    """All entries have the cluster's name, as after a merge. A second context has the name of earlier releases."""
+    """All entries have the cluster's name, as after a merge."""
     with draft_of(path) as draft:
         write_kubeconfig(draft, access, cluster=name, user=name)
         document = load_yaml(draft.read_bytes())
-    contexts = [{"name": each, "context": {**document["contexts"][0]["context"]}} for each in (name, "admin@kajitori")]
-    replace_file(path, dump_yaml(document | {"contexts": contexts, "current-context": name}))
+    document["contexts"][0]["name"] = document["current-context"] = name
+    replace_file(path, dump_yaml(document))
 
 
 def kubelet_serving(layout: Layout, node: str) -> Path:

@@ -18,8 +18,8 @@ from kajitori.cluster.datadir.claim_history import (
 )
 from kajitori.cluster.datadir.claim_rule import Binding, Directories, History, State, judge
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.sized_volumes import holds_image
 from kajitori.cluster.datadir.volume_copies import describe_unusable
-from kajitori.cluster.datadir.volume_format import holds_image
 from kajitori.cluster.datadir.volume_inventory import Volume, choice_command, take_inventory
 from kajitori.cluster.datadir.volume_mark import format_time
 from kajitori.kit.mounts import is_mount

@@ -16,6 +16,7 @@ from kajitori.kit.waiting import waiting_for
 
 HOST_LOCK = Path("/run/kajitori/host.lock")
 _AWAITS_KUBELETS = "kubelets"
+"""With this word in the lock, a running supervisor of the previous release keeps DNS while pods stop."""
 LOOKING_S = 0.02
 OTHER_START_S = 900.0
 
@@ -115,11 +116,6 @@ def hold_pod_stop(layout: Layout) -> Iterator[bool]:
 def is_stopping_pods(layout: Layout) -> bool:
     """Whether a command is within `hold_pod_stop`."""
     return os.access(layout.pod_stop_lock, os.R_OK) and _holder(layout.pod_stop_lock) is not None
-
-
-def awaits_only_kubelets(layout: Layout) -> bool:
-    """Whether that command stops the pods once the kubelets have ended. Earlier releases wait for the whole agents."""
-    return _holder(layout.pod_stop_lock) == _AWAITS_KUBELETS
 
 
 def lock_host(layout: Layout) -> int:

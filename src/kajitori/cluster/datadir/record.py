@@ -3,7 +3,6 @@
 import dataclasses
 import json
 from collections.abc import Iterable
-from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 from ipaddress import ip_network
@@ -14,35 +13,16 @@ from kajitori.cluster.datadir.address_ranges import Ranges, ranges_of
 from kajitori.cluster.datadir.flags import Flags
 from kajitori.cluster.datadir.known_clusters import describe_absence, up_command
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.options import NODE_FIELDS, NODE_NETWORK, ClusterOptions
-from kajitori.cluster.datadir.volume_format import (
-    LOCAL_VOLUMES,
-    MANAGED_VOLUMES,
-    OWN_NODES,
-    PLAIN_VOLUMES,
-    volume_format,
-)
+from kajitori.cluster.datadir.options import NODE_NETWORK, ClusterOptions
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
-from kajitori.kit.system.locks import locked_directory
 
-OTHER_NETWORK = 3
-"""The cluster has another domain or CNI plugin. Earlier versions would start it with their own."""
-COPY = 4
-"""The cluster is a copy of another. Earlier versions would give it real nodes, which would run its pods."""
-OTHER_FEATURES = 5
-"""The cluster has another Kubernetes version, or a feature gate that earlier versions would ignore."""
-OWN_MACHINE = 7
-"""The machine has an option that earlier versions would ignore: they would use another network."""
-NO_NETWORK_LOG = 9
-"""The components of earlier versions would not start with `--disable network-log`."""
-FORMAT = NO_NETWORK_LOG
-"""The highest format that this version reads. A change that the previous version would misread adds one."""
+FORMAT = 9
+"""The format that this version writes, and the highest that it reads. Raise it only for a change that the previous
+release would misread."""
 
 FIRST_RELEASE = "1.36"
 """The Kubernetes version of a cluster that names none."""
-_FIRST_GATES = ("GangScheduling", "GenericWorkload", "HPAConfigurableTolerance")
-"""The feature gates that the releases before format 5 implemented."""
 
 _STORED_DEFAULTS = {"backup_volumes": False, "backup_size": 1024}
 """These values were stored for owners who had chosen none. They count as a choice only if `_CHOSEN` names them."""
@@ -103,8 +83,6 @@ class ClusterRecord(ClusterOptions):
     """The groups of the simulated nodes as JSON; empty if all have the default shape."""
     is_copy: bool = False
     """Whether `up --from` created the cluster."""
-    exports_former_context: bool = False
-    """Whether `kubeconfig` also prints `admin@kajitori`, because an earlier release created the cluster."""
     administrators: str = MASTERS
     """The group in the administrator's certificate."""
     joined_as: str = ""
@@ -123,8 +101,6 @@ class ClusterRecord(ClusterOptions):
     """Whether the API server and the controllers run on this machine. Readers use `role`."""
     had_backup_volumes: bool = dataclasses.field(default=False, compare=False)
     """Whether the stored `backup_volumes` is true, which only its owner can have chosen."""
-    format: int = PLAIN_VOLUMES
-    """The format that was read. Each write computes it again."""
 
     @property
     def role(self) -> Role:
@@ -278,7 +254,6 @@ def read_record(layout: Layout) -> ClusterRecord | None:
         if values.get(name) == value and name not in document.get(_CHOSEN, ()):
             del values[name]
     values.setdefault("kubernetes_version", FIRST_RELEASE)
-    values.setdefault("exports_former_context", True)
     values.setdefault("backup_interval", 0)  # a cluster of an earlier release
     values.setdefault("mirror_pods", False)
     values.setdefault("accept_common_name", True)
@@ -301,28 +276,9 @@ def _broken(layout: Layout, reason: str) -> BrokenRecord:
     )
 
 
-def _format(record: ClusterRecord, of_volumes: int) -> int:
-    if "network-log" in record.disable:
-        return NO_NETWORK_LOG
-    if of_volumes == LOCAL_VOLUMES:
-        return LOCAL_VOLUMES
-    if record.changed(("node_ip", "virtual_ip")):
-        return OWN_MACHINE
-    if of_volumes == OWN_NODES or record.changed(NODE_FIELDS) or "forwarding" in record.disable:
-        return OWN_NODES
-    gates = {entry.partition("=")[0] for entry in Flags(record.controllers).list("feature-gates")}
-    if record.kubernetes_version != FIRST_RELEASE or not gates <= set(_FIRST_GATES):
-        return OTHER_FEATURES
-    if record.is_copy:
-        return COPY
-    is_usual = record.has_pod_network and record.cluster_domain == ClusterRecord().cluster_domain
-    return of_volumes if is_usual else OTHER_NETWORK
-
-
-def encode_record(layout: Layout, record: ClusterRecord, restore: Moves | None = None) -> bytes:
-    """The record's file, with the format that the data directory has now. Raises OSError."""
-    volumes = volume_format(layout) if restore is None else MANAGED_VOLUMES
-    state = {"format": _format(record, volumes)} | ({} if restore is None else {"restore": restore})
+def encode_record(record: ClusterRecord, restore: Moves | None = None) -> bytes:
+    """The content of the record's file."""
+    state = {"format": FORMAT} | ({} if restore is None else {"restore": restore})
     # After a rollback, today's defaults would make scheduled backups fail: that release has a fixed budget.
     backups = {
         "backup_volumes": record.backup_volumes and record.had_backup_volumes,
@@ -334,24 +290,7 @@ def encode_record(layout: Layout, record: ClusterRecord, restore: Moves | None =
 
 def write_record(layout: Layout, record: ClusterRecord, *, restore: Moves | None = None) -> None:
     """Raises OSError."""
-    with _only_writer(layout):
-        replace_file(layout.record, encode_record(layout, record, restore), durable=True)
-
-
-def update_format(layout: Layout) -> None:
-    """Record the format after volumes have changed. Raises OSError."""
-    with _only_writer(layout):
-        try:
-            record = require_record(layout)
-        except CommandError as error:
-            raise OSError(str(error)) from error
-        if record.format != _format(record, volume_format(layout)):
-            replace_file(layout.record, encode_record(layout, record), durable=True)
-
-
-def _only_writer(layout: Layout) -> AbstractContextManager[None]:
-    """Where there are volumes, node agents update the format while commands write the record."""
-    return locked_directory(layout.volumes) if layout.volumes.is_dir() else nullcontext()
+    replace_file(layout.record, encode_record(record, restore), durable=True)
 
 
 def require_record(layout: Layout) -> ClusterRecord:

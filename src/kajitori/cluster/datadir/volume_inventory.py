@@ -28,7 +28,6 @@ class VolumeObject:
     path: str
     claim: str = ""
     """NAMESPACE/NAME"""
-    has_type_local: bool = False
     has_data: bool = True
     """False before its directory is created, and while it is being removed."""
 
@@ -92,8 +91,11 @@ def take_inventory(layout: Layout, objects: Iterable[VolumeObject] | None = None
 def read_volume_list(layout: Layout) -> list[VolumeObject]:
     """A missing or damaged list is empty. A node writes it again when it starts, and checks each volume itself."""
     try:
-        return [VolumeObject(**each) for each in json.loads(layout.volume_list.read_bytes())]
-    except (FileNotFoundError, ValueError, TypeError):
+        return [
+            VolumeObject(each["path"], each["claim"], each["has_data"])
+            for each in json.loads(layout.volume_list.read_bytes())
+        ]
+    except (FileNotFoundError, ValueError, TypeError, KeyError):
         return []
 
 

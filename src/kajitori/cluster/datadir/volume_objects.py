@@ -11,7 +11,7 @@ from kajitori.api.objects.machines import is_of_first_machine
 from kajitori.cluster.datadir.claim_guard import admit_mount, record_bindings
 from kajitori.cluster.datadir.claim_rule import Binding, History
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.record import ClusterRecord, update_format
+from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.datadir.volume_claims import known_claims, write_claims
 from kajitori.cluster.datadir.volume_copies import is_current_copy
 from kajitori.cluster.datadir.volume_inventory import VolumeObject, is_same_place, write_volume_list
@@ -35,15 +35,13 @@ def _summarize(volume: Object) -> VolumeObject:
     return VolumeObject(
         local_path.path_of(volume),
         f"{claim.get('namespace')}/{claim.get('name')}" if claim else "",
-        has_type_local=local_path.has_type_local(volume),
         has_data=not (local_path.awaits_creation(volume, node) or local_path.awaits_cleanup(volume, node)),
     )
 
 
 def record_volumes(layout: Layout, record: ClusterRecord, volumes: Sequence[Object]) -> None:
-    """Update the lists and the format from all PersistentVolumes of the cluster. Raises OSError."""
+    """Update the lists from all PersistentVolumes of the cluster. Raises OSError."""
     write_volume_list(layout, own_volumes(record, volumes))
-    update_format(layout)
     if is_current_copy(layout):  # any other copy stays as it is
         write_claims(layout.volumes, known_claims(layout))
     record_history(layout, record, volumes)

@@ -25,7 +25,7 @@ def note_trusted(layout: Layout) -> None:
     replace_file(layout.etcd.trusted, (layout.pki / "etcd" / "ca.crt").read_bytes())
 
 
-def _trusts_former(layout: Layout) -> bool:
+def _trusts_removed_ca(layout: Layout) -> bool:
     """Whether the member trusts a CA that was removed."""
     files = layout.etcd.trusted, layout.pki / "etcd" / "ca.crt"
     trusted, present = (set(_CERTIFICATE.findall(path.read_bytes())) for path in files)
@@ -35,7 +35,7 @@ def _trusts_former(layout: Layout) -> bool:
 async def turn_to_restart(layout: Layout, record: ClusterRecord, clock: Clock) -> None:
     """Return when the member has to start again for its CAs, and the others continue without it. One that is down
     for long does not hold it up."""
-    while not _trusts_former(layout):
+    while not _trusts_removed_ca(layout):
         await clock.sleep(CHECK_INTERVAL_S)
     until_s = clock.monotonic() + OTHERS_LIMIT_S
     while clock.monotonic() < until_s and not await _others_are_well(layout, record, clock):
@@ -53,11 +53,9 @@ async def _others_are_well(layout: Layout, record: ClusterRecord, clock: Clock) 
 
 async def until_trusted(layout: Layout, clock: Clock) -> None:
     """Return when the member trusts the present CAs alone, and serves. Raises CommandError."""
-    if not layout.etcd.trusted.exists():
-        raise CommandError("this server's etcd was started by an older version: run `kajitori restart` here")
     own, until_s = known_members(layout)[0], clock.monotonic() + OWN_LIMIT_S
     while clock.monotonic() < until_s:
-        if not _trusts_former(layout):
+        if not _trusts_removed_ca(layout):
             async with cluster_at(layout, clock, [own]) as cluster:
                 if not (await cluster.status(Member(0, own, (), (own,)))).fault:
                     return

@@ -4,11 +4,9 @@ import asyncio
 import json
 import logging
 import math
-import os
 import time
 from collections.abc import Callable, Iterable
 from dataclasses import asdict, dataclass
-from pathlib import Path
 
 from kajitori.cluster.datadir.flags import Flags
 from kajitori.cluster.datadir.layout import Layout
@@ -56,27 +54,17 @@ class ComponentState:
     started: float
     restarts: int
     identity: str = ""
-    """See `_identity`. Releases up to d4ccf4ad wrote none."""
+    """See `_identity`."""
     is_ready: bool = False
     stall: str = ""
     """Why the process does not respond now."""
     last_stall: str = ""
     """The stall for which the previous run was killed."""
-    can_be_held: bool = False
-    """Whether the supervisor obeys `component stop` for a whole process. That of an earlier release does not."""
     is_held: bool = False
     """Whether the process has ended, and waits for `component start`."""
 
 
 _SHUTDOWN = ("delay-duration", "watch-termination-grace-period")
-
-
-def handles(supervisor: int | None, number: int) -> bool:
-    """Whether the supervisor handles a signal. One of an older version, which still runs, would be ended by it."""
-    if supervisor is None:
-        return False
-    status = Path(f"/proc/{supervisor}/status").read_text()
-    return bool(int(status.partition("SigCgt:")[2].split()[0], 16) >> (number - 1) & 1)
 
 
 def stop_limit_s(record: ClusterRecord) -> float:
@@ -103,7 +91,7 @@ def components_of(record: ClusterRecord) -> tuple[Component, ...]:
         components.append(Component("keepalived", ("keepalived",)))
     if record.runs_simulator:
         components.append(Component("simulator", ("simulator",)))
-    components += [Component(name, ("node", "--node", name, *disable)) for name in record.node_names]
+    components += [Component(name, ("node", "run", "--node", name, *disable)) for name in record.node_names]
     return tuple(components)
 
 
@@ -133,7 +121,7 @@ def _identity(pid: int, layout: Layout) -> str:
 
 
 def started_now(pid: int, layout: Layout, restarts: int, last_stall: str = "") -> ComponentState:
-    return ComponentState(pid, time.time(), restarts, _identity(pid, layout), last_stall=last_stall, can_be_held=True)
+    return ComponentState(pid, time.time(), restarts, _identity(pid, layout), last_stall=last_stall)
 
 
 def write_state(layout: Layout, component: str, state: ComponentState) -> None:
@@ -161,7 +149,6 @@ def read_state(layout: Layout, component: str) -> ComponentState | None:
             bool(found.get("is_ready")),
             found.get("stall", ""),
             found.get("last_stall", ""),
-            bool(found.get("can_be_held")),
             bool(found.get("is_held")),
         )
     except (OSError, ValueError, KeyError, TypeError):
@@ -181,13 +168,7 @@ def read_stalls(layout: Layout, record: ClusterRecord) -> dict[str, str]:
 
 def is_component(state: ComponentState, layout: Layout) -> bool:
     """Whether the process is still one that we started, not another one with the same pid."""
-    if state.identity:
-        return state.identity == _identity(state.pid, layout)
-    try:  # releases up to d4ccf4ad
-        command = Path(f"/proc/{state.pid}/cmdline").read_bytes().split(b"\0")
-    except OSError:
-        return False
-    return b"kajitori" in command and os.fsencode(layout.root) in command
+    return bool(state.identity) and state.identity == _identity(state.pid, layout)
 
 
 def end_orphans(layout: Layout) -> None:

@@ -11,7 +11,7 @@ from kajitori.cluster.datadir.cluster_network import cluster_network
 from kajitori.cluster.datadir.data_dir import owns_volumes_in
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.node_options import of_node, parse_label, parse_mount
-from kajitori.cluster.datadir.record import SWITCH_PORT, ClusterRecord, update_format
+from kajitori.cluster.datadir.record import SWITCH_PORT, ClusterRecord
 from kajitori.cluster.datadir.sandbox import PRIVATE_DIRECTORIES, this_sandbox
 from kajitori.cluster.datadir.saved_volumes import saved_annotation
 from kajitori.cluster.datadir.volume_objects import admit_volume, record_volumes
@@ -121,7 +121,6 @@ def _files_config(layout: Layout, record: ClusterRecord, node: str) -> NodeFiles
         shows_host=record.host_files,
         links_own=not record.has_pod_network,
         check_directory=VolumeGuard(layout).begin_use,
-        claimed=partial(update_format, layout),
     )
 
 

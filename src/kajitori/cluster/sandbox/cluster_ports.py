@@ -4,7 +4,7 @@ import errno
 import os
 from collections.abc import Collection
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
@@ -46,7 +46,7 @@ def publish_ports(layout: Layout, record: ClusterRecord) -> None:
         value, node = split_node(text)
         port, address = parse_port(value), record.node_address(node or record.node_names[0])
         ports = (port.node_port, port.host_port, 0 if port.host_port else _FIRST_PUBLISHED)
-        wanted[text] = Wanted(f"--publish {text}", port.protocol, address, *ports, port.host_address).encode()
+        wanted[text] = asdict(Wanted(f"--publish {text}", port.protocol, address, *ports, port.host_address))
     response, _ = request(layout.sandbox, {"forward": "published", "wanted": list(wanted.values()), "avoid": []})
     for failed, why in response["failures"]:
         allow = f", or run `sudo sysctl net.ipv4.ip_unprivileged_port_start={failed['preferred']}`"
@@ -71,7 +71,7 @@ def reserved_ports(clusters: Path) -> set[int]:
 
 
 def _forwarded(layout: Layout, wanted: list[Wanted], avoid: set[int]) -> dict[str, int]:
-    message = {"forward": "cluster", "wanted": [each.encode() for each in wanted], "avoid": sorted(avoid)}
+    message = {"forward": "cluster", "wanted": [asdict(each) for each in wanted], "avoid": sorted(avoid)}
     response, _ = request(layout.sandbox, message)
     for failed, why in response["failures"]:
         raise _rejection(Wanted(**failed), why)

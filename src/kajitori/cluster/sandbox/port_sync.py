@@ -2,6 +2,7 @@
 
 import logging
 from collections.abc import Awaitable, Callable, Iterable
+from dataclasses import asdict
 
 from kajitori.api.meta import Object
 from kajitori.client.events import WARNING, EventRecorder
@@ -25,7 +26,7 @@ def node_group(node: str) -> str:
 
 def replacement(group: str, ports: Iterable[ObjectPort] = ()) -> Message:
     """The request that makes these the forwards of a group."""
-    return {"forward": group, "wanted": [each.wanted.encode() for each in ports], "avoid": []}
+    return {"forward": group, "wanted": [asdict(each.wanted) for each in ports], "avoid": []}
 
 
 class PortSync:

@@ -4,7 +4,7 @@ import errno
 import socket
 from collections.abc import Collection, Iterator
 from contextlib import ExitStack
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 
 KINDS = {"TCP": socket.SOCK_STREAM, "UDP": socket.SOCK_DGRAM}
 _TRIES = 1000
@@ -23,10 +23,6 @@ class Wanted:
     preferred: int
     fallback: int
     host_address: str = ""
-
-    def encode(self) -> dict[str, object]:
-        """The sandbox's process survives an upgrade, and those of earlier releases know no `host_address`."""
-        return {name: value for name, value in asdict(self).items() if value or name != "host_address"}
 
 
 def candidates(wanted: Wanted, avoid: Collection[int], last: int = 0) -> Iterator[int]:

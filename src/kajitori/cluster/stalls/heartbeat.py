@@ -6,7 +6,7 @@ import logging
 import mmap
 import os
 from collections.abc import Mapping
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 
 from kajitori.kit import activity
 from kajitori.kit.system.children import inherited_pipe
@@ -52,8 +52,7 @@ class Heartbeat:
         if not (variable := os.environ.pop(HEARTBEAT, "")):
             return None
         heartbeat = cls(inherited_pipe(variable))
-        with suppress(ValueError):  # the supervisor of an earlier release has written nothing
-            activity.SUSPECTS.update(json.loads(os.read(heartbeat.descriptor, _STACKS_BYTES_MAX)))
+        activity.SUSPECTS.update(json.loads(os.read(heartbeat.descriptor, _STACKS_BYTES_MAX)))
         activity.publish_in(memoryview(heartbeat._memory)[_LABEL_OFFSET:])
         heartbeat._beat()
         return heartbeat

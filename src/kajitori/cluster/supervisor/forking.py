@@ -21,6 +21,7 @@ from kajitori.cluster.host.processes import NOTIFY
 from kajitori.cluster.stalls.heartbeat import HEARTBEAT
 from kajitori.kit import shortcuts
 from kajitori.kit.interpreter import module_command
+from kajitori.kit.system import signals
 from kajitori.kit.system.children import Process, spawn
 from kajitori.kit.system.processes import end_with_parent
 from kajitori.kit.system.support import FORKS
@@ -89,6 +90,7 @@ def fork_command(
         if ends_with_parent:
             end_with_parent(parent=parent)
         os.setsid()
+        signals.unblock_all()
         _keep_descriptors(errors, notify, heartbeat, after)
         for variable, descriptor in _by_variable(notify, heartbeat).items():
             os.set_inheritable(descriptor, True)

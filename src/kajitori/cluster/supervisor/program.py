@@ -8,7 +8,6 @@ foreground it reports to the terminal. SIGTERM ends it and all components.
 import argparse
 import asyncio
 import contextlib
-import json
 import logging
 import os
 import sys
@@ -18,10 +17,10 @@ from pathlib import Path
 
 from kajitori.cluster.datadir.failure import one_line
 from kajitori.cluster.datadir.layout import Layout
-from kajitori.cluster.datadir.locks import LOOKING_S, awaits_only_kubelets, is_stopping_pods, lock_data_dir, lock_host
-from kajitori.cluster.datadir.record import ClusterRecord, require_record
+from kajitori.cluster.datadir.locks import LOOKING_S, is_stopping_pods, lock_data_dir, lock_host
+from kajitori.cluster.datadir.record import require_record
 from kajitori.cluster.host.open_files import open_as_many_files_as_allowed
-from kajitori.cluster.host.processes import NOTIFY, READ_AGAIN, RENEW_NOW, Component, ComponentState, components_of
+from kajitori.cluster.host.processes import NOTIFY, READ_AGAIN, RENEW_NOW, components_of
 from kajitori.cluster.host.stopped import forget_stops
 from kajitori.cluster.stalls.own_loop import logging_own_stalls
 from kajitori.cluster.supervisor.final_stop import FinalStop
@@ -61,7 +60,7 @@ async def _supervise(
         if final_stop.is_stopping:
             return
         if is_stopping_pods(layout):
-            supervisor.stop_api_last(partial(_wait_for_down, layout), keeps_dns=awaits_only_kubelets(layout))
+            supervisor.stop_api_last(partial(_wait_for_down, layout))
         elif has_nodes and (layout.foreground_pid.exists() or machine_is_stopping()):
             supervisor.stop_api_last(partial(asyncio.to_thread, final_stop.stop_pods))
         else:
@@ -80,7 +79,7 @@ async def _supervise(
         RENEW_NOW: supervisor.certificates.check_now,
     }
     signals.on_signal(handlers, receive)
-    signals.unblock_all()  # release d4ccf4ad hands over with its signals blocked
+    signals.unblock_all()
     with logging_own_stalls("the supervisor"):
         await supervisor.run()
 
@@ -107,6 +106,8 @@ def _start(layout: Layout, report: Reporter, options: argparse.Namespace) -> tup
     record = require_record(layout)
     log.set_level(record.log_level)
     import_shared()
+    # Commands send these to whoever has the lock. They would end this process until it has its handlers.
+    signals.block((READ_AGAIN, RENEW_NOW))
     locks = [lock_data_dir(layout), *([lock_host(layout)] if record.nodes else [])]
     replace_file(layout.supervisor_pid, str(os.getpid()).encode())
     if options.foreground:
@@ -118,21 +119,6 @@ def _start(layout: Layout, report: Reporter, options: argparse.Namespace) -> tup
     forget_stops(layout)
     supervisor.fork_components()
     return supervisor, locks
-
-
-def _take_over(layout: Layout, report: Reporter, notes: str) -> tuple[Supervisor, list[int]]:
-    """Only for release d4ccf4ad, whose idle supervisor unloads its code and later calls `main` of whichever release is
-    installed. `notes` are `PIDS NETLINK_SOCKET RENEWED_S DUE_S JSON`. The record may be meant for the next start."""
-    _, netlink, _, _, text = notes.split(" ", 4)
-    os.close(int(netlink))
-    state = json.loads(text)
-    log.set_level(state["kept"]["log_level"])
-    supervisor = Supervisor(layout, ClusterRecord(), report, StartLimits(frozenset()))
-    running = {
-        Component(name, tuple(words)): ComponentState(*process) for name, words, process in state["supervisor"]["parts"]
-    }
-    supervisor.adopt(running, state["supervisor"]["stop_limit_s"])
-    return supervisor, state["kept"]["locks"]
 
 
 def _run(supervisor: Supervisor, locks: list[int], layout: Layout, options: argparse.Namespace) -> str:
@@ -165,8 +151,7 @@ def _outlive_pods() -> None:
         Path("/proc/self/oom_score_adj").write_text(str(OOM_SCORE_ADJ))
 
 
-def main(notes: str = "") -> None:
-    """See `_take_over` for `notes`."""
+def main() -> None:
     parser = argparse.ArgumentParser(prog="kajitori.cluster.supervisor")
     parser.add_argument("data_dir", type=Path)
     parser.add_argument("--foreground", action="store_true", help="report to the terminal; stop the containers too")
@@ -179,12 +164,8 @@ def main(notes: str = "") -> None:
     open_as_many_files_as_allowed()
     report = _reporter(layout, foreground=options.foreground, service=options.service)
     try:
-        try:
-            log.configure(file=layout.log("supervisor"))
-        except OSError:
-            if not notes:  # a running cluster continues without its log
-                raise
-        supervisor, locks = _take_over(layout, report, notes) if notes else _start(layout, report, options)
+        log.configure(file=layout.log("supervisor"))
+        supervisor, locks = _start(layout, report, options)
         failure = _run(supervisor, locks, layout, options)
     except (CommandError, OSError) as error:
         failure = str(error) if isinstance(error, CommandError) else one_line(error)

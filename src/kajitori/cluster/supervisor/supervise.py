@@ -9,7 +9,7 @@ import logging
 import signal
 import time
 from collections import defaultdict
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -35,7 +35,7 @@ from kajitori.cluster.stalls.verdict import LIMIT_S
 from kajitori.cluster.stalls.watchdog import Watchdog
 from kajitori.cluster.supervisor.backup_schedule import schedule_backups
 from kajitori.cluster.supervisor.first_start import Started, fork_components, start_component
-from kajitori.cluster.supervisor.forking import Child, execute_command
+from kajitori.cluster.supervisor.forking import execute_command
 from kajitori.cluster.supervisor.log_rotation import keep_outputs_small
 from kajitori.cluster.supervisor.progress import Event, Reporter
 from kajitori.cluster.supervisor.renewal_schedule import RenewalScheduler, renew_in_process
@@ -90,7 +90,6 @@ class Supervisor:
         """Set and replaced when a command has changed the record, or a request to stop a process."""
         self._fault: BaseException | None = None
         self._states: dict[str, ComponentState] = {}
-        self._adopted: dict[str, ComponentState] = {}
         self._watchdogs: dict[str, Watchdog] = {}
         self._suspects: defaultdict[str, Suspects] = defaultdict(Suspects)
         """The watchdog of each component's latest run."""
@@ -117,20 +116,14 @@ class Supervisor:
             {component.name: command_of(component, self._layout) for component in self._components}, self._layout
         )
 
-    def adopt(self, running: Mapping[Component, ComponentState], limit_s: float) -> None:
-        """Keep these child processes instead of the record's components. Only for release d4ccf4ad; before `run`."""
-        self._components, self._stop_limit_s = tuple(running), limit_s
-        self._adopted = {component.name: state for component, state in running.items()}
-        self._ready = set(self._adopted)
-
     def stop(self) -> None:
         self._stopping = True
         for leaving in self._leaving.values():
             leaving.set()
 
-    def stop_api_last(self, stop_pods: Callable[[], Awaitable[None]], *, keeps_dns: bool = True) -> None:
+    def stop_api_last(self, stop_pods: Callable[[], Awaitable[None]]) -> None:
         """Like `stop`, but the API stays available until the kubelets and controllers have ended and `stop_pods` has
-        returned. With `keeps_dns`, so does the rest of each node agent.
+        returned. So does the rest of each node agent.
 
         Pods use both while they stop: to release a Lease, or to tell a reboot from their own uninstallation.
         """
@@ -146,7 +139,7 @@ class Supervisor:
         agents = {each.name for each in self._components if each.arguments[0] == "node"}
         ending: list[Awaitable[None]] = []
         for name in self._kept.keys() - API_COMPONENTS:
-            if keeps_dns and name in agents and running_pids(self._layout, [name]):
+            if name in agents and running_pids(self._layout, [name]):
                 self._without_kubelet.add(name)
                 ending.append(self._end_kubelet(name, self._kept[name], self._leaving[name]))
             else:
@@ -268,9 +261,9 @@ class Supervisor:
         self.stop()
 
     async def _keep(self, component: Component, leaving: asyncio.Event) -> None:
-        failures, restarts = 0, self._adopted[component.name].restarts if component.name in self._adopted else 0
+        failures, restarts = 0, 0
         # A process that already runs must be stopped, even if the signal for that came first.
-        while not leaving.is_set() or component.name in self._adopted or component.name in self._forked:
+        while not leaving.is_set() or component.name in self._forked:
             started = time.monotonic()
             why = await self._run_once(component, restarts, leaving)
             if leaving.is_set() or component.name in self._without_kubelet:
@@ -317,20 +310,14 @@ class Supervisor:
 
     async def _run_once(self, component: Component, restarts: int, leaving: asyncio.Event) -> str:
         """Run the component's process once; returns the reason why it ended."""
-        process: Process
         with contextlib.ExitStack() as watches:
-            if (adopted := self._adopted.pop(component.name, None)) is not None:
-                process, self._states[component.name] = Child(adopted.pid), adopted
-            else:
-                try:
-                    process, reader, heartbeat = self._start(component)
-                except OSError as error:
-                    return f"it could not be started: {one_line(error)}"
-                self._note_state(
-                    component, started_now(process.pid, self._layout, restarts, self._killed_for(component))
-                )
-                watches.enter_context(self._new_watchdog(component, process).watching(heartbeat))
-                watches.enter_context(reading(reader, lambda _: self._on_notice(component)))
+            try:
+                process, reader, heartbeat = self._start(component)
+            except OSError as error:
+                return f"it could not be started: {one_line(error)}"
+            self._note_state(component, started_now(process.pid, self._layout, restarts, self._killed_for(component)))
+            watches.enter_context(self._new_watchdog(component, process).watching(heartbeat))
+            watches.enter_context(reading(reader, lambda _: self._on_notice(component)))
             exited = watches.enter_context(exit_code_of(process))
             if not await _ended_before(leaving, exited):
                 process.send_signal(signals.SIGTERM)

@@ -150,10 +150,10 @@ class LocalPathProvisioner(Controller):
     async def _provision(self, claim: Object) -> float | None:
         """Create the volume for a claim of one of our classes, or record an event that says why that fails."""
         storage_class = self.classes.get(ObjectKey("", class_of(claim)))
-        if storage_class is None and class_of(claim) == local_path.FORMER_CLASS:
-            # Claims of the first releases name this class, so it is created on demand. That requeues the claim.
+        if storage_class is None and class_of(claim) == local_path.K3S_CLASS:
+            # Manifests for k3s name this class, so it is created on demand. That requeues the claim.
             # Its volumes are hostPath, because fsGroup would give their files modes that PostgreSQL rejects.
-            await self.writes.create(STORAGE_CLASS, local_path.storage_class(local_path.FORMER_CLASS, is_default=False))
+            await self.writes.create(STORAGE_CLASS, local_path.storage_class(local_path.K3S_CLASS, is_default=False))
             return None
         if storage_class is None or storage_class.get("provisioner") != local_path.PROVISIONER:
             return None

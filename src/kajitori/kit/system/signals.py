@@ -69,6 +69,9 @@ if sys.platform == "win32":
                 return
         kernel32.terminate(pid, 128 + number)
 
+    def block(numbers: Iterable[int]) -> None:
+        """Windows blocks none."""
+
     def unblock_all() -> None:
         """Windows blocks none."""
 
@@ -106,6 +109,10 @@ else:
     def send(pid: int, number: int) -> None:
         """Raises ProcessLookupError and PermissionError."""
         os.kill(pid, number)
+
+    def block(numbers: Iterable[int]) -> None:
+        """Keep these signals pending until `unblock_all`. Child processes inherit that."""
+        signal.pthread_sigmask(signal.SIG_BLOCK, numbers)
 
     def unblock_all() -> None:
         signal.pthread_sigmask(signal.SIG_SETMASK, ())

@@ -25,14 +25,12 @@ class LocalPathCleanup:
         client: Client,
         node_name: str,
         is_being_copied: Callable[[str], bool] = lambda _: False,
-        directories_changed: Callable[[], None] = lambda: None,
         *,
         claims_dir: Path | None = None,
         owns_volumes_in: Callable[[Path], bool] = lambda _: True,
         check_path: Callable[[Path], None] = lambda _: None,
     ) -> None:
-        """`is_being_copied` is asked about a directory; `directories_changed` is called after a removal."""
-        self._directories_changed = directories_changed
+        """`is_being_copied` is asked about a directory."""
         self._is_being_copied = is_being_copied
         self._claims_dir = claims_dir
         self._owns_volumes_in = owns_volumes_in
@@ -54,7 +52,6 @@ class LocalPathCleanup:
             if local_path.removes_data(volume):
                 await asyncio.to_thread(_remove, Path(path), data_of(volume, self._claims_dir))
                 logger.info("volume %s: its directory is removed", name)
-            await asyncio.to_thread(self._directories_changed)
         else:
             logger.warning("volume %s: %s is kept, because it is not a volume of this cluster", name, path)
         finalizers = [f for f in volume["metadata"].get("finalizers") or () if f != local_path.CLEANUP_FINALIZER]

@@ -4,7 +4,7 @@ enforced size or several nodes (contract: `kajitori.api.objects.local_path`)."""
 import asyncio
 import logging
 import time
-from collections.abc import AsyncIterator, Callable, Iterator, Mapping
+from collections.abc import AsyncIterator, Iterator, Mapping
 from contextlib import asynccontextmanager, nullcontext, suppress
 from functools import partial
 from pathlib import Path
@@ -48,10 +48,7 @@ class LocalPathCreation:
         events: EventRecorder,
         config: KubeletConfig,
         workers: Mapping[str, PodWorker],
-        directories_changed: Callable[[], None] = lambda: None,
     ) -> None:
-        """`directories_changed` is called before a draft is filled, and when it has become a volume."""
-        self._directories_changed = directories_changed
         self._client = client
         self._events = events
         self._config = config
@@ -90,7 +87,6 @@ class LocalPathCreation:
             raise
         for worker in self._users(volume):
             worker.objects_changed()
-        await asyncio.to_thread(self._directories_changed)
 
     async def _report(self, volume: Object, error: OSError) -> None:
         if local_path.is_snapshot(volume):
@@ -112,7 +108,6 @@ class LocalPathCreation:
                 yield worker
 
     async def _fill(self, volume: Object, draft: Path) -> None:
-        await asyncio.to_thread(self._directories_changed)
         async with flushed(draft):
             if local_path.is_sized(volume):
                 await self._fill_image(volume, draft)

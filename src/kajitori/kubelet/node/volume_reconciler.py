@@ -1,7 +1,7 @@
 """The node's work on PersistentVolumes when they change. Volumes are handled concurrently, with retries."""
 
 import asyncio
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
 from typing import Protocol
 from weakref import WeakValueDictionary
@@ -52,20 +52,17 @@ class VolumeReconciler:
         events: EventRecorder,
         config: KubeletConfig,
         workers: Mapping[str, PodWorker],
-        directories_changed: Callable[[], None],
     ) -> None:
-        """`workers` are those of all pods, by uid. `directories_changed` is called in a thread when the directory of a
-        local-path volume appears or disappears, and may raise OSError."""
+        """`workers` are those of all pods, by uid."""
         self._config = config
         self._clock = clock
-        self._creation = LocalPathCreation(client, events, config, workers, directories_changed)
+        self._creation = LocalPathCreation(client, events, config, workers)
         self._handlers: tuple[VolumeHandler, ...] = (
             self._creation,
             LocalPathCleanup(
                 client,
                 config.node_name,
                 self._is_being_copied,
-                directories_changed,
                 claims_dir=config.claims_dir,
                 owns_volumes_in=config.owns_volumes_in,
                 check_path=config.check_volume_path,

@@ -128,7 +128,7 @@ class PodActions:
             # A mesh's CNI plugin reads the pod through the API's Service, and may leave it unprotected if that fails.
             await context.services_ready.wait()
         await self._prepare_devices()
-        make_pod_logs(context.config, self._state.pod, idle=True)
+        make_pod_logs(context.config, self._state.pod)
         handler = await self._runtime_handler()
         pod, host_dns = self._state.pod, context.host_dns()
         try:

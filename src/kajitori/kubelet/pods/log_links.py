@@ -2,17 +2,14 @@
 
 The files of a pod are in `pods/<namespace>_<pod>_<uid>/<container>/<run>.log`; `containers/` has a link to each, named
 `<pod>_<namespace>_<container>-<id>.log`. The agent's own directory of logs has a link to each pod's directory, by which
-the agent and a purge recognise their own logs among those of other clusters on the machine. Directories of earlier
-versions, which are not links, are moved there.
+the agent and a purge recognise their own logs among those of other clusters on the machine.
 
 Nodes that share one machine would show collectors each other's logs: all but the first keep theirs elsewhere, and
 `views` mounts them where a container looks for them.
 """
 
 import contextlib
-import errno
 import logging
-import shutil
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -29,16 +26,10 @@ PODS, CONTAINERS = "pods", "containers"
 NAME_BYTES_MAX = 255
 
 
-def make_pod_logs(config: KubeletConfig, pod: Object, *, idle: bool = False) -> None:
-    """Create the pod's log directory if it is missing.
-
-    `idle` means that none of its containers is running, so that an existing directory can be moved safely.
-    """
+def make_pod_logs(config: KubeletConfig, pod: Object) -> None:
+    """Create the pod's log directory if it is missing."""
     agent_path = config.log_directory(namespace_of(pod), name_of(pod), uid_of(pod))
     if agent_path.is_dir():
-        # An earlier release kept a real directory here. It moves to where log collectors look.
-        if idle and config.system_logs is not None and not agent_path.is_symlink():
-            _move(agent_path, config.system_logs / PODS / agent_path.name, idle=True)
         return
     agent_path.parent.mkdir(parents=True, exist_ok=True)
     if config.system_logs is None:
@@ -98,7 +89,7 @@ def remove_pod_logs(agent_path: Path, system_logs: Path | None) -> None:
 def settle_logs(config: KubeletConfig, pods: Collection[str]) -> None:
     """Clean up the pod logs when the node agent starts. `pods` has the uids of the pods that still exist.
 
-    The logs of all other pods are removed. Those of existing pods are moved to where log collectors look.
+    The logs of all other pods are removed.
     """
     has_logs = config.pod_logs_dir.is_dir()
     if config.system_logs is not None and config.files:
@@ -113,29 +104,8 @@ def settle_logs(config: KubeletConfig, pods: Collection[str]) -> None:
             pod_uid = agent_path.name.rpartition("_")[2]  # the name is `<namespace>_<pod>_<uid>`
             if pod_uid not in pods:
                 remove_pod_logs(agent_path, config.system_logs)
-            elif config.system_logs is not None and not agent_path.is_symlink():
-                _move(agent_path, config.system_logs / PODS / agent_path.name)
         except OSError as error:
             logger.warning("logs in %s: %s", agent_path, error)
-
-
-def _move(agent_path: Path, visible: Path, *, idle: bool = False) -> None:
-    """Move a pod's log directory to `visible`, where log collectors look, and leave a symlink at `agent_path`.
-
-    Across file systems, the files must be copied. That is done only if the pod is `idle`, because a running container
-    would continue to write to the old files.
-    """
-    visible.parent.mkdir(parents=True, exist_ok=True)
-    try:
-        agent_path.rename(visible)
-    except OSError as error:
-        if error.errno != errno.EXDEV:
-            raise
-        if not idle:
-            return
-        shutil.copytree(agent_path, visible, dirs_exist_ok=True)
-        remove_tree(agent_path)
-    agent_path.symlink_to(visible)
 
 
 def purge_logs(pod_logs_dir: Path, system_logs: Path | None) -> None:

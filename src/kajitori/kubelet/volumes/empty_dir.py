@@ -45,8 +45,7 @@ def make_directory(path: Path, group: int | None) -> None:
 
 
 def make_in_memory(path: Path, size_bytes: int, group: int | None) -> None:
-    # Earlier versions kept downwardAPI volumes on disk; a container that has run since then still uses that directory.
-    if is_mount(path) or (path.is_dir() and any(path.iterdir())):
+    if is_mount(path):
         return
     mode = MODE | STICKY | (0 if group is None else GROUP_DIRECTORY)
     mount_tmpfs(path, size_bytes, mode=mode, group=group or 0)

@@ -42,8 +42,6 @@ class Turn:
 
     machine: str
     baseline: Baseline = field(default_factory=dict)
-    unready: dict[str, int] = field(default_factory=dict)
-    """What an earlier release has stored instead of a baseline."""
     phase: Phase = "preparing"
     """Its command has not started, may be running, has succeeded, or has failed."""
     boot_id: str = ""

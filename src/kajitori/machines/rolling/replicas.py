@@ -5,7 +5,7 @@ changes nothing.
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
@@ -110,16 +110,6 @@ async def read_baseline(client: Client, nodes: Collection[str]) -> Baseline:
             generation = await _read_generation(client, workload) if is_custom else 0
             (near if is_near else far)[workload] = Count(ready, generation)
     return near | far
-
-
-async def derive_baseline(client: Client, unready: Mapping[str, int]) -> Baseline:
-    """The baseline of a run that release 3bfc2367 began, which stored the unready pods by `namespace/owner's uid`."""
-    census, found = await read_census(client), Baseline()
-    for workload, pods in census.pods.items():
-        owners = {f"{workload.namespace}/{(controller_of(each) or each['metadata'])['uid']}" for each in pods}
-        if known := owners & unready.keys():
-            found[workload] = Count(census.wanted.get(workload, len(pods)) - sum(unready[each] for each in known))
-    return found
 
 
 async def find_shortfalls(client: Client, baseline: Baseline, earlier: Census) -> dict[Workload, str]:

@@ -15,7 +15,7 @@ from kajitori.machines.rolling.comeback import MachineWatch, await_workloads
 from kajitori.machines.rolling.forecast import Advisor, Fate, Forecast
 from kajitori.machines.rolling.plan import RollingOptions
 from kajitori.machines.rolling.progress import Phase, Progress, RunLock, Turn, continued, holder_of, read_lease
-from kajitori.machines.rolling.replicas import Baseline, derive_baseline, find_failed_jobs, read_baseline
+from kajitori.machines.rolling.replicas import Baseline, find_failed_jobs, read_baseline
 from kajitori.machines.rolling.waiting import SETTLE_MIN_S, Check, report, summarize, wait_until
 
 REPLAN_S = 5.0
@@ -151,9 +151,6 @@ class RollingRun:
         report(f"[{position}/{len(self._selected)}] {name}")
         turn = self._turn_of(machine)
         left_out = None if turn else self._progress.turn
-        if turn and turn.unready:
-            turn.baseline = await derive_baseline(self._client, turn.unready)
-            turn.unready = {}
         if turn is None or not await self._has_run_before(turn):
             turn = await self._prepare(machine, turn or Turn(name), lock)
             await self._run_command(turn, lock, execute)

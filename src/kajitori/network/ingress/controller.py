@@ -171,9 +171,7 @@ class IngressController:
         written = self._streams.informers.values()
         for informer in (*written, self._services, *self._secrets.common, self._slices.informer):
             await informer.synced()
-        # The API server of an earlier release does not let nodes read this ConfigMap. Nobody is trusted until it does.
-        with suppress(TimeoutError):
-            await within(self._clock, _SECRETS_S, self._trusted.synced())
+        await self._trusted.synced()
         unsubscribe = [informer.subscribe(self._note) for informer in written]
         unsubscribe.append(await self._own.follow(self._note, with_status=False))
         unsubscribe += [informer.subscribe(self._note_named) for informer in (self._services, *self._secrets.common)]

@@ -37,7 +37,7 @@ class SysctlRecord:
 
 
 UNRECORDED = SysctlRecord({LOCALNET: ("0", "1")}, is_complete=False)
-"""For a cluster that an earlier version started. `route_localnet` must be turned off even if its original value is
+"""For a cluster whose record is lost or damaged. `route_localnet` must be turned off even if its original value is
 unknown: without Kajitori's rules, it lets other hosts reach ports on 127.0.0.1 (CVE-2020-8558)."""
 
 
@@ -71,5 +71,5 @@ def plan_restore(record: SysctlRecord, read: Read, bridges: Collection[str]) -> 
         plan = {name: value for name, value in plan.items() if not name.endswith(needed)}
         return plan, f"IP forwarding stays on, because the bridge {newer[0]} may need it; {command}"
     if not record.is_complete and FORWARDING not in plan and read(FORWARDING) == "1":
-        return plan, f"IP forwarding stays on, because an earlier version did not record its original value; {command}"
+        return plan, f"IP forwarding stays on, because the record of its original value is lost; {command}"
     return plan, ""

@@ -98,13 +98,8 @@ class CniChain:
         usable = {name: found for name, each in files.items() if (found := adopt_config(each, bridge, files))}
         self._note_ignored([directory / name for name in files if name not in usable])
         error = errors.get(min([*usable, *errors], default=""))
-        # An earlier release published any configuration, so the last one is not always worth keeping.
-        published = _read_directory(self._config.runtime_conf_dir)[0].get(CONFLIST)
-        is_published_foreign = published is not None and not adopt_config(published, bridge, files)
-        if usable and (not error or is_published_foreign):
+        if usable and not error:
             self._write(usable[min(usable)])
-        elif is_published_foreign:
-            (self._config.runtime_conf_dir / CONFLIST).unlink()
         if error:
             return f"{error}: correct or delete that file; until then, new pods use the last valid configuration"
         return ""

@@ -8,7 +8,6 @@ from dataclasses import dataclass, field
 
 import numpy as np
 
-from kajitori.kit.renamed import renamed_fields
 from kajitori.scheduler.extender import ExtenderResults
 from kajitori.scheduler.feasibility.resource_fit import FreeResources, free_resources
 from kajitori.scheduler.framework import Change, Cluster, Decision, Filter, NodeFilter, PluginError, Unschedulable
@@ -20,7 +19,6 @@ _REASONS_RECHECKED_MAX = 32
 """Rejected nodes whose filters run again with their nominated pods. The others keep their first reason."""
 
 
-@renamed_fields(refusals="rejected_nodes")
 @dataclass(slots=True)
 class Verdict:
     """The feasible nodes, and for each other node the first filter that rejected it."""
@@ -47,9 +45,6 @@ class Verdict:
         kept = self.feasible & nodes.mask_of(opinions.kept)
         if (kept != self.feasible).any():
             self.opinions, self.feasible = opinions, kept
-
-    heed = keep_accepted
-    """The name in earlier releases."""
 
     def rejected(self) -> Mask:
         """The nodes that a filter rejected. Those that the pod did not name were not checked at all."""

@@ -41,7 +41,6 @@ _DROPPED = re.compile(r"(?i)timed? ?out|EAI_AGAIN|temporary failure")
         "Isolated",
         "container {container} cannot reach {host}: {verdict}",
         "allow this traffic with a further policy; {policy} also denies all egress, so allow what its pods call too",
-        formerly=("blocked",),
         risk=Risk.PROTECTION,
     ),
     port=Text(

@@ -44,7 +44,6 @@ _LEADS = "the Service's port {port} leads to the pod's port {target}"
         _LEADS + ", which {workload} declares too, but its program listens on: {ports}",
         "check the container's image, command and port settings; if the program is right, correct the targetPort and "
         "the containerPort",
-        formerly=("closed",),
     ),
     silent=Text(
         "NotListening",

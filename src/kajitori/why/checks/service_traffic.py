@@ -32,7 +32,6 @@ from kajitori.why.view import View
         "Isolated",
         "NetworkPolicy {policy} isolates its pods in both directions, and no rule allows port {port} from any client",
         "add an ingress rule for the Service's clients and its targetPort, and egress rules for what the pods call",
-        formerly=("isolated",),
         risk=Risk.PROTECTION,
     ),
     unselected=Text(

@@ -58,13 +58,11 @@ _NOT_SCALING = ("NotTriggerScaleUp", "FailedScaleUp")
         "Preempted",
         "its predecessor {victim} was preempted by {preemptor}, and no node has room for it: {error}",
         "correct the priorities if the preemptor is not meant to come first, or add a node; or, {change}",
-        formerly=("outranked", "no_fit"),
     ),
     nominated=Text(
         "Waiting",
         "the scheduler has chosen {node}, but has not bound the pod yet",
         "see `kubectl describe` for the pod",
-        formerly=("preempting",),
     ),
     waiting=Text("Waiting", "{error}"),
     queued=Text("Queued", "the pod is waiting for its turn in the scheduling queue"),

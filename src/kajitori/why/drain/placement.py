@@ -53,9 +53,6 @@ async def _try_drain(replacements: Sequence[Replacement], drain: Object, view: V
     except StatusError as error:
         view.note(f"placement was checked only for volumes: {without_scheduler(error)}")
         return []
-    if not response.get("drained"):
-        view.note("placement was checked only for volumes: a server runs an earlier release")
-        return []
     if not all(each["complete"] for each in response["workloads"]):
         view.note("placement was checked only in part: the trial reached its limit of time")
     if any(each.new["spec"].get("resourceClaims") for each in replacements):

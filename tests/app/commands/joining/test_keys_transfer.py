@@ -41,9 +41,9 @@ def test_another_machine_gets_keys_and_settings(layout: Layout, tmp_path: Path) 
     assert not [path for path in other.root.rglob("*.key") if path.stat().st_mode & 0o077]
 
 
-def test_servers_share_only_options_that_released_versions_know(layout: Layout) -> None:
+def test_servers_share_only_options_that_the_previous_release_knows(layout: Layout) -> None:
     released = "port node_network disable tls_san scheduler_config apiserver controllers proxy store administrators"
-    assert set(collect(layout, RECORD).settings) == set(released.split())
+    assert set(collect(layout, RECORD).settings) == {*released.split(), "kubernetes_version", "virtual_ip"}
 
 
 @pytest.mark.parametrize("accepts", [True, False])

@@ -132,9 +132,9 @@ async def read_facts(client: Client, server: str) -> ClusterFacts:
     """The first request with the token. Raises CommandError."""
     try:
         data = (await client.get(CONFIG_MAP, FACTS, "kube-system"))["data"]
-        domain = checked_domain(data.get("clusterDomain", CLUSTER_DOMAIN))
+        domain = checked_domain(data["clusterDomain"])
         ranges = data["podCIDR"], data["serviceCIDR"], data["nodeNetwork"]
-        version = data.get("kubernetesVersion", FIRST_RELEASE)
+        version = data["kubernetesVersion"]
         return ClusterFacts(int(data["port"]), *ranges, domain, version, mirror_pods=data.get("mirrorPods") == "true")
     except Unauthorized as error:
         raise CommandError(f"the token has expired or was deleted: {_NEW_LINE}") from error

@@ -27,7 +27,7 @@ from kajitori.apiserver.authn.rotation import SHARED_FILES
 from kajitori.client.interface import Client
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.options import Scope, in_scope
-from kajitori.cluster.datadir.record import ETCD, FIRST_RELEASE, ClusterRecord
+from kajitori.cluster.datadir.record import ETCD, ClusterRecord
 from kajitori.cluster.etcd.member import CLIENT_PORT, known_members, member_address
 from kajitori.kit.addresses import with_port
 from kajitori.kit.errors import CommandError
@@ -41,7 +41,7 @@ _FIELD = "keys"
 _SHARED = (*in_scope(Scope.SHARED), "administrators")
 """Fields of the record that are the same on every server."""
 _IGNORABLE = {"accept_common_name": True}
-"""Those of them that a server of an earlier release may ignore, each with the value that describes such a server."""
+"""Those of them that the previous release reads from a section of their own, each with its value when absent."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,7 +53,7 @@ class ServerKeys:
     members: tuple[str, ...]
     """Client addresses of the embedded etcd's members."""
     ignorable: Mapping[str, Any] = dataclasses.field(default_factory=dict)
-    """Further settings. They travel separately, because earlier releases reject a setting that they do not know."""
+    """Further settings. They travel separately, because a server rejects a setting that it does not know."""
 
 
 def collect(layout: Layout, record: ClusterRecord) -> ServerKeys:
@@ -70,10 +70,6 @@ def collect(layout: Layout, record: ClusterRecord) -> ServerKeys:
     members = (with_port(member_address(record), CLIENT_PORT), *known_members(layout)[1:])
     files = {name: (layout.root / name).read_bytes() for name in names}
     settings = {name: fields[name] for name in _SHARED}
-    if record.kubernetes_version == FIRST_RELEASE:  # a server of an earlier release would reject the option
-        del settings["kubernetes_version"]
-    if not record.virtual_ip:
-        del settings["virtual_ip"]
     ignorable = {name: settings.pop(name) for name in _IGNORABLE}
     return ServerKeys(files, settings, members if record.runs_etcd else (), ignorable)
 
@@ -149,8 +145,8 @@ def install(layout: Layout, record: ClusterRecord, keys: ServerKeys) -> ClusterR
     shared: dict[str, Any] = {
         name: tuple(value) if isinstance(value, list) else value for name, value in keys.settings.items()
     }
-    shared.setdefault("virtual_ip", "")
-    shared |= {name: keys.ignorable.get(name, earlier) for name, earlier in _IGNORABLE.items()}
+    shared.setdefault("virtual_ip", "")  # the previous release omits an empty one
+    shared |= {name: keys.ignorable.get(name, absent) for name, absent in _IGNORABLE.items()}
     return replace(record, **shared, control_plane=True)
 
 

@@ -45,14 +45,12 @@ async def check_network(record: ClusterRecord, options: JoinOptions, ca: bytes, 
         tunnel = listeners.enter_context(socket.socket(family, socket.SOCK_DGRAM))
         with suppress(OSError):
             tunnel.bind((record.address, VXLAN_PORT))
-        if (report := await _ask(server, options, ca, clock)) is None:
-            warn(f"{server} cannot check the network to this machine, because it runs an earlier release")
-            return server
+        report = await _ask(server, options, ca, clock)
         if report["address"] and (options.control_plane or not report["follows"]):
             server = with_port(report["address"], record.port)
         await _check_route(record, server, clock)
         if server != options.server:
-            report = await _ask(server, options, ca, clock) or report
+            report = await _ask(server, options, ca, clock)
         reject_wrong_address(record, report)
         if not (report["hasFirewall"] or await has_firewall("input")):
             reject_closed_ports(record, report, ports if report["runsEtcd"] else [KUBELET_PORT])
@@ -65,15 +63,16 @@ async def check_network(record: ClusterRecord, options: JoinOptions, ca: bytes, 
     return server
 
 
-async def _ask(server: str, options: JoinOptions, ca: bytes, clock: Clock) -> Object | None:
+async def _ask(server: str, options: JoinOptions, ca: bytes, clock: Clock) -> Object:
     client = bootstrap_client(server, ca, options.token, clock)
     try:
         code, _, body = await client.raw("GET", JOIN_CHECK)
     finally:
         await client.close()
-    if code not in (200, 403, 404):
+    if code != 200:
         raise CommandError(f"{server} failed to check the network (status {code}): retry, or see its logs")
-    return orjson.loads(body) if code == 200 else None
+    report: Object = orjson.loads(body)
+    return report
 
 
 async def _check_route(record: ClusterRecord, server: str, clock: Clock) -> None:

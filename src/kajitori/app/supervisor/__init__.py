@@ -1,1 +1,0 @@
-"""Only for release d4ccf4ad; see `program`. The supervisor is in `kajitori.cluster.supervisor`."""
