@@ -43,7 +43,6 @@ def test_claims_static_pods_and_read_only_mounts(new_cluster, tmp_path):
     (tmp_path / "pod.json").write_text(json.dumps(pod("static", "true", {"emptyDir": {}})))
     new_cluster.up(
         "--disable=ingress,dns",
-        "--host-files=false",
         f"--node-name={NODE}",
         f"--mount={kept}:/var/local-path-provisioner",
         f"--mount={source}:/src:ro",

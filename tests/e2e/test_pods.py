@@ -236,7 +236,7 @@ class TestVolumes:
         volumes = [
             {"name": "shared", "emptyDir": {}},
             {"name": "memory", "emptyDir": {"medium": "Memory", "sizeLimit": "1Mi"}},
-            {"name": "host", "hostPath": {"path": "/etc/debian_version", "type": "File"}},
+            {"name": "host", "hostPath": {"path": "/etc/hostname", "type": "File"}},
         ]
         space.apply(
             pod("shares", writer, container(volumeMounts=shared), volumes=volumes),
@@ -247,7 +247,7 @@ class TestVolumes:
         eventually(lambda: space.sh("shares", "cat /s/f || true") == "hello", "the other container's file", 10)
         assert space.sh("shares", "grep ' /m ' /proc/mounts").split()[2] == "tmpfs"
         assert space.sh("shares", "head -c 2000000 /dev/zero > /m/big 2>&1 || echo full").endswith("full")
-        assert space.sh("shares", "cat /h")[:2].isdigit()
+        assert space.sh("shares", "cat /h") == "node-1"
         assert "Read-only" in space.sh("shares", "echo x 2>&1 > /h || true; touch /h 2>&1 || true")
         space.event("pod/no-path", "hostPath type check failed")
         space.delete("pod/shares", "pod/no-path", "--wait=false")
@@ -311,18 +311,13 @@ class TestVolumes:
         space.ready("writer")
         volume = space.get("pv", space.get("pvc", "data")["spec"]["volumeName"])
         directory = (volume["spec"].get("local") or volume["spec"]["hostPath"])["path"]
+        assert Path(directory).is_dir()
         space.kubectl("delete", "pvc", "data", "--wait=false")
         assert space.get("pvc", "data")["metadata"]["finalizers"] == ["kubernetes.io/pvc-protection"]
         space.delete("pod/writer")
         space.gone("pvc", "data")
         space.gone("pv", volume["metadata"]["name"])
-        space.apply(
-            pod("looks", container(f"ls -d /host{directory} || true", volumeMounts=[mount("root", "/host")],
-                           securityContext={"runAsUser": 0}),
-                restartPolicy="Never", volumes=[{"name": "root", "hostPath": {"path": "/"}}]),
-        )  # fmt: skip
-        space.ended("looks")
-        assert "No such file" in space.kubectl("logs", "looks")
+        assert not Path(directory).exists()
 
 
 class TestSecurityAndLimits:

@@ -43,7 +43,7 @@ def create_pod(cluster, name, command, host_path="/", **spec):
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
     with named_cluster(tmp_path_factory.mktemp("clusters") / "healing") as found:
-        found.up("--disable", "ingress")
+        found.up("--disable", "ingress", "--host-files")
         found.kajitori("image", "load", str(busybox_archive()))
         yield found
 

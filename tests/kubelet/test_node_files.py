@@ -53,6 +53,36 @@ def test_data_stays_when_the_host_gets_the_same_path(files: Files, tmp_path: Pat
     assert files("b").locate(private / "agent") == private / "agent"
 
 
+def test_a_disk_that_was_absent_once_is_not_hidden(files: Files, private: Path, monkeypatch) -> None:
+    path = private / "disk/db"
+    (own := files().prepare(path, creates=True)).mkdir(parents=True)
+    path.mkdir(parents=True)
+    monkeypatch.setattr(node_files.os.path, "ismount", lambda each: each == path.parent)
+    assert files().prepare(path, creates=True) == path
+    (own / "rows").touch()
+    with pytest.raises(OSError, match=f"has its own files for this path, in {own}"):
+        files().prepare(path / "below", creates=True)
+    assert files(shows_host=False).prepare(path, creates=True) == own
+    own.rename(own.with_name("aside"))
+    assert files().prepare(path, creates=True) == path
+
+
+def test_a_required_path_that_only_the_host_has_names_the_mount(files: Files, private: Path) -> None:
+    path = private / "group"
+    with pytest.raises(OSError, match=f"--mount {path}:{path}"):
+        files(shows_host=False).prepare(path, creates=False)
+    assert files(shows_host=False, mounts={path: path}).prepare(path, creates=False) == path
+
+
+def test_what_a_node_borrows_from_the_host_is_read_only(files: Files, tmp_path: Path, monkeypatch) -> None:
+    (modules := tmp_path / "modules").mkdir()
+    monkeypatch.setattr(node_files, "_LENT", frozenset({modules, absent := tmp_path / "absent"}))
+    assert files(shows_host=False).locate(modules / "6.1") == modules / "6.1"
+    assert files(shows_host=False).is_read_only(modules)
+    assert not files().is_read_only(modules)
+    assert files(shows_host=False).prepare(absent, creates=True).is_relative_to(tmp_path / "volumes")
+
+
 def test_a_private_directory_has_the_hosts_entries_without_links(files: Files, private: Path) -> None:
     base, *entries = files().expand(private, Mount("/host", "", read_only=True))
     assert entries == [Mount("/host/group", str(private / "group"), read_only=True)]

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
+from pathlib import Path
 
 STABILIZATION_S = 300.0
 
@@ -49,6 +50,8 @@ class Settings:
     """The directory where the local-path provisioner creates volumes, on the pod's node."""
     removes_host_paths: bool = False
     """Whether a released hand-made hostPath volume with the policy Delete loses its directory (below /tmp) here."""
+    node_roots: Callable[[], Sequence[Path]] = field(default=lambda: (Path("/"),), kw_only=True)
+    """The directories that this machine's nodes see as `/`, from which such a volume is removed."""
     control_plane_nodes: tuple[str, ...] = ()
     """The name of the first node of the control plane's machine, which identifies that machine."""
     virtual_ip: str = field(default="", kw_only=True)

@@ -4,8 +4,8 @@ A path leads to the first of these that applies:
 
 1. a file or directory that the user has mounted into the node;
 2. the node's standard directories, such as the kubelet's;
-3. the node's own files, if a volume has created the path there;
-4. the host's files, if the path exists there, or if it would be created in a directory of the user;
+3. the node's own files, if a volume has created the path there, unless they are empty and a disk now has the path;
+4. with --host-files, the host's files, if the path exists there, or if it would be created in a directory of the user;
 5. the node's own files.
 
 A directory whose entries lead to different places becomes several mounts of the container. Nothing is mounted on the
@@ -44,9 +44,10 @@ def _paths(text: str) -> frozenset[Path]:
 _RUN, _VAR_RUN = Path("/run"), Path("/var/run")
 _SYSTEM = _paths("/ /home /media /mnt /opt /srv /var /var/cache /var/local /var/opt")
 """New entries in these directories belong to the node, even if root could create them on the host."""
+_LENT = _paths("/etc/localtime /lib/modules /usr/share/zoneinfo")
+"""A node without the host's files can read these, because manifests expect them on every node."""
 _ALWAYS_SHOWN = _paths(
-    "/dev /proc /sys /lib/modules /etc/cni /etc/resolv.conf /run/containerd /run/netns /var/log/containers "
-    "/var/log/pods"
+    "/dev /proc /sys /etc/cni /etc/resolv.conf /run/containerd /run/netns /var/log/containers /var/log/pods"
 )
 _STANDARD = _paths("/run/containerd /var/lib/kubelet")
 _NEVER_LISTED = _paths("/run/host /run/kajitori /etc/mtab")
@@ -58,6 +59,11 @@ _SKELETON = _SYSTEM | _paths("/etc /root /tmp /usr /var/lib /var/log")
 def normalize(path: str | Path) -> Path:
     normal = Path("/" + os.path.normpath(path).lstrip("/"))
     return _RUN / normal.relative_to(_VAR_RUN) if normal.is_relative_to(_VAR_RUN) else normal
+
+
+def own_root(directory: Path) -> Path:
+    """Return the place of a node's `/` within the directory for its own files."""
+    return directory / "root"
 
 
 class MachineFiles:
@@ -112,13 +118,36 @@ class NodeFiles:
             self.check_creation(path)
         if found != self._own(path):
             return found
+        self._reject_hidden_disk(path)
         if not path.is_relative_to(_RUN):
             self._make_skeleton()
         if path in self._private or self._special_entries(path):
             found.mkdir(parents=True, exist_ok=True)
+        if not creates and not _exists(found) and _exists(path):
+            raise OSError(
+                f"{path} exists on the host, but not on the node {self._node}: to share it, stop the cluster and add "
+                f"`--mount {path}:{path}` to `kajitori up`"
+            )
         if path not in self._private and (creates or found.exists()):
             self._claim(path)
         return found
+
+    def _reject_hidden_disk(self, path: Path) -> None:
+        """Nothing shows whether the pod should get the disk's files, or those that it wrote without the disk."""
+        for claim in self._claims.intersection((path, *path.parents)):
+            if self._is_on_disk(claim):
+                raise OSError(
+                    f"{claim} is on a disk of the host, but the node {self._node} has its own files for this path, in "
+                    f"{self._own(claim)}: to use the disk, move that directory away; to keep those files, move them "
+                    "onto the disk"
+                )
+
+    def _is_on_disk(self, path: Path) -> bool:
+        """Whether the node would see the path on a file system that the host has mounted apart from its system."""
+        if not self._config.shows_host or not _exists(path):
+            return False
+        candidates = {path, *path.parents} - _SKELETON - self._private
+        return any(os.path.ismount(_resolve(each)) for each in candidates)
 
     def descend(self, path: Path, relative: str) -> tuple[Path, str]:
         """Follow a subPath while its parts are mounts of their own. Returns the last of them, and the rest."""
@@ -129,6 +158,8 @@ class NodeFiles:
 
     def is_read_only(self, path: Path) -> bool:
         """Also true if a symbolic link leads from the path into the source of a read-only mount."""
+        if self._is_lent(path) and not self._mount_point(path):
+            return True
         if not self._config.read_only or self._mount_point(path) in self._config.read_only:
             return bool(self._config.read_only)
         real = _resolve(self.locate(path))
@@ -196,7 +227,7 @@ class NodeFiles:
         if not self._mount_point(path) and not self._standard(path):
             special |= {*self._private, *_STANDARD}
             if not self._config.shows_host:
-                special |= {_VAR_RUN, *filter(_exists, _ALWAYS_SHOWN)}
+                special |= {_VAR_RUN, *filter(_exists, _ALWAYS_SHOWN | _LENT)}
             elif self._is_of_host(path):
                 special |= self._claims
         return {each.parts[len(path.parts)] for each in special if path in each.parents}
@@ -207,17 +238,20 @@ class NodeFiles:
     def _own(self, path: Path) -> Path:
         if path.is_relative_to(_RUN):
             return self._config.run_dir / path.relative_to(_RUN)
-        return self._config.directory / "root" / path.relative_to("/")
+        return own_root(self._config.directory) / path.relative_to("/")
 
     def _is_of_host(self, path: Path) -> bool:
         lineage = (path, *path.parents)
-        if not _ALWAYS_SHOWN.isdisjoint(lineage):
+        if not _ALWAYS_SHOWN.isdisjoint(lineage) or self._is_lent(path):
             return True
         if not self._config.shows_host or not self._claims.isdisjoint(lineage) or path in self._private:
             return False
         nearest = next(filter(os.path.lexists, lineage))
         # A directory that the user may not enter can have the path, so it must not be replaced with an empty one.
         return nearest == path or self._is_open(nearest) or not os.access(nearest, os.X_OK)
+
+    def _is_lent(self, path: Path) -> bool:
+        return not self._config.shows_host and any(map(_exists, _LENT.intersection((path, *path.parents))))
 
     def _is_open(self, directory: Path) -> bool:
         """Whether new entries of this directory are created on the host."""
@@ -236,8 +270,9 @@ class NodeFiles:
 
     @cached_property
     def _claims(self) -> frozenset[Path]:
-        """The paths that stay the node's own, even if the host gets them later."""
-        return frozenset(path for path in map(Path, self._read_claims()) if _exists(self._own(path)))
+        """The paths that stay the node's own, even if the host gets them later. An empty one yields to a disk."""
+        present = (path for path in map(Path, self._read_claims()) if _exists(self._own(path)))
+        return frozenset(path for path in present if not (self._is_on_disk(path) and _is_empty(self._own(path))))
 
     def _claim(self, path: Path) -> None:
         parent = next((each for each in path.parents if each in self._private), None)
@@ -286,6 +321,13 @@ def _resolve(path: Path) -> Path:
 def _exists(path: Path) -> bool:
     """`Path.exists` raises below a directory that the user may not enter."""
     return os.access(path, os.F_OK)
+
+
+def _is_empty(path: Path) -> bool:
+    if not path.is_dir():
+        return path.stat().st_size == 0
+    with os.scandir(path) as entries:
+        return next(entries, None) is None
 
 
 def _make_mount_point(point: Path, source: Path) -> None:

@@ -5,6 +5,8 @@ from pathlib import Path
 import pytest
 
 from kajitori.api.patch import merge
+from kajitori.app.commands import up as up_steps
+from kajitori.app.commands.options import UpOptions
 from kajitori.app.commands.preflight import check_settings
 from kajitori.app.settings import node_options
 from kajitori.cli.commands.lifecycle import up
@@ -49,6 +51,27 @@ def test_invalid_values_are_rejected(
 def test_the_hosts_own_cluster_has_no_mounts() -> None:
     with pytest.raises(CommandError, match="--mount is for named"):
         node_options.check_node_options(None, ClusterRecord(mount=("/usr:/a",)))
+
+
+@pytest.mark.parametrize(
+    ("in_sandbox", "before", "given", "shows_host"),
+    [
+        (True, None, {}, False),
+        (True, None, {"host_files": True}, True),
+        (True, ClusterRecord(nodes=0), {"nodes": 1}, False),
+        (True, ClusterRecord(), {}, True),
+        (True, ClusterRecord(host_files=False), {}, False),
+        (False, None, {}, True),
+        (False, ClusterRecord(host_files=False), {}, True),
+    ],
+)
+def test_only_new_nodes_in_a_sandbox_lose_the_hosts_files(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, in_sandbox: bool, before, given: dict, shows_host: bool
+) -> None:
+    monkeypatch.setattr(up_steps, "this_sandbox", lambda: in_sandbox)
+    monkeypatch.setattr(up_steps, "at_present_address", lambda _, record: record)
+    record = up_steps.wanted_record(Layout(tmp_path), before, UpOptions(data_dir=tmp_path, given=given))
+    assert record.host_files is shows_host
 
 
 def test_a_node_keeps_its_name() -> None:

@@ -23,6 +23,7 @@ from kajitori.controllers.volumes.local_path_volume import volume_name
 from kajitori.controllers.volumes.protection import AttributesProtection, ClaimProtection, VolumeProtection
 from kajitori.controllers.volumes.reclaim import remove_directory
 from kajitori.controllers.volumes.volumes import VolumeController
+from tests.support.doubles import write_files
 
 LOOPS = [
     DiscoveryController,
@@ -444,7 +445,7 @@ async def test_only_directories_below_tmp_are_removed(tmp_path: Path) -> None:
 async def test_static_directory_is_deleted_under_reclaim_policy_delete(loops: Any, monkeypatch: Any) -> None:
     removed = []
 
-    async def remove(path: str) -> None:
+    async def remove(path: str, _root: Path) -> None:
         if path == "/data":
             raise PermissionError("host_path deleter only supports /tmp/.+ but received provided /data")
         removed.append(path)
@@ -460,6 +461,17 @@ async def test_static_directory_is_deleted_under_reclaim_policy_delete(loops: An
         assert phase_of(loops) == "Failed"
 
     assert loops.api.list_warnings() == {"VolumeFailedDelete"}
+
+
+async def test_a_node_with_its_own_files_loses_the_directory_and_the_host_does_not(tmp_path: Path) -> None:
+    write_files(tmp_path, {"node/tmp/data/row": "", "host/data/row": ""})
+    (tmp_path / "node/tmp/link").symlink_to(tmp_path / "host")
+    await remove_directory("/tmp/data", tmp_path / "node")
+    for path in ("/tmp/link/data", "/tmp/../../host/data", "/tmp"):
+        with pytest.raises(PermissionError):
+            await remove_directory(path, tmp_path / "node")
+    assert (tmp_path / "host/data/row").exists()
+    assert not (tmp_path / "node/tmp/data").exists()
 
 
 async def test_a_volume_to_be_recycled_is_wiped_by_a_pod_and_free_again(loops: Any) -> None:

@@ -239,8 +239,20 @@ def wanted_record(layout: Layout, before: ClusterRecord | None, options: UpOptio
     if before is not None and before.role is Role.WORKER:
         reject_server_options(options, before)
     record = record_of(options, before or ClusterRecord())
+    if "host_files" not in options.given:
+        record = replace(record, host_files=_shows_host_files(layout, before, record))
     reject_unreachable_cluster(record)
     return at_present_address(layout, record)
+
+
+def _shows_host_files(layout: Layout, before: ClusterRecord | None, record: ClusterRecord) -> bool:
+    """Return the default of --host-files. Once a cluster has had nodes, its pods may rely on its setting."""
+    if not this_sandbox():
+        return True  # also for the restored backup of a named cluster
+    has_had_nodes = before is not None and (before.nodes > 0 or bool(layout.node_folders()))
+    if has_had_nodes or not record.nodes:
+        return record.host_files
+    return False
 
 
 def record_of(options: UpOptions, before: ClusterRecord) -> ClusterRecord:

@@ -8,6 +8,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from dataclasses import replace
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 from kajitori.api.objects import components
@@ -61,13 +62,22 @@ def _settings(options: ComponentOptions) -> tuple[ControllersSettings, tuple[str
         virtual_ip=record.virtual_ip if record else "",
         volumes_dir=str(layout.volumes),
         # In these clusters, a path below /tmp may not be this machine's.
-        removes_host_paths=not (record and (record.is_copy or record.mount or not record.host_files)),
+        removes_host_paths=not (record and (record.is_copy or record.mount)),
+        node_roots=partial(_node_roots, layout, record),
         node_names=record.node_name if record else (),
         node_options=partial(_node_options, record),
         control_plane_nodes=record.node_names[:1] if record else (),
         machine_ports={(claim.protocol, claim.port): claim.whose for claim in claims(record)} if record else {},
     )
     return replace(found, loops=loops), given
+
+
+def _node_roots(layout: Layout, record: ClusterRecord | None) -> list[Path]:
+    if record is None or record.host_files:
+        return [Path("/")]
+    from kajitori.kubelet.node_files import own_root
+
+    return [own_root(layout.node_files(node)) for node in layout.node_folders()]
 
 
 def _node_options(record: ClusterRecord | None, node: str) -> tuple[dict[str, str], tuple[dict[str, str], ...]] | None:

@@ -29,7 +29,7 @@ _REMEDY = "run `kajitori up --name test --detach`, start a pod, and see `kajitor
 def pod_findings(external_name: str) -> Iterator[Finding]:
     progress("starting a temporary cluster with one pod")
     try:
-        with container_cluster(1, (), ()) as layout:
+        with container_cluster(1, ("--host-files",), ()) as layout:
             _start_pod(layout)
             yield Finding("pod", "runs as a user other than root")
             yield _resolve(layout, "cluster DNS", _SERVICE)

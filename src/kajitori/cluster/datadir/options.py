@@ -35,7 +35,7 @@ class Scope(Flag):
 
 def _option(default: T, scope: Scope, help_text: str, kind: Kind = "text", section: str = CLUSTER, **more: Any) -> T:
     shown = str(default).lower() if isinstance(default, bool) else "" if default in ("", ()) else str(default)
-    option = Option("", help_text, kind, default=shown, **more)
+    option = Option("", help_text, kind, default=more.pop("shown_default", shown), **more)
     return field(default=default, metadata={"scope": scope, "option": option, "section": section})
 
 
@@ -258,9 +258,10 @@ class ClusterOptions:
     host_files: bool = _option(
         True,
         _FIRST_MACHINE,
-        "Whether hostPath volumes reach the host's files without --mount.",
+        "Whether hostPath volumes of a named or rootless cluster reach the host's files without --mount.",
         "flag",
         NODES,
+        shown_default="false",  # `up` turns it off when a cluster in a sandbox gets its first node
         is_advanced=True,
     )
     node_name: tuple[str, ...] = _of_nodes(

@@ -14,24 +14,24 @@ RECYCLED_CLAIM = "kajitori.io/recycled-claim"
 """The annotation of a recycler pod with the uid of the claim whose data it wipes."""
 RECYCLED = ("hostPath", "nfs")
 """Kinds of volume that can be wiped."""
-_DELETED_BELOW = Path("/tmp")  # noqa: S108
+_DELETED_BELOW = "tmp"
 _IMAGE = "registry.k8s.io/build-image/debian-base:bookworm-v1.0.6"
 _WIPE = 'test -e /scrub && find /scrub -mindepth 1 -delete && test -z "$(ls -A /scrub)" || exit 1'
 _GIB = 1 << 30
 _WIPE_S_MIN, _WIPE_S_MAX, _WIPE_S_PER_GIB = 60, 2**31 - 1, 30
 
 
-async def remove_directory(path: str) -> None:
-    """Delete the directory of a released hostPath volume, with everything in it. Raises OSError.
+async def remove_directory(path: str, root: Path = Path("/")) -> None:
+    """Delete the directory of a released hostPath volume from the node whose files are in `root`. Raises OSError.
 
     As upstream, it rejects a path outside /tmp with PermissionError, so that a volume that was created by hand cannot
     cause the deletion of a machine's own data.
     """
-    folder = Path(path)
+    root = await asyncio.to_thread(root.resolve)
+    folder = root / path.lstrip("/")
     # Resolve symlinks in the parent, which could lead out of /tmp. If the path itself is one, only the link is removed.
     parent = await asyncio.to_thread(folder.parent.resolve)
-    # The last condition rejects /tmp itself.
-    if folder.name in ("", "..") or not (parent / folder.name).is_relative_to(_DELETED_BELOW) or parent == Path("/"):
+    if folder.name in ("", "..") or not parent.is_relative_to(root / _DELETED_BELOW):
         raise PermissionError(f"host_path deleter only supports /tmp/.+ but received provided {path}")
     await asyncio.to_thread(_remove, parent / folder.name)
 

@@ -215,7 +215,8 @@ class VolumeController(Controller):
             return RECHECK_S
         await self._check_unchanged(volume)
         try:
-            await remove_directory(volume["spec"]["hostPath"]["path"])
+            for root in self.context.settings.node_roots():
+                await remove_directory(volume["spec"]["hostPath"]["path"], root)
         except OSError as error:
             # The first argument is a message if `remove_directory` rejected the path, and otherwise an errno.
             why = error.args[0] if isinstance(error.args[0], str) else f"{error.filename}: {error.strerror}"
