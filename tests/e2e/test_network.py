@@ -354,7 +354,7 @@ async def check_what_others_undo(w: TwoNodes) -> None:
     sh("ip route delete 10.244.1.0/24 && ip link delete kajitori-n2")
     await eventually(lambda: "10.96.0.21" in sh("nft list ruleset"), "rules of Services")
     await eventually(lambda: "masquerade fully-random" in sh("nft list ruleset"), "masquerading")
-    await eventually(lambda: sh("iptables -S").count("--comment kajitori") == 7, "a way through the firewall")
+    await eventually(lambda: sh("iptables -S").count("--comment kajitori") == 8, "a way through the firewall")
     await eventually(lambda: "10.244.1.0/24 via 10.89.0.2" in sh("ip route"), "the route to the other node's pods")
     assert await w.responds("10.96.0.21", "pod-b", 2) == {"a"}
     assert await w.responds(f"{w.pods['c']}:8080", "pod-a", 2) == {"c"}

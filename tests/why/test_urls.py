@@ -10,6 +10,7 @@ from kajitori.api.kinds import core, networking
 from kajitori.api.objects.forwarded_ports import FORWARDED_PORTS, INGRESS_PORTS
 from kajitori.dashboard.links import links
 from kajitori.dashboard.params import Params
+from kajitori.machines.facts import MachineFacts, annotations_for
 from kajitori.network.envoy.resources.clusters import Backend
 from kajitori.why.explanation import WhyError
 from kajitori.why.reader import Reader
@@ -110,6 +111,26 @@ async def test_an_ingress_leads_to_pods_or_to_the_broken_link(cluster):
     ):
         with pytest.raises(WhyError):
             await explain_url(cluster.client, url)
+
+
+async def test_a_closed_firewall_is_named_with_the_command_for_the_port(cluster):
+    public = service("web", "http")
+    public["spec"]["type"], public["spec"]["ports"][0]["nodePort"] = "NodePort", 30080
+    await cluster.apply([server("web"), public])
+    await cluster.advance(2)
+    node = (await cluster.client.list(core.NODE)).items[0]
+    address = node["status"]["addresses"][0]["address"]
+
+    async def advice(host):
+        chain = await explain_url(cluster.client, f"http://{host}/", "default")
+        assert not any(map(str.isascii, add_translations(chain.document())["ja"]["notes"]))
+        return [note.split("`")[1] for note in chain.notes if "firewall" in note]
+
+    assert await advice(f"{address}:30080") == []
+    annotations = annotations_for(MachineFacts(version="1", addresses=[address], firewall="ufw"), "")
+    await cluster.client.patch(core.NODE, node["metadata"]["name"], {"metadata": {"annotations": annotations}})
+    assert await advice(f"{address}:30080") == ["ufw allow 30080/tcp"]
+    assert await advice("localhost:30080") == await advice("web.default.svc.cluster.local") == []
 
 
 async def test_an_http_route_leads_to_pods_or_to_the_broken_link(cluster):

@@ -26,6 +26,8 @@ class MachineFacts:
     kubernetes_version: str = ""
     nodes: list[str] = field(default_factory=list)
     addresses: list[str] = field(default_factory=list)
+    firewall: str = ""
+    """The program whose rules drop incoming connections by default; empty if none does."""
     holds_virtual_ip: bool = False
     etcd_member: str = ""
     options: dict[str, str] = field(default_factory=dict)

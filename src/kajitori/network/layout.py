@@ -14,6 +14,9 @@ CNI_NETWORK = "kajitori"
 TABLE_PREFIX = "kajitori-"
 FORWARDED_LINK = "forwarded"
 """In a sandbox, the link on which the clients of forwarded ports arrive."""
+RESEND_LINK = "kajitori-fw0"
+ADMITTED_LINK = "kajitori-fw1"
+"""A veth pair, through which packets enter again once the host's firewall has admitted them."""
 VXLAN_DEVICE = "kajitori-vxlan"
 VXLAN_PORT = 8472
 DNS_PORT = 10053

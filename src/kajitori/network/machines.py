@@ -80,6 +80,13 @@ def trusted_machines(nodes: Iterable[Object], own_name: str, network: ClusterNet
     return frozenset(filter(None, found))
 
 
+def joined_addresses(nodes: Iterable[Object], own_name: str, network: ClusterNetwork) -> frozenset[str]:
+    """The addresses of other machines, also those that only a node itself names. It can reach all pods anyway."""
+    others = [node for node in nodes if is_elsewhere(node, own_name, network)]
+    named = (internal_ip_of(node, FAMILIES[number]) for node in others for number in network.families)
+    return trusted_machines(others, own_name, network).union(filter(None, named))
+
+
 def other_machines(
     nodes: Iterable[Object], own_name: str, network: ClusterNetwork, of: ClusterNetwork | None = None
 ) -> Mapping[str, frozenset[str]]:

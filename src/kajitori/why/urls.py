@@ -8,11 +8,13 @@ from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, key_of, name_of, spec_of, status_of
 from kajitori.api.objects.components import is_component_pod
 from kajitori.api.objects.exposure import is_internal
+from kajitori.api.objects.firewalls import allow_command
 from kajitori.api.objects.forwarded_ports import LOOPBACK, HostAddresses, Place
 from kajitori.api.objects.ingresses import class_names, class_of
 from kajitori.api.objects.pods import phase
 from kajitori.api.services import load_balancer_addresses
 from kajitori.client.interface import Client
+from kajitori.machines.facts import facts_of
 from kajitori.network.envoy.resources.clusters import Backend, service_named
 from kajitori.why.chain import Chain, Hop, State
 from kajitori.why.connections import defer_to_plugins
@@ -30,6 +32,7 @@ from kajitori.why.view import View
 _FROM_A_POD = "check a client with `kajitori why pod/CLIENT --to POD:PORT`"
 _INSIDE = "this address is for clients in the cluster, so the result holds for a pod"
 _PATHS_MAX = 8
+_FIREWALLS_MAX = 3
 _ALTERNATIVES_MAX = 8
 
 
@@ -37,12 +40,29 @@ async def explain_url(client: Client, url: str, namespace: str = "", view: View 
     """`namespace` is searched if the user may not list routes in all namespaces. Raises WhyError, StatusError and
     Disconnected."""
     view = view or View(client)
-    chain = await _follow_request(view, HttpRequest.of(url), namespace)
+    request = HttpRequest.of(url)
+    chain = await _follow_request(view, request, namespace)
     chain.hops = [await check_socket(each, view) for each in chain.hops]
     if pods := [each for each in chain.hops if each.kind == "Pod" and each.state != "broken"]:
         at = chain.hops.index(pods[0])
         chain.hops[at:at] = await defer_to_plugins(view, [], [each.namespace for each in pods])
+    if _INSIDE not in chain.notes and not any(each.state == "broken" for each in chain.hops):
+        chain.notes += _describe_firewalls(request, await view.some(core.NODE))
     return chain
+
+
+def _describe_firewalls(request: HttpRequest, nodes: Sequence[Object]) -> list[str]:
+    """Only the kernel knows which ports a firewall allows, so this names those firewalls that may be in the way."""
+    if request.is_local:
+        return []
+    machines = [(name_of(node), facts) for node in nodes if (facts := facts_of(node))]
+    addressed = [(name, facts) for name, facts in machines if request.host in facts.addresses]
+    return [
+        f"the firewall of {name} drops incoming connections by default: if other machines get no response, run "
+        f"`{allow_command(facts.firewall, request.port)}` there"
+        for name, facts in addressed or machines
+        if facts.firewall
+    ][:_FIREWALLS_MAX]
 
 
 async def check_socket(hop: Hop, view: View) -> Hop:

@@ -74,6 +74,14 @@ def test_only_new_nodes_in_a_sandbox_lose_the_hosts_files(
     assert record.host_files is shows_host
 
 
+@pytest.mark.parametrize(
+    ("text", "message"), [("192.168.1.5/24", "has host bits set"), ("lan", "write a range"), ("fe80::%a/64", "omit")]
+)
+def test_an_invalid_trusted_network_is_rejected(tmp_path: Path, text: str, message: str) -> None:
+    with pytest.raises(CommandError, match=message):
+        check_settings(Layout(tmp_path), ClusterRecord(trusted_network=("10.0.0.0/8", text)))
+
+
 def test_a_node_keeps_its_name() -> None:
     with pytest.raises(CommandError, match="node-1 cannot be renamed"):
         node_options.check_node_options(ClusterRecord(), ClusterRecord(node_name=("main",)))

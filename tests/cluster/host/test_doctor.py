@@ -8,7 +8,6 @@ import pytest
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord, write_record
 from kajitori.cluster.host import doctor, kernel_checks
-from kajitori.network.kernel.dropping_chains import DroppingChain
 from tests.support.command_line import kajitori
 
 
@@ -88,18 +87,6 @@ def test_old_kernel_is_a_warning_only() -> None:
     old, new = kernel_checks.version("5.10.0-33-amd64"), kernel_checks.version("6.1.0-41-amd64")
     assert (old.found, bool(old.remedy), old.fatal) == ("5.10.0-33-amd64 is older than 5.13", True, False)
     assert not new.remedy
-
-
-def test_dropping_firewall_is_reported_with_its_chains(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def dropping() -> list[tuple[str, DroppingChain]]:
-        return [("input", DroppingChain("ip", "filter", "INPUT"))]
-
-    monkeypatch.setattr("kajitori.network.kernel.dropping_chains.dropping_chains", dropping)
-    monkeypatch.setattr("os.geteuid", lambda: 0)
-    found = doctor._firewall()
-    assert found.found == "drops traffic (input: ip filter INPUT)"
-    assert "ufw allow" in found.remedy
-    assert not found.fatal
 
 
 @pytest.mark.parametrize(("store", "named"), [("etcd", True), ("sqlite", False)])

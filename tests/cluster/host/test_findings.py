@@ -17,6 +17,7 @@ from kajitori.kit.errors import CommandError
 from kajitori.kit.version import VERSION
 from kajitori.network.envoy.process.program import ENVOY_VARIABLE
 from kajitori.network.errors import NetworkError
+from kajitori.network.kernel.dropping_chains import Filtering, InputFirewall
 from tests.support.doubles import reroot, stub, write_files
 from tests.support.programs import fake_programs
 
@@ -56,7 +57,9 @@ def host(tmp_path, monkeypatch):
         "kajitori.kubelet.runtime.containerd_config.why_no_overlayfs",
         lambda root: "".join(map(Path.read_text, root.glob("why"))),
     )
-    monkeypatch.setattr("kajitori.network.kernel.dropping_chains.dropping_chains", AsyncMock(return_value=[]))
+    monkeypatch.setattr(
+        "kajitori.network.kernel.dropping_chains.input_firewall", AsyncMock(return_value=InputFirewall())
+    )
     versions = (
         VERSIONS
         | {"envoy": "1.40.0", "kubectl": VERSION[1:]}
@@ -164,11 +167,11 @@ def test_only_what_keeps_a_node_from_running_is_fatal(tmp_path, monkeypatch, pat
     ("result", "found", "remedy"),
     [
         (NetworkError("no nft"), "not checked: no nft", ""),
-        ([("input", "chain")], "firewalld drops traffic", "firewall-cmd --add-port"),
+        (InputFirewall(Filtering.BY_RULES), "allows incoming connections by default", ""),
+        (InputFirewall(Filtering.BY_DEFAULT, "ufw"), "ufw drops incoming connections by default", "ufw allow 443/tcp"),
     ],
 )
 def test_a_firewall_is_never_fatal(monkeypatch, result, found, remedy):
-    monkeypatch.setattr("kajitori.network.kernel.dropping_chains.dropping_chains", AsyncMock(side_effect=[result]))
-    monkeypatch.setattr("kajitori.network.podnet.firewalld.is_firewalld", "chain".__eq__)
+    monkeypatch.setattr("kajitori.network.kernel.dropping_chains.input_firewall", AsyncMock(side_effect=[result]))
     finding = doctor._firewall()
     assert (finding.name, finding.found, finding.fatal) == ("firewall", found, False) and remedy in finding.remedy

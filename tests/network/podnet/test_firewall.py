@@ -75,10 +75,16 @@ def test_chains_are_distinguished_by_their_hooks() -> None:
 
 def test_input_is_accepted_by_interface_and_not_by_address() -> None:
     """Addresses can be forged, but bridges cannot."""
-    assert wanted("input", NETWORK) == [("-i", "cni-kajitori"), ("-i", "kajitori0"), ("-i", "lo")]
+    assert wanted("input", NETWORK) == [
+        ("-i", "cni-kajitori"),
+        ("-i", "kajitori0"),
+        ("-i", "lo"),
+        ("-i", "kajitori-fw1"),
+    ]
     native = accept_rules(DroppingChain("inet", "mine", "in"), NETWORK, "input")
     assert native == (
-        'insert rule inet mine in iifname { "cni-kajitori", "kajitori0", "lo" } accept comment "kajitori a4bcf07b"\n'
+        'insert rule inet mine in iifname { "cni-kajitori", "kajitori0", "lo", "kajitori-fw1" } accept '
+        'comment "kajitori e7a00696"\n'
     )
 
 
@@ -88,7 +94,7 @@ def test_existing_rules_are_recognized() -> None:
 
 
 def test_other_machines_come_in_through_the_tunnel_and_by_tcp() -> None:
-    rules = wanted("input", NETWORK, ["192.0.2.12"])[3:]
+    rules = wanted("input", NETWORK, ["192.0.2.12"])[4:]
     assert rules == [
         ("-i", "kajitori-vxlan", "-p", "tcp"),
         ("-s", "192.0.2.12/32", "-p", "tcp"),

@@ -30,7 +30,7 @@ async def test_firewallds_table_is_edited_only_if_its_command_fails(monkeypatch,
 
 
 def test_a_virtual_ip_opens_only_the_group_of_vrrp():
-    assert wanted("input", ClusterNetwork(has_virtual_ip=True))[3:] == [("-d", "224.0.0.18/32")]
+    assert wanted("input", ClusterNetwork(has_virtual_ip=True))[4:] == [("-d", "224.0.0.18/32")]
 
 
 @pytest.mark.parametrize("has_virtual_ip", [True, False])

@@ -22,11 +22,14 @@ from tests.support.programs import fake_programs
 PROGRAMS = ("ip", "bridge", "nft", "iptables", "ip6tables")
 _PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 _HOLDER = """
-import socket
-link = socket.socket(fileno=0)
+import ctypes, socket
+link, own = socket.socket(fileno=0), open("/proc/self/ns/net")
 link.send(b"!")
-while kind := link.recv(3):
-    with socket.socket(*kind) as made:
+while request := link.recv(64):
+    netns = open(b"/run/netns/" + request[3:]) if request[3:] else own
+    assert ctypes.CDLL(None).setns(netns.fileno(), 0) == 0
+    with socket.socket(*request[:3]) as made:
+        ctypes.CDLL(None).setns(own.fileno(), 0)
         socket.send_fds(link, [b"!"], [made.fileno()])
 """
 
@@ -53,8 +56,9 @@ class Namespace:
         except subprocess.CalledProcessError:
             pytest.skip(f"the kernel rejects: {script}")
 
-    def socket(self, family=socket.AF_INET, kind=socket.SOCK_STREAM, protocol=0):
-        self._link.send(bytes((family, kind, protocol)))
+    def socket(self, family=socket.AF_INET, kind=socket.SOCK_STREAM, protocol=0, *, netns=""):
+        """`netns` names a further namespace that a script has added."""
+        self._link.send(bytes((family, kind, protocol)) + netns.encode())
         return socket.socket(fileno=socket.recv_fds(self._link, 1, 1)[1][0])
 
     def sockets(self) -> SimpleNamespace:

@@ -5,7 +5,7 @@ from pathlib import Path
 
 from kajitori.app.settings.apiserver_processes import check_processes
 from kajitori.app.settings.features import checked_features, features_of
-from kajitori.app.settings.machine_addresses import check_new_virtual_ip, warn_of_other_servers
+from kajitori.app.settings.machine_addresses import check_new_virtual_ip, check_trusted_networks, warn_of_other_servers
 from kajitori.app.settings.node_options import check_node_options
 from kajitori.app.settings.pod_capacity import pod_capacity
 from kajitori.app.settings.secure_defaults import kubelet_settings_file, placed
@@ -45,6 +45,7 @@ def check_settings(layout: Layout, record: ClusterRecord) -> None:
     before = stored_record(layout) or ClusterRecord()
     check_processes(record)
     check_new_virtual_ip(layout, before, record)
+    check_trusted_networks(record)
     if record.backup_dir != before.backup_dir:  # a disk that is missing later must not stop the cluster
         check_backup_dir(record)
     if record.volume_dir != before.volume_dir:

@@ -82,6 +82,7 @@ class MachineReport:
         self._layout = layout
         self._record = record
         self._clock = clock
+        self.firewall = ""
         # The version is read now: after `pip install`, the installed one is no longer the one that runs.
         self._facts = MachineFacts(
             version=installed_version(),
@@ -98,6 +99,7 @@ class MachineReport:
             self._facts,
             nodes=list(record.node_names),
             addresses=list(filter(None, (record.address, record.second_machine_ip))),
+            firewall=self.firewall,
             holds_virtual_ip=is_held_here(record),
             stopped=[each.arguments for each in stopped_components(layout, record)],
             not_running=[

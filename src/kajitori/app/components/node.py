@@ -41,6 +41,7 @@ from kajitori.cluster.datadir.space_limit import write_space_limit
 from kajitori.cluster.host.readiness import notify_ready
 from kajitori.cluster.host.stopped import Stoppable
 from kajitori.cluster.nodes.configurations import (
+    boundary_config,
     cni_chain_config,
     component_ports,
     gateway_config,
@@ -83,6 +84,7 @@ from kajitori.network.ingress_identity import envoy_group
 from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.kernel.netns import enter_netns, take_hostname
 from kajitori.network.layout import DNS_PORT, SPARE_DNS_PORT, ClusterNetwork, netns_of
+from kajitori.network.podnet.boundary import Boundary
 from kajitori.network.podnet.cni import PodNetwork
 from kajitori.network.podnet.cni_chain import CniChain
 from kajitori.network.podnet.cni_plugins import provide_plugins
@@ -327,6 +329,10 @@ class _Node:
         if self._number == 1:
             reach = Reachability(self._name, network, cache, clock, self._components.failing, self._condition.changed)
             services.append(keep("the reachability check", reach.run))
+            boundary = Boundary(
+                boundary_config(self._record, self._name), cache, clock, kernel, self._reports.report_firewall
+            )
+            services.append(keep("the rules that keep other machines out", boundary.run))
         if "proxy" not in self._options.disable:
             services += self._proxies(network, client, cache)
         if "dns" not in self._options.disable:

@@ -208,6 +208,11 @@ class NodeComponents:
                 group.create_task(self._machine.follow_files(self._changed.set))
                 group.create_task(self._machine.follow_volumes(self._changed.set))
 
+    def report_firewall(self, program: str) -> None:
+        if self._machine is not None and self._machine.firewall != program:
+            self._machine.firewall = program
+            self._changed.set()
+
     def report_ports(self, of_pods: list[Forward]) -> None:
         """Annotate the Node with the forwards of its pods, and a machine's first Node with all other ports too."""
         forwards = list(of_pods)

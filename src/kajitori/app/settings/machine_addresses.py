@@ -1,4 +1,6 @@
-"""Checks --node-ip and --virtual-ip. Functions raise CommandError."""
+"""Checks --node-ip, --virtual-ip and --trusted-network. Functions raise CommandError."""
+
+from ipaddress import ip_network
 
 from kajitori.client.servers import host_and_port
 from kajitori.cluster.datadir.addresses import outside_addresses
@@ -20,6 +22,16 @@ def reject_unreachable_cluster(record: ClusterRecord) -> None:
                 f"{option} is for a cluster that other machines can join: start it as root, with a real node and "
                 f"without --name, or pass {option} ''"
             )
+
+
+def check_trusted_networks(record: ClusterRecord) -> None:
+    for text in record.trusted_network:
+        try:
+            ip_network(text)
+        except ValueError as error:
+            raise CommandError(f"--trusted-network: {error}: write a range such as 192.168.1.0/24") from error
+        if "%" in text:
+            raise CommandError(f"--trusted-network {text}: omit the interface after %")
 
 
 def reject_isolating_move(layout: Layout, before: ClusterRecord, record: ClusterRecord) -> None:

@@ -237,6 +237,15 @@ class ClusterOptions:
         section=NETWORK,
         metavar="DOMAIN",
     )
+    trusted_network: tuple[str, ...] = _option(
+        (),
+        Scope.MACHINE,
+        "Network whose machines may reach pods, ClusterIPs and node ports through this machine. Repeatable.",
+        "repeated",
+        NETWORK,
+        metavar="CIDR",
+        is_advanced=True,
+    )
     tunnel: str = _option(
         "auto",
         Scope.MACHINE,

@@ -161,32 +161,24 @@ def _has_module(name: str) -> bool:
 
 
 def _firewall() -> Finding:
-    """Find chains that drop traffic. Nodes let their pods through; only the owner opens ports to other machines."""
+    """Nodes let the cluster's own traffic through; only the owner opens ports to other machines."""
+    from kajitori.api.objects.firewalls import allow_command
     from kajitori.network.errors import NetworkError
-    from kajitori.network.kernel.dropping_chains import dropping_chains
-    from kajitori.network.podnet.firewalld import is_firewalld
+    from kajitori.network.kernel.dropping_chains import input_firewall
 
     if os.geteuid() != 0:
         return Finding("firewall", "not checked, because this needs root")
     try:
-        dropping = asyncio.run(dropping_chains())
+        program = asyncio.run(input_firewall()).program
     except NetworkError as error:
         return Finding("firewall", f"not checked: {error}")
-    if not dropping:
-        return Finding("firewall", "allows traffic")
-    if any(is_firewalld(chain) for _, chain in dropping):
-        return Finding(
-            "firewall",
-            "firewalld drops traffic",
-            "nodes add the cluster's networks to the zone trusted; open ports for external clients, such as "
-            "`firewall-cmd --add-port=443/tcp` for Ingresses, and 6443/tcp for joining machines",
-        )
-    chains = ", ".join(f"{hook}: {chain.family} {chain.table} {chain.name}" for hook, chain in dropping)
+    if not program:
+        return Finding("firewall", "allows incoming connections by default")
     return Finding(
         "firewall",
-        f"drops traffic ({chains})",
-        "nodes allow the cluster's own traffic; open ports for external clients, such as `ufw allow 443/tcp` for "
-        "Ingresses, and 6443/tcp for joining machines",
+        f"{program} drops incoming connections by default",
+        f"allow each port that other machines need, as with `{allow_command(program, 443)}`: 80 and 443 for Ingresses, "
+        "6443 for joining machines, and every node port, load balancer port and host port",
     )
 
 

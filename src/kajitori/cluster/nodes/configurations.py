@@ -51,6 +51,7 @@ from kajitori.network.ingress.controller import IngressConfig
 from kajitori.network.ingress_identity import envoy_group
 from kajitori.network.kernel.sysctl_record import RECORD
 from kajitori.network.layout import DNS_PORT, VXLAN_PORT
+from kajitori.network.podnet.boundary import BoundaryConfig
 from kajitori.network.podnet.cni import PodNetworkConfig
 from kajitori.network.podnet.cni_chain import CniChainConfig
 from kajitori.network.proxy.node_ports import ANY_NODE_ADDRESS
@@ -166,6 +167,16 @@ def pod_network_config(layout: Layout, record: ClusterRecord, node: str) -> PodN
         network=cluster_network(record),
         tracking=read_settings(record.proxy).tracking,
         sysctl_record=RECORD if record.number_of(node) == 1 else None,
+    )
+
+
+def boundary_config(record: ClusterRecord, node: str) -> BoundaryConfig:
+    return BoundaryConfig(
+        node_name=node,
+        network=cluster_network(record),
+        trusted_networks=record.trusted_network,
+        has_pod_network=record.has_pod_network,
+        interface=record.interface,
     )
 
 

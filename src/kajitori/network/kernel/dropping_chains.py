@@ -7,11 +7,13 @@ They drop by their policy or by a rule without any condition, perhaps in a chain
 import json
 import os
 import shutil
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
+from enum import Enum, auto
 from pathlib import Path
 from typing import Any, TypeVar
 
+from kajitori.api.objects.firewalls import FIREWALLD, IPTABLES, NFTABLES, UFW
 from kajitori.network.family import FAMILIES, IPFamily
 from kajitori.network.kernel.command import run
 from kajitori.network.layout import TABLE_PREFIX, ClusterNetwork
@@ -65,6 +67,54 @@ async def dropping_chains() -> list[tuple[str, DroppingChain]]:
         for hook in find_legacy_dropping(rules):
             found.append((hook, DroppingChain(family.nft, "filter", hook.upper(), is_legacy=True)))
     return found
+
+
+class Filtering(Enum):
+    """How other programs filter the packets for the host itself."""
+
+    NONE = auto()
+    BY_RULES = auto()
+    """They have rules, which may drop some."""
+    BY_DEFAULT = auto()
+    """They drop all that no rule accepts."""
+
+
+@dataclass(frozen=True, slots=True)
+class InputFirewall:
+    filtering: Filtering = Filtering.NONE
+    program: str = ""
+    """For a firewall that drops by default, the program that manages it."""
+
+
+async def input_firewall() -> InputFirewall:
+    """Raises NetworkError."""
+    found = InputFirewall()
+    for item in json.loads(await run("nft", "-json", "list", "chains"))["nftables"]:
+        chain = item.get("chain", {})
+        if (chain.get("hook"), chain.get("type")) != ("input", "filter") or chain["table"].startswith(TABLE_PREFIX):
+            continue
+        whole = await _read((chain["family"], chain["table"], chain["name"]))
+        if dropping := find_dropping(whole, "input"):
+            names = [each["chain"]["name"] for each in whole if "chain" in each]
+            return InputFirewall(Filtering.BY_DEFAULT, _program_of(dropping[0], names))
+        if any("rule" in each for each in whole):
+            found = InputFirewall(Filtering.BY_RULES)
+    for family in legacy_families():
+        rules = await run(f"{family.iptables}-legacy", "-w", "-S")
+        if "input" in find_legacy_dropping(rules):
+            chain = DroppingChain(family.nft, "filter", "INPUT", is_legacy=True)
+            return InputFirewall(Filtering.BY_DEFAULT, _program_of(chain, rules.split()))
+        if "\n-A INPUT " in rules:
+            found = InputFirewall(Filtering.BY_RULES)
+    return found
+
+
+def _program_of(chain: DroppingChain, further_chains: Collection[str]) -> str:
+    if chain.table == FIREWALLD:
+        return FIREWALLD
+    if any(name.startswith(UFW) for name in further_chains):
+        return UFW
+    return IPTABLES if chain.is_iptables else NFTABLES
 
 
 async def _read(place: Place) -> list[Mapping[str, Any]]:

@@ -73,6 +73,17 @@ def read_all_results() -> Iterator[PodResult]:
             yield found
 
 
+def read_host_ports() -> Iterator[tuple[str, int]]:
+    """Yield the protocol, in lower case, and the number of each host port of our pods, in any CNI network."""
+    for path in (path for directory in RESULTS for path in directory.glob("*-eth0")):
+        with suppress(OSError, ValueError, KeyError, TypeError):  # half written, or without host ports
+            text = path.read_text()
+            # Only the pods of our node agents have its annotations.
+            for mapping in json.loads(text)["capabilityArgs"]["portMappings"] if '"io.kajitori.' in text else ():
+                fields = {name.lower(): value for name, value in mapping.items()}  # Go reads names in any case
+                yield fields["protocol"].lower(), int(fields["hostport"])
+
+
 @dataclass(frozen=True, slots=True)
 class StrayPod:
     """A pod whose address the built-in network has not reserved. `name` includes the namespace."""

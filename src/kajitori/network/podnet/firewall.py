@@ -2,7 +2,8 @@
 
 Docker and many hardened hosts drop forwarded packets; `ufw enable` drops incoming ones, by which pods reach the DNS
 server and the API. Accepting packets in a table of our own would not help, since a packet must pass every table. So the
-rules are inserted at the head of the chain that drops, with a comment by which they are found again.
+rules are inserted at the head of the chain that drops, with a comment by which they are found again. They let
+anybody's packets be forwarded to pods, because `boundary_rules` decides about those.
 """
 
 import hashlib
@@ -16,7 +17,9 @@ from kajitori.network.family import IPV4, IPFamily, family_of
 from kajitori.network.kernel.command import nft, run
 from kajitori.network.kernel.dropping_chains import HOOKS, DroppingChain, dropping_chains, legacy_families
 from kajitori.network.layout import (
+    ADMITTED_LINK,
     POD_BRIDGE,
+    RESEND_LINK,
     VXLAN_DEVICE,
     VXLAN_PORT,
     ClusterNetwork,
@@ -52,6 +55,7 @@ def wanted(
         return [(side, cidr) for cidr in own for side in ("-s", "-d")]
     side, outer = ("-i", "-s") if hook == "input" else ("-o", "-d")
     found: list[Rule] = [(side, link) for link in (POD_BRIDGE, network.bridge, "lo")]
+    found.append((side, ADMITTED_LINK if hook == "input" else RESEND_LINK))
     if network.has_virtual_ip and IPV4 in families:
         found.append(("-d", VRRP_GROUP))
     if machines:

@@ -20,6 +20,7 @@ from kajitori.network.layout import (
     CNI_NETWORK,
     NETNS_PREFIX,
     POD_BRIDGE,
+    RESEND_LINK,
     TABLE_PREFIX,
     UPLINK_PREFIX,
     VXLAN_DEVICE,
@@ -109,7 +110,7 @@ async def _remove_links(network: ClusterNetwork) -> None:
 def plan_link_removal(links: Iterable[str], network: ClusterNetwork) -> list[str]:
     def is_ours(name: str) -> bool:
         uplink = name.removeprefix(UPLINK_PREFIX)
-        return name in (POD_BRIDGE, VXLAN_DEVICE, network.bridge) or (uplink != name and uplink.isdigit())
+        return name in (POD_BRIDGE, RESEND_LINK, VXLAN_DEVICE, network.bridge) or (uplink != name and uplink.isdigit())
 
     return [f"link delete {name}" for name in sorted(links) if is_ours(name)]
 
