@@ -15,11 +15,21 @@ def test_addresses_and_ranges_are_merged():
     assert read_trusted_proxies({"data": data}) == (TrustedProxies(("10.0.0.0/8", "fd00::/8"), ("192.0.2.7/32",)), [])
 
 
-@pytest.mark.parametrize("entry", ["proxy.test", "10.0.0.7/8", "*", "fe80::1%eth0"])
-def test_an_invalid_entry_trusts_nobody_and_leaves_the_others(entry):
-    proxies, notices = read_trusted_proxies({"data": {"proxy-protocol": f"{entry} 192.0.2.7", "use-it": "true"}})
+def test_comments_are_skipped():
+    text = "# 198.51.100.0/24\n192.0.2.7 # was 192.0.2.8\r\n\n#192.0.2.9"
+    assert read_trusted_proxies({"data": {"proxy-protocol": text}}) == (TrustedProxies((), ("192.0.2.7/32",)), [])
+
+
+@pytest.mark.parametrize(
+    ("word", "reason"),
+    [
+        *((word, f"{word!r} is no address") for word in ("proxy.test", "//", "*", "fe80::1%eth0")),
+        ("192.168.1.5/24", "192.168.1.5/24 has host bits set: write 192.168.1.5 for that address, or 192.168.1.0/24"),
+    ],
+)
+def test_a_line_with_an_invalid_word_trusts_nobody_and_leaves_the_others(word, reason):
+    data = {"proxy-protocol": f"192.0.2.7\n192.0.2.8 {word} 192.0.2.9", "use-it": "true"}
+    proxies, (of_key, of_line) = read_trusted_proxies({"data": data})
     assert proxies == TrustedProxies(proxy_protocol=("192.0.2.7/32",))
-    assert [notice.message.partition(" is ignored")[0] for notice in notices] == [
-        "key use-it",
-        f"proxy-protocol: {entry!r}",
-    ]
+    assert of_key.message.startswith("key use-it is ignored")
+    assert of_line.message.startswith(f"proxy-protocol: line 2 is ignored, because {reason}")
