@@ -5,13 +5,15 @@ from collections import Counter
 from dataclasses import replace
 
 import pytest
+from cryptography.hazmat.primitives.asymmetric import ec
 
 from kajitori.network.gateway.machine import share_ports
 from kajitori.network.ingress.compiler import compile_ingress
 from kajitori.why import gateway_routes, ingress_routes
 from kajitori.why.http_request import HttpRequest
 from tests.support.network.gateways import TO_WEB, compiled, gateway, listener, match, route, world
-from tests.support.network.served import at_host, site
+from tests.support.network.ingresses import key_pair
+from tests.support.network.served import at_host, secret, site
 
 pytestmark = pytest.mark.sweep
 
@@ -51,6 +53,38 @@ def test_ingress_rules(served):
                 actual = response.seen["headers"]["host"] if response.status == 200 else None
                 assert (rule and rule.owner.name) == actual, (seed, request)
     assert min(outcomes[200], outcomes[404]) > 50
+
+
+TLS = {"tls": [{"hosts": ["shop.test"], "secretName": "pair"}]}
+PASSWORD = {"auth_type": "basic", "auth_secret": "users"}
+SECURE_NEIGHBOUR = site("/other", name="b", spec=TLS)
+
+
+@pytest.mark.parametrize(
+    ("ingresses", "status"),
+    [
+        ([site(spec=TLS)], 200),
+        ([site(spec=TLS | {"ingressClassName": "nginx"})], 308),
+        ([site(spec={"ingressClassName": "nginx"})], 200),
+        ([site(spec=TLS, proxy_body_size="1m")], 308),
+        ([site(proxy_body_size="1m"), SECURE_NEIGHBOUR], 308),
+        ([site(spec=TLS | {"ingressClassName": "nginx"}, ssl_redirect="false")], 200),
+        ([site(**PASSWORD)], 401),
+        ([site(spec=TLS, ssl_redirect="false", **PASSWORD)], 308),
+        ([site(ssl_redirect="false", **PASSWORD), SECURE_NEIGHBOUR], 308),
+        ([site(spec=TLS, ssl_redirect="false", auth_url="http://web.shop.svc.cluster.local/")], 308),
+        ([at_host("", site(spec=TLS, **PASSWORD))], 308),
+        ([at_host("*.test", site(spec=TLS, **PASSWORD))], 308),
+    ],
+)
+def test_redirects_to_https(served, ingresses, status):
+    pair = dict(
+        zip(("tls.crt", "tls.key"), key_pair(ec.generate_private_key(ec.SECP256R1()), "shop.test"), strict=True)
+    )
+    served.serve(*ingresses, secret("pair", pair), secret("users", {"auth": b"ann:{PLAIN}word"}))
+    assert served.ask().status == status
+    rule = ingress_routes.rule_for(HttpRequest.of("http://shop.test/"), ingresses)
+    assert rule.needs_https(has_certificate=False) == (status == 308)
 
 
 def test_http_routes(served):

@@ -10,6 +10,7 @@ from kajitori.api.errors import NotFound
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, annotations_of, key_of, name_of, spec_of, status_of
 from kajitori.api.objects.ingresses import NGINX_PREFIX, class_names, class_of
+from kajitori.network.envoy.resources.certificates import covers
 from kajitori.network.envoy.resources.clusters import Backend
 from kajitori.network.envoy.resources.routes import match_of
 from kajitori.network.envoy.resources.rules import Rule
@@ -39,8 +40,12 @@ def rule_for(request: HttpRequest, ingresses: Sequence[Object]) -> Rule | None:
     """The rule that takes the request, among the Ingresses of one controller."""
     routing = route([read_ingress(ingress, with_unread_ca) for ingress in by_age(ingresses)])
     by_host, path = routing.by_host(), request.canonical_path or request.merged_path
-    rules = [*by_host[request.virtual_host(by_host) or ""], *filter(None, [routing.default])]
-    return next((rule for rule in rules if request.matches(match_of(rule), path)), None)
+    host = request.virtual_host(by_host) or ""
+    rules = [*by_host[host], *filter(None, [routing.default])]
+    found = next((rule for rule in rules if request.matches(match_of(rule), path)), None)
+    # Secrets are not read, so the certificate of every TLS entry is taken to be usable.
+    secure_hosts = {name for entry in routing.tls for name in entry.hosts or entry.ruled}
+    return replace(found, has_tls=True) if found and covers(secure_hosts, host) else found
 
 
 def with_unread_ca(settings: Settings) -> Settings:
@@ -141,7 +146,15 @@ async def _certificate_hops(reader: Reader, request: HttpRequest, ingress: Objec
 
 def _routing_only(ingress: Object) -> Object:
     """Annotations that the built-in controller cannot enforce do not close the Ingress of another one."""
-    routing = ("use-regex", "rewrite-target", "canary", "server-alias", "permanent-redirect", "temporal-redirect")
+    routing: tuple[str, ...] = (
+        "use-regex",
+        "rewrite-target",
+        "canary",
+        "server-alias",
+        "permanent-redirect",
+        "temporal-redirect",
+    )
+    routing += ("ssl-redirect", "force-ssl-redirect")
     kept = {NGINX_PREFIX + name: text for name in routing if (text := annotations_of(ingress).get(NGINX_PREFIX + name))}
     return {**ingress, "metadata": {**ingress["metadata"], "annotations": kept}}
 
@@ -175,7 +188,7 @@ def _conditions(request: HttpRequest, rule: Rule) -> list[str]:
     }
     if needed := [words for words, setting in needs.items() if setting]:
         notes.append(f"the Ingress also checks for {' and '.join(needed)}")
-    if request.scheme == "http" and (settings.force_https_redirect or (settings.https_redirect and rule.has_tls)):
+    if request.scheme == "http" and not settings.redirects and rule.needs_https(has_certificate=False):
         notes.append("the Ingress first redirects HTTP to HTTPS")
     if (
         rule.written.strip("/")

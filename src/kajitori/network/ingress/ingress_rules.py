@@ -37,7 +37,7 @@ def by_age(ingresses: Iterable[Object]) -> list[Object]:
 def read_ingress(ingress: Object, complete: Callable[[Settings], Settings] = lambda settings: settings) -> Reading:
     """`complete` adds what the settings need from other objects."""
     owner, spec = key_of(ingress), spec_of(ingress)
-    settings, complaints = read_settings(annotations_of(ingress), owner.namespace)
+    settings, complaints = read_settings(annotations_of(ingress), owner.namespace, class_of(ingress))
     hosts = [_host_of(entry) for entry in spec.get("rules") or ()]
     if settings.client_auth and ("" in hosts or not hosts):
         settings = settings.close("client certificates need a host in every rule")
@@ -67,8 +67,9 @@ def read_ingress(ingress: Object, complete: Callable[[Settings], Settings] = lam
                 notices.append(Notice(owner, ANNOTATION, said))
     if settings.www_redirect:
         rules += [_www_redirect(host, owner) for host in dict.fromkeys(hosts) if host and "*" not in host]
-    if settings.https_redirect and (listed := _listed_for_tls(spec, hosts)):
-        rules = [replace(rule, has_tls=rule.for_alias or covers(listed, rule.host)) for rule in rules]
+    if settings.prefers_https and (listed := _listed_for_tls(spec, hosts)):
+        rules = [replace(rule, has_tls=_has_tls(rule, listed)) for rule in rules]
+        default = default and replace(default, has_tls=_has_tls(default, listed))
     aliases = frozenset(rule.host for rule in rules if rule.for_alias).union(settings.aliases)
     tls = tuple(_tls_entries(spec, owner, frozenset(hosts), aliases))
     return Reading(tuple(rules), None if hosts else default, tls, tuple(notices))
@@ -145,6 +146,14 @@ def _www_redirect(host: str, owner: ObjectKey) -> Rule:
 def _listed_for_tls(spec: dict[str, Any], hosts: Sequence[str]) -> set[str]:
     """An entry without hosts is for all of them."""
     return {host.lower() for entry in spec.get("tls") or () for host in entry.get("hosts") or hosts}
+
+
+def _has_tls(rule: Rule, listed: set[str]) -> bool:
+    """A rule for many hosts that asks for credentials has TLS as soon as one of these hosts has."""
+    if rule.for_alias or covers(listed, rule.host):
+        return True
+    asks_credentials = bool(rule.settings.auth or rule.settings.external_auth)
+    return asks_credentials and any(not rule.host or covers([rule.host], host) for host in listed)
 
 
 def _host_of(entry: dict[str, Any]) -> str:

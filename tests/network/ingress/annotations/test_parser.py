@@ -32,7 +32,7 @@ def prefixed(prefix, pairs):
 
 BACK = "=${scheme}://${http_host}${escaped_request_uri}"
 MEANINGS = [
-    ("ssl-redirect=1 preserve-trailing-slash=f", {"https_redirect": True, "strips_trailing_slash": True}),
+    ("ssl-redirect=0 preserve-trailing-slash=f", {"https_redirect": False, "strips_trailing_slash": True}),
     ("kubernetes.io/ingress.allow-http=False", {"force_https_redirect": True}),
     (f"{TRAEFIK}router.tls=True", {"scheme": "https"}),
     (f"{TRAEFIK}router.entrypoints=web,websecure", {}),
@@ -121,13 +121,14 @@ MEANINGS = [
 
 @pytest.mark.parametrize(("given", "fields"), MEANINGS)
 def test_an_annotation_changes_only_its_own_settings(given, fields):
-    assert read(given) == (Settings(**fields), [])
+    is_for_nginx = bool(given) and "kubernetes.io/" not in given
+    assert read(given) == (Settings(**{"https_redirect": is_for_nginx} | fields), [])
 
 
 def test_booleans_are_those_of_gos_parse_bool():
     for word, digit in (("true", "1"), ("false", "0")):
         for text in (digit, word, word[0], word[0].upper(), word.upper(), word.title()):
-            assert read(f"use-regex={text}") == (Settings(use_regex=word == "true"), [])
+            assert read(f"use-regex={text}") == (Settings(https_redirect=True, use_regex=word == "true"), [])
 
 
 @pytest.mark.parametrize(

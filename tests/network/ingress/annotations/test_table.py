@@ -73,7 +73,7 @@ def test_exactly_the_implemented_ones_are_read(monkeypatch: pytest.MonkeyPatch) 
 def test_unimplemented_annotations_are_named_in_an_event() -> None:
     for name in of(Treatment.IGNORED):
         said = f"annotation {PREFIX}{name} is ignored: {BY_NAME[name].text}"
-        assert read_settings({PREFIX + name: "true"}, "shop") == (Settings(), [said])
+        assert read_settings({PREFIX + name: "true"}, "shop") == (Settings(https_redirect=True), [said])
     for name in of(Treatment.CLOSES):
         assert outcome({PREFIX + name: "true"}) == (503, {"IngressClosed"})
         assert outcome({PREFIX + name: "false"}) == (200, set())

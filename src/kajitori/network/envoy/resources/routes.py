@@ -21,7 +21,7 @@ from kajitori.network.envoy.resources.patterns import path_pattern
 from kajitori.network.envoy.resources.rate_limits import Buckets
 from kajitori.network.envoy.resources.request_metrics import RouteLabels
 from kajitori.network.envoy.resources.retries import with_repetition
-from kajitori.network.envoy.resources.rules import ACME, Rule
+from kajitori.network.envoy.resources.rules import Rule
 from kajitori.network.envoy.resources.scripts import DISABLED, SCRIPTS, sources
 from kajitori.network.envoy.resources.settings import RateLimit
 from kajitori.network.envoy.resources.table import Table
@@ -158,7 +158,7 @@ class _HostCompiler:
         ]
         if settings.redirects:
             return [*found, {"match": match, **redirect_of(rule)}]
-        if self._needs_https(rule):
+        if rule.needs_https(has_certificate=self.has_certificate):
             port = f":{self._https_port}" if self._https_port != 443 else ""
             wanted = {"https_port": port, "strips_slash": settings.strips_trailing_slash}
             found.append({"match": _with(match, PLAIN_HTTP), **Location(rule).redirect(308, **wanted)})
@@ -174,12 +174,6 @@ class _HostCompiler:
         for headers, backends in _backends(rule, target):
             found += with_repetition({**fields, "match": _with(match, *headers), "route": backends | fields["route"]})
         return found
-
-    def _needs_https(self, rule: Rule) -> bool:
-        settings = rule.settings
-        if settings.client_auth and settings.client_auth.mode == "on" and not rule.written.startswith(ACME):
-            return True
-        return settings.force_https_redirect or (settings.https_redirect and (self.has_certificate or rule.has_tls))
 
 
 def _respond(match: Resource, status: int, body: str) -> Resource:

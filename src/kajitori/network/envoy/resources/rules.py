@@ -44,6 +44,13 @@ class Rule:
     canary: "Rule | None" = None
     """The rule of another Ingress that takes a part of the requests."""
 
+    def needs_https(self, *, has_certificate: bool) -> bool:
+        """Whether plain HTTP is redirected. `has_certificate` is whether any Ingress has one for the host."""
+        settings = self.settings
+        if settings.client_auth and settings.client_auth.mode == "on" and not self.written.startswith(ACME):
+            return True
+        return settings.force_https_redirect or (settings.prefers_https and (has_certificate or self.has_tls))
+
 
 @dataclass(frozen=True, slots=True)
 class TlsEntry:

@@ -185,6 +185,11 @@ class Settings:
         return (*found, self.satisfy_any) if any(found) else ()
 
     @property
+    def prefers_https(self) -> bool:
+        """Whether plain HTTP is redirected on a host with TLS. No annotation lets credentials travel in the clear."""
+        return self.https_redirect or bool(self.auth or self.external_auth)
+
+    @property
     def redirects(self) -> bool:
         """Whether every request is redirected."""
         return bool(self.redirect_to) or self.rewrite_target.startswith(("http://", "https://", "${scheme}"))

@@ -21,19 +21,22 @@ from kajitori.network.ingress.annotations.traefik import OF_INGRESS, with_router
 PREFIX = NGINX_PREFIX
 _ALLOW_HTTP = "kubernetes.io/ingress.allow-http"
 _DEFAULTS = Settings()
+_NGINX_DEFAULTS = Settings(https_redirect=True)
 _SUGGESTIONS_MAX = 20
 _ORIGINS_MAX = 100
 
 
-def read_settings(annotations: Mapping[str, str], namespace: str) -> tuple[Settings, list[str]]:
+def read_settings(annotations: Mapping[str, str], namespace: str, class_name: str = "") -> tuple[Settings, list[str]]:
     """The settings, and a message for each annotation that is ignored."""
+    # Whoever writes for ingress-nginx relies on its redirect to HTTPS.
+    is_for_nginx = "nginx" in class_name or any(name.startswith(PREFIX) for name in annotations)
     internal_mark = find_internal_mark(annotations)
     if not internal_mark and _ALLOW_HTTP not in annotations and not any(map(is_for_a_controller, annotations)):
-        return _DEFAULTS, []
+        return _NGINX_DEFAULTS if is_for_nginx else _DEFAULTS, []
     ours = {name.removeprefix(PREFIX): text for name, text in annotations.items() if name.startswith(PREFIX)}
     reader = Reader(ours, namespace)
     has_snippet = reader.has("server-snippet")
-    settings = with_router(with_access(_read(reader), reader), annotations, reader)
+    settings = with_router(with_access(_read(reader, is_for_nginx=is_for_nginx), reader), annotations, reader)
     if annotations.get(_ALLOW_HTTP, "").lower() == "false":
         settings = replace(settings, force_https_redirect=True)
     closes_host = has_snippet or any(reason.startswith(f"{PREFIX}auth-tls-") for reason in reader.closing)
@@ -71,7 +74,7 @@ def _sort_rest(reader: Reader) -> None:
         reader.problems.append(f"{subject} ignored: {reason}")
 
 
-def _read(reader: Reader) -> Settings:
+def _read(reader: Reader, *, is_for_nginx: bool) -> Settings:
     permanent = reader.take("permanent-redirect", values.url, "")
     temporal = reader.take("temporal-redirect", values.url, "")
     code = reader.take("permanent-redirect-code", values.redirect_code, 301)
@@ -84,7 +87,7 @@ def _read(reader: Reader) -> Settings:
     host = headers.pop("host", "")
     has_target, target = reader.has("rewrite-target"), reader.take("rewrite-target", values.rewrite_target, "")
     return Settings(
-        https_redirect=reader.flag("ssl-redirect"),
+        https_redirect=reader.flag("ssl-redirect", is_for_nginx),
         force_https_redirect=reader.flag("force-ssl-redirect"),
         strips_trailing_slash=not reader.flag("preserve-trailing-slash", True),
         redirect_to=temporal or permanent,
