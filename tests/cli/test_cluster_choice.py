@@ -2,6 +2,7 @@
 
 import base64
 import json
+import re
 import shlex
 from pathlib import Path
 
@@ -22,50 +23,40 @@ DEFAULT, KUBECTLS, REJECTED = "default", ".kube", None
 """The results: the default directory, kubectl's own configuration, and none."""
 
 GROUPS = {
-    "operates": "down, restart, kubectl get pods, kubeconfig, status, logs, backup, certificates, token create, "
-    "token list, node list, node add, node exec, component stop, component start, image build, image load, image list, "
-    "image save",
-    "queries": "why, dashboard, history, mcp, rolling, lab snapshot",
-    "destroys": "down --purge, restore --claim a/b, kubectl delete pod web, node remove, image remove, image prune, "
-    "token delete, store rejoin, store force-new-cluster, certificates rotate-ca",
-    "creates": "up, restore",
-    "indifferent": "doctor, join, node run, apiserver, controllers, scheduler, simulator, etcd, switch, keepalived",
+    "reads": "status, logs, certificates, token list, node list, image list, image build",
+    "changes": "down, restart, kubeconfig, backup, token create, node add, node exec, component stop, component start, "
+    "image build --load, image load, image save",
+    "deletes": "down --purge, restore --claim a/b, node remove, image remove, image prune, token delete, store rejoin, "
+    "store force-new-cluster, certificates rotate-ca",
+    "reads any": "why, dashboard, history, mcp, lab snapshot",
+    "changes any": "kubectl get pods, kubectl delete pod web, rolling",
+    "creates": "up, join",
+    "restores": "restore",
+    "none": "doctor, node run, apiserver, controllers, scheduler, simulator, etcd, switch, keepalived",
 }
 GROUP_OF = {line: group for group, lines in GROUPS.items() for line in lines.split(", ")}
 
-DESPITE_BOOK = "although kubectl's current context is book; to use that, add `--name book`"
 SITUATIONS = {
-    # The clusters and kubectl's context: for each group, the result and a part of standard error.
-    ("default", ""): dict.fromkeys(GROUPS, (DEFAULT, "")),
-    ("default book", "default"): dict.fromkeys(GROUPS, (DEFAULT, "")),
-    ("default book", "book"): dict.fromkeys(GROUPS, (DEFAULT, DESPITE_BOOK)),
-    ("default", "work"): dict.fromkeys(GROUPS, (DEFAULT, "current context is work\n"))
-    | {"queries": (DEFAULT, "current context is work; to use that, add `--kubeconfig ")},
-    ("book", ""): {
-        "operates": ("book", "using the cluster book, which is your only one"),
-        "queries": ("book", "using the cluster book, which is your only one"),
-        "destroys": (REJECTED, "choose one of yours with `--name book`"),
-        "creates": (DEFAULT, "using a new cluster"),
-    },
-    ("book dev", "dev"): {
-        "operates": ("dev", "using the cluster dev, which is kubectl's current context"),
-        "queries": (KUBECTLS, ""),
-        "destroys": (REJECTED, "choose one of yours with `--name book`, `--name dev`"),
-        "creates": (DEFAULT, "add `--name book`, `--name dev`"),
-    },
-    ("book", "work"): {
-        "operates": ("book", "your only one"),
-        "queries": (KUBECTLS, ""),
-        "destroys": (REJECTED, "`--name book`"),
-        "creates": (DEFAULT, "`--name book`"),
-    },
-    ("book dev", "work"): {
-        "operates": (DEFAULT, ""),  # its own error then lists the clusters
-        "queries": (KUBECTLS, ""),
-        "destroys": (REJECTED, "`--name book`, `--name dev`"),
-        "creates": (DEFAULT, "`--name book`, `--name dev`"),
-    },
+    # The clusters, and kubectl's context, with $ if $KUBECONFIG names its file. `work` is no cluster of this machine.
+    # reads, changes, deletes, reads any, changes any, creates, restores
+    ("", ""): "default default default default default default default",
+    ("", "work"): "default default default .kube - default default",
+    ("", "$work"): "default default default .kube .kube default default",
+    ("default", ""): "default default default default default default default",
+    ("default", "work"): "default default default default default default default",
+    ("default", "$work"): "default default default .kube - default default",
+    ("default book", "default"): "default default default default default default default",
+    ("default book", "$default"): "default default default .kube .kube default default",
+    ("default book", "book"): "default default - default default default -",
+    ("default book", "$book"): "book - - .kube - default -",
+    ("book", ""): "book book - book book default default",
+    ("book", "work"): "book book - .kube - default default",
+    ("book", "$work"): "book book - .kube .kube default default",
+    ("book dev", "dev"): "dev dev - .kube .kube default default",
+    ("book dev", "$dev"): "dev dev - .kube .kube default default",
+    ("book dev", "work"): "default default - .kube - default default",  # the command's own error lists the clusters
 }
+DESPITE_BOOK = "although kubectl's current context is book; to use that, add `--name book`"
 
 
 def kubeconfig_of(name):
@@ -95,7 +86,8 @@ def arrange(tmp_path, monkeypatch):
             root = home / DEFAULT if name == DEFAULT else home / "default-clusters" / name
             write_files(root, {"cluster.json": "{}", "kubeconfig": json.dumps(kubeconfig_of(name)), "pki/ca.crt": name})
         if context:
-            write_files(home, {".kube/config": json.dumps(kubeconfig_of(context))})
+            write_files(home, {".kube/config": json.dumps(kubeconfig_of(context.lstrip("$")))})
+        monkeypatch.setenv("KUBECONFIG", str(home / ".kube/config") if context.startswith("$") else "")
         return home
 
     return arrange
@@ -114,14 +106,58 @@ def test_every_command_is_in_the_table():
 
 @pytest.mark.sweep
 @pytest.mark.parametrize("line", GROUP_OF)
-def test_a_command_that_names_no_cluster(arrange, capsys, line):
-    group = GROUP_OF[line]
-    for situation, results in SITUATIONS.items():
+def test_a_command_that_names_no_cluster(arrange, line):
+    for situation, row in SITUATIONS.items():
         arrange(*situation)
-        cluster, remark = (DEFAULT, "") if group == "indifferent" else results[group]
-        assert run(line) == cluster, situation
-        said = capsys.readouterr().err
-        assert remark in said if remark else "using" not in said, situation
+        expected = dict(zip(GROUPS, [*row.split(), DEFAULT], strict=True))[GROUP_OF[line]]
+        if (GROUP_OF[line] == "reads any" or line == "rolling") and situation == ("", ""):
+            expected = REJECTED  # there is no kubeconfig
+        assert run(line) == (REJECTED if expected == "-" else expected), situation
+
+
+@pytest.mark.parametrize("situation", SITUATIONS)
+def test_kubectl_never_means_another_cluster_than_why(arrange, situation):
+    arrange(*situation)
+    assert run("kubectl get pods") in (run("why") or DEFAULT, REJECTED)
+
+
+@pytest.mark.parametrize(
+    ("clusters", "context", "line", "said"),
+    [
+        ("default", "", "status", ""),
+        ("default book", "$default", "why", ""),
+        ("", "$work", "why", ""),
+        ("default book", "book", "status", DESPITE_BOOK),
+        ("default", "work", "status", "current context is work\n"),
+        ("default", "work", "why", "current context is work; to use that, add `--kubeconfig "),
+        ("default", "$work", "why", "using kubectl's current context work"),
+        ("book", "", "why", "using the cluster book, which is your only one"),
+        ("book dev", "dev", "status", "using the cluster dev, which is kubectl's current context"),
+        ("book dev", "dev", "up", "using a new cluster"),
+        ("book dev", "dev", "down --purge", "choose one of yours with `--name book`, `--name dev`"),
+    ],
+)
+def test_a_command_says_what_it_has_chosen_unless_that_is_obvious(arrange, capsys, clusters, context, line, said):
+    arrange(clusters, context)
+    run(line)
+    printed = capsys.readouterr().err
+    assert said in printed if said else not printed
+
+
+@pytest.mark.parametrize(
+    ("clusters", "context", "line", "advised"),
+    [
+        ("default book", "book", "down --purge", [DEFAULT, "book"]),
+        ("default book", "$book", "backup", [DEFAULT, "book"]),
+        ("default", "$work", "rolling", [DEFAULT, KUBECTLS]),
+        ("book", "work", "rolling", [KUBECTLS, "book"]),
+    ],
+)
+def test_the_options_that_a_rejection_advises_work(arrange, capsys, clusters, context, line, advised):
+    arrange(clusters, context)
+    assert run(line) == REJECTED
+    options = re.findall(r"`(--[^`]*)`", capsys.readouterr().err)
+    assert [run(f"{line} {option}") for option in options] == advised
 
 
 def test_a_named_cluster_and_a_variable_get_no_remark(arrange, monkeypatch, capsys):
@@ -131,11 +167,15 @@ def test_a_named_cluster_and_a_variable_get_no_remark(arrange, monkeypatch, caps
     assert run("status") == "absent" and not capsys.readouterr().err
 
 
-def test_what_finds_a_cluster_through_kubeconfig_keeps_it(arrange, monkeypatch, capsys):
-    home = arrange("book", "work")
-    monkeypatch.setenv("KUBECONFIG", str(home / ".kube/config"))
-    assert (run("why"), run("kubectl delete pod web")) == (KUBECTLS, DEFAULT)  # the latter then keeps the variable
-    assert not capsys.readouterr().err
+def test_a_variable_that_names_a_missing_file_never_leads_to_the_default_cluster(arrange, monkeypatch, capsys):
+    monkeypatch.setenv("KUBECONFIG", str(arrange("default", "") / "misspelt"))
+    assert (run("why"), run("kubectl delete pod web")) == (REJECTED, REJECTED)
+    assert "unset KUBECONFIG" in capsys.readouterr().err
+
+
+def test_a_worker_uses_the_administrators_kubeconfig(arrange):
+    (arrange("default", "$default") / "default/kubeconfig").unlink()
+    assert (run("kubectl get pods"), run("why"), run("down --purge")) == (KUBECTLS, KUBECTLS, DEFAULT)
 
 
 def test_a_merged_context_tells_a_restored_copy_from_its_original(arrange):
@@ -146,11 +186,10 @@ def test_a_merged_context_tells_a_restored_copy_from_its_original(arrange):
     assert run("status") == "copy"
 
 
-def test_kubectl_takes_no_cluster_that_it_does_not_need_and_none_to_prune(arrange, capsys):
+def test_kubectl_works_without_our_cluster_if_it_needs_none(arrange, capsys):
     arrange("book", "work")
     for line in ("--kubeconfig file delete pod web", "config use-context home", "delete --help"):
-        assert run(f"kubectl {line}") == DEFAULT and not capsys.readouterr().err
-    assert (run("kubectl auth can-i delete pods"), run("kubectl apply --prune=true -f file")) == ("book", REJECTED)
+        assert run(f"kubectl {line}") == KUBECTLS and not capsys.readouterr().err
 
 
 def test_a_cluster_whose_objects_are_in_memory_is_stopped_only_by_name(arrange):
@@ -176,13 +215,8 @@ def test_no_message_advises_up_without_the_clusters_that_exist(arrange):
 @pytest.mark.parametrize(
     ("options", "message", "addition"),
     [
-        ("--name dev", "run `kajitori down --purge`", " (commands on this machine need `--name dev`)"),
-        ("--name dev", "run `kajitori down`:\nsecond line", "\n(commands on this machine need `--name dev`)"),
-        ("--name dev", "`kajitori down`, `kajitori up --name dev`", " (commands on this machine need `--name dev`)"),
-        ("--data-dir /srv/absent", "run `kajitori down`", " (commands on this machine need `--data-dir /srv/absent`)"),
-        ("--name dev", "run `kajitori down` (commands on this machine need `--name dev`)", ""),
-        ("--name dev", "run `kajitori up --name dev`", ""),
-        ("--name dev", "run `kajitori test`, `kajitori kubectl get nodes` or `kajitori token create`", ""),
+        ("--name dev", "run `kajitori down --purge`", " (commands for this cluster need `--name dev`)"),
+        ("--data-dir /srv/absent", "it failed", " (commands for this cluster need `--data-dir /srv/absent`)"),
         ("", "run `kajitori down --purge`", ""),
     ],
 )
@@ -202,7 +236,7 @@ def test_advice_names_only_the_cluster_that_the_command_used(arrange, monkeypatc
     assert capsys.readouterr().err == "kajitori: run `kajitori restart`\n"
 
 
-@pytest.mark.parametrize("line", ["token list", "certificates rotate-ca", "node list"])
+@pytest.mark.parametrize("line", ["token list", "token create", "certificates", "node list"])
 def test_a_group_leaves_the_choice_to_its_subcommand(arrange, capsys, line):
     arrange("default book dev", "book")
     assert run(f"{line} --name dev") == "dev"

@@ -78,9 +78,9 @@ def test_kubectl_gets_every_argument() -> None:
     fake = Recorded()
     typed = ("exec", "-it", "web", "--", "sh", "-c", "ls --help")
     assert _run(fake, "kubectl", "--data-dir", "/here", *typed) == 0
-    assert fake.calls == [("replace_with_kubectl", (Path("/here"), typed, True))]
+    assert fake.calls == [("replace_with_kubectl", (Path("/here"), (Path("/here/kubeconfig"),), typed, True))]
     assert _run(fake, "kubectl", "--help") == 0
-    assert fake.calls[1][1][1] == ("--help",)
+    assert fake.calls[1][1][2] == ("--help",)
 
 
 @pytest.mark.parametrize("part", ["scheduler", "controllers"])

@@ -18,6 +18,7 @@ WAYS = [
     ("", "--data-dir dev", "dev"),
     ("", "--name dev --data-dir dev", "dev"),
     ("KAJITORI_NAME=dev", "", "dev"),
+    ("KAJITORI_DATA_DIR=dev", "", "dev"),
     ("KAJITORI_NAME=dev", "--data-dir dev", "dev"),
     ("KAJITORI_NAME=other", "--name dev", "dev"),
     ("KAJITORI_DATA_DIR=other", "--name dev", "dev"),
@@ -51,10 +52,14 @@ class Target:
 
     cluster = first = REJECTED
 
-    def __getattr__(self, _name):
+    def __getattr__(self, name):
         def call(*arguments, **_named):
-            self.first = next(each for each in arguments if isinstance(each, Path) or hasattr(each, "data_dir"))
-            if isinstance(self.first, WhyOptions):
+            self.first = next(
+                each for each in arguments if isinstance(each, Path | WhyOptions) or hasattr(each, "data_dir")
+            )
+            if name == "replace_with_kubectl":
+                self.cluster = arguments[1][0].parent.name
+            elif isinstance(self.first, WhyOptions):
                 self.cluster = kubeconfig_files(self.first)[0].parent.name
             else:
                 self.cluster = getattr(self.first, "data_dir", self.first).name
@@ -91,7 +96,7 @@ def test_a_command_acts_on_the_named_cluster(run, command, capsys):
             assert run(variables, f"{command} {options} {COMMANDS[command]}").cluster == expected, (variables, options)
     capsys.readouterr()
     target = run("KAJITORI_NAME=other", f"{command} --data-dir dev {COMMANDS[command]}")
-    assert target.cluster == (REJECTED if command in ("up", "restore") else "dev")
+    assert target.cluster == (REJECTED if command in ("up", "restore", "join") else "dev")
     assert "KAJITORI_NAME=other" in capsys.readouterr().err
 
 
@@ -99,7 +104,7 @@ def test_a_command_acts_on_the_named_cluster(run, command, capsys):
     ("variables", "line", "expected"),
     [
         ("", "why", "third"),
-        ("KAJITORI_DATA_DIR=dev", "why", "third"),
+        ("KAJITORI_DATA_DIR=dev", "why", "dev"),
         ("KAJITORI_NAME=dev", "why --context c", "third"),
         ("KAJITORI_NAME=dev", "why --kubeconfig other/kubeconfig", "other"),
         ("", "why --name dev --kubeconfig other/kubeconfig", REJECTED),

@@ -18,6 +18,7 @@ from kajitori.api.errors import BadRequest
 from kajitori.app.commands.history import history
 from kajitori.app.commands.options import WhyOptions
 from kajitori.app.test_cluster.fault_rules import ERRORS, FIELDS, read_rule
+from kajitori.cli.options.selection import kubectl_target
 from kajitori.client.blocking import ApiFailure, BlockingClient
 from kajitori.client.kubeconfig import Impersonation
 from kajitori.cluster.host.kubectl import kubectl_path
@@ -485,7 +486,7 @@ def test_history_names_the_objects_of_a_deleted_crd_and_reads_a_list_of_kubeconf
         return {"apiVersion": "a.example/v1", "kind": "Cache", "metadata": {"name": name}}
 
     def changes(since, until="", kinds=()):
-        found = history(WhyOptions(tmp_path, False, None, "", "", ""), since, until, kinds)
+        found = history(WhyOptions(kubectl_target(tmp_path)), since, until, kinds)
         return [(each.name, each.change) for each in found if each.kind == "Cache"]
 
     with cluster_pool.cluster() as cluster:

@@ -41,13 +41,6 @@ class Group(Command, click.Group):
 
     command_class = Command
 
-    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        if any(parameter.name == "data_dir" for parameter in self.params):
-            # Click sets this only after the options' callbacks, which have to know whether the group acts itself.
-            _, rest, _ = self.make_parser(ctx).parse_args(list(args))
-            ctx.invoked_subcommand = rest[0] if rest else None
-        return super().parse_args(ctx, args)
-
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         self.format_commands(ctx, formatter)
         super().format_options(ctx, formatter)

@@ -6,12 +6,12 @@ from typing import Any
 
 import click
 
-from kajitori.app.commands.options import WhyOptions
+from kajitori.app.commands.options import Target, WhyOptions
 from kajitori.cli.commands.why import EXAMPLES, print_response, why
 from kajitori.cli.help import Command
 from kajitori.cli.main import run
 from kajitori.cli.options.connection import normalize_switches
-from kajitori.cli.options.shared import EXISTING_FILE
+from kajitori.cli.options.selection import kubectl_target, selection
 from kajitori.kit.system.console import use_utf8
 
 _IGNORED_VALUES = ("-v --v", "--vmodule", "--log-flush-frequency", "--kuberc", "--profile", "--profile-output")
@@ -34,15 +34,17 @@ def _declare_ignored(flags: str) -> click.Option:
     cls=Command,
     help=why.help,
     params=[
-        *(each for each in why.params if not {"--data-dir", "--name", "--kubeconfig"} & set(each.opts)),
+        *(each for each in why.params if not {"--data-dir", "--name"} & set(each.opts)),
         *map(_declare_ignored, (*_IGNORED_VALUES, *_IGNORED_SWITCHES)),
     ],
     examples=[each.replace("kajitori", "kubectl") for each in EXAMPLES],
     context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 120},
 )
-@click.option("--kubeconfig", type=EXISTING_FILE, metavar="FILE", help="Kubeconfig. [default: as for kubectl]")
-def plugin(*, kubeconfig: Path | None, context_name: str, user: str, namespace: str, **flags: Any) -> None:
-    print_response(WhyOptions(Path(), False, kubeconfig, context_name, user, namespace, is_kubectl=True), **flags)
+def plugin(*, user: str, namespace: str, **flags: Any) -> None:
+    given = selection()
+    context = given.context_name or ""
+    target = Target(Path(), (given.kubeconfig,), context) if given.kubeconfig else kubectl_target(Path(), context)
+    print_response(WhyOptions(target, user, namespace), **flags)
 
 
 def main() -> None:

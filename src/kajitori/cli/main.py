@@ -122,9 +122,9 @@ class _Root(Group):
         try:
             return super().invoke(ctx)
         except CommandError as error:
-            from kajitori.cli.options.selection import add_cluster_to_advice  # slow to import
+            from kajitori.cli.options.selection import describe_selection  # slow to import
 
-            error.args = (add_cluster_to_advice(str(error)),)
+            error.args = (f"{error}{describe_selection()}",)
             raise
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:

@@ -4,7 +4,6 @@ Changing the default cluster does not reach a client that was created earlier, o
 `kubernetes.default.svc` whenever a service account token is mounted.
 """
 
-import os
 import socket
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -14,6 +13,7 @@ from unittest.mock import patch
 from urllib.parse import urlsplit
 
 from kajitori.api.yaml_documents import YamlError, load_yaml
+from kajitori.client.kubeconfig_paths import home_kubeconfig, listed_kubeconfigs
 from kajitori.cluster.datadir.locations import default_data_dir
 
 Address = tuple[str, int]
@@ -23,14 +23,16 @@ _IN_CLUSTER = ("kubernetes.default", "kubernetes.default.svc", "kubernetes.defau
 
 def other_servers(environment: Mapping[str, str]) -> set[Address]:
     """The API servers of the developer's kubeconfigs, of this machine's cluster and of the pod that we run in."""
-    files = [*environment.get("KUBECONFIG", "").split(os.pathsep), "~/.kube/config"]
+    files = listed_kubeconfigs(environment)
     with suppress(RuntimeError):  # a user without a home directory
-        files.append(str(default_data_dir() / "kubeconfig"))
+        files.append(home_kubeconfig(Path.home()))
+    with suppress(RuntimeError):
+        files.append(default_data_dir() / "kubeconfig")
     found = {(name, 443) for name in _IN_CLUSTER}
-    for file in filter(None, files):
+    for file in files:
         # A file that cannot be read leads no client anywhere.
         with suppress(OSError, RuntimeError, ValueError, YamlError, LookupError, TypeError, AttributeError):
-            for entry in load_yaml(Path(file).expanduser().read_bytes())["clusters"]:
+            for entry in load_yaml(file.expanduser().read_bytes())["clusters"]:
                 found.add(_address(entry["cluster"].get("server", "")))
     host, port = environment.get("KUBERNETES_SERVICE_HOST", ""), environment.get("KUBERNETES_SERVICE_PORT", "443")
     if host and port.isdecimal():

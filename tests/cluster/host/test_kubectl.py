@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from kajitori.cli.commands.kubectl import kubectl as command
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.host import kubectl
 from kajitori.cluster.host.kubectl import kubectl_completions
@@ -21,9 +22,13 @@ def replaced(monkeypatch: pytest.MonkeyPatch) -> list[tuple[Any, ...]]:
     return calls
 
 
+def run_kubectl(data_dir: Path, *arguments: str) -> None:
+    command.main(["--data-dir", str(data_dir), *arguments], standalone_mode=False)
+
+
 def test_kubectl_targets_this_cluster(tmp_path: Path, replaced: list[tuple[Any, ...]]) -> None:
     Layout(tmp_path).kubeconfig.touch()
-    kubectl.replace_with_kubectl(tmp_path, ["get", "pods"])
+    run_kubectl(tmp_path, "get", "pods")
     ((_, arguments, environment),) = replaced
     assert arguments == ["kubectl", "get", "pods"]
     assert environment["KUBECONFIG"] == str(Layout(tmp_path).kubeconfig)
@@ -36,18 +41,9 @@ def test_kubectl_targets_this_cluster(tmp_path: Path, replaced: list[tuple[Any, 
 def test_offline_commands_work_without_a_cluster(
     tmp_path: Path, replaced: list[tuple[Any, ...]], arguments: list[str]
 ) -> None:
-    kubectl.replace_with_kubectl(tmp_path, arguments)
+    run_kubectl(tmp_path, *arguments)
     assert replaced[0][1] == ["kubectl", *arguments]
     assert replaced[0][2]["KUBECONFIG"] == "/mine"
-
-
-def test_without_a_cluster_the_users_kubeconfig_is_used(
-    tmp_path: Path, replaced: list[tuple[Any, ...]], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    (tmp_path / "config").touch()
-    monkeypatch.setenv("KUBECONFIG", f"/gone:{tmp_path / 'config'}")
-    kubectl.replace_with_kubectl(tmp_path / "none", ["get", "pods"])
-    assert replaced[0][2]["KUBECONFIG"] == f"/gone:{tmp_path / 'config'}"
 
 
 @pytest.mark.parametrize("arguments", [["get", "pods"], ["exec", "web", "--", "tool", "--kubeconfig=/other"]])
@@ -55,7 +51,7 @@ def test_command_that_needs_a_cluster_is_rejected_without_one(
     tmp_path: Path, replaced: list[tuple[Any, ...]], arguments: list[str]
 ) -> None:
     with pytest.raises(CommandError, match="there is no cluster"):
-        kubectl.replace_with_kubectl(tmp_path, arguments)
+        run_kubectl(tmp_path, *arguments)
     assert replaced == []
 
 
@@ -63,8 +59,11 @@ def test_completions_come_from_the_kubectl_on_path_without_its_directive(tmp_pat
     monkeypatch.delenv("KAJITORI_KUBECTL", raising=False)
     monkeypatch.setattr("sysconfig.get_path", lambda _: str(tmp_path))
     with fake_programs(tmp_path, {}):
-        assert kubectl_completions(tmp_path, ["get"]) == []
+        assert kubectl_completions([Layout(tmp_path).kubeconfig], ["get"]) == []
     Layout(tmp_path).kubeconfig.touch()
     with fake_programs(tmp_path, {"kubectl": "echo pods; echo $KUBECONFIG; echo :4"}) as calls:
-        assert kubectl_completions(tmp_path, ["get", "po"]) == ["pods", str(Layout(tmp_path).kubeconfig)]
+        assert kubectl_completions([Layout(tmp_path).kubeconfig], ["get", "po"]) == [
+            "pods",
+            str(Layout(tmp_path).kubeconfig),
+        ]
         assert calls() == ["kubectl __completeNoDesc get po"]

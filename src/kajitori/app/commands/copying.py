@@ -11,6 +11,7 @@ from kajitori.api.errors import Unauthorized
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import KubeconfigError, read_user_kubeconfig
+from kajitori.client.kubeconfig_paths import kubectl_kubeconfigs
 from kajitori.client.transport import TransportSettings
 from kajitori.clone.build import Copy, build_copy
 from kajitori.clone.files import read_dump
@@ -48,11 +49,11 @@ def copy_of(origin: str, other_nodes: Nodes, service_range: str = USUAL_SERVICES
 
 
 async def _read_context(context: str) -> Source:
-    listed = os.environ.get("KUBECONFIG") or str(Path.home() / ".kube" / "config")
-    files = [Path(each) for each in listed.split(os.pathsep) if os.access(each, os.F_OK)]
+    listed = kubectl_kubeconfigs()
+    files = [path for path in listed if os.access(path, os.F_OK)]
     neither = f"--from {context}: there is no such file, and it is not a usable context"
     if not files:
-        raise CloneError(f"{neither}: found no kubeconfig ({listed})")
+        raise CloneError(f"{neither}: found no kubeconfig ({', '.join(map(str, listed))})")
     try:
         access = read_user_kubeconfig(files, context)
         client = HttpClient(access, SystemClock(), settings=_GENTLE)

@@ -59,14 +59,14 @@ def serve_dashboard(
 
     def connect(context: str) -> RemoteCluster:
         cluster = RemoteCluster(read_access(context), partial(read_access, context), SystemClock())
-        if layout := find_local_cluster(replace(options, context=context)):
+        if layout := find_local_cluster(replace(options, target=replace(options.target, context=context))):
             cluster.describe_stop = partial(describe_stopped_api, layout)
             cluster.option = option_unless_default(layout.root)
         return cluster
 
     try:
-        first = options.context or current_context(files)
-        others = {} if options.context else {each: partial(connect, each) for each in context_names(files)}
+        first = options.target.context or current_context(files)
+        others = {} if options.target.context else {each: partial(connect, each) for each in context_names(files)}
         contexts = Contexts(Context(first, connect(first), Course(read_lessons(lesson_files(lessons)))), others)
     except (KubeconfigError, BadConfiguration, ValueError) as error:
         raise CommandError(str(error)) from error

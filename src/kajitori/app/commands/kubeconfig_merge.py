@@ -15,6 +15,7 @@ from typing import Any
 from kajitori.api.yaml_documents import load_yaml
 from kajitori.app.commands.kubeconfig import kubeconfig_text
 from kajitori.client.kubeconfig_editing import LISTS, Document, editing, read_document
+from kajitori.client.kubeconfig_paths import home_kubeconfig, listed_kubeconfigs
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locations import cluster_name
 from kajitori.cluster.datadir.record import require_server
@@ -89,10 +90,9 @@ def _default_name(data_dir: Path) -> str:
 
 def user_files(layout: Layout, user: User, file: str) -> list[Path]:
     """The files that kubectl reads. KUBECONFIG may name the cluster's own file, which is no place to merge into."""
-    texts = [file] if file else os.environ.get("KUBECONFIG", "").split(os.pathsep)
-    named = (Path(text).absolute() for text in texts if text)
+    named = [path.absolute() for path in ([Path(file)] if file else listed_kubeconfigs())]
     others = [path for path in named if not Path(os.path.realpath(path)).is_relative_to(layout.root)]
-    return others or [user.home / ".kube" / "config"]
+    return others or [home_kubeconfig(user.home)]
 
 
 def _target(documents: Mapping[Path, Document], name: str) -> Path:

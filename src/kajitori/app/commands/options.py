@@ -65,20 +65,33 @@ class LabOptions:
 
 
 @dataclass(frozen=True, slots=True)
-class WhyOptions:
-    """Empty values are taken from the kubeconfig. An explicit data directory takes precedence over $KUBECONFIG."""
+class Target:
+    """The cluster on which a command acts."""
 
     data_dir: Path
-    is_data_dir_explicit: bool
-    kubeconfig: Path | None
-    context: str
-    user: str
-    namespace: str
+    """For a cluster that is not on this machine, that of the default cluster."""
+    kubeconfigs: tuple[Path, ...]
+    """The files, which may not exist, in the order in which kubectl merges them."""
+    context: str = ""
+    """Empty for their current context."""
+    name: str = ""
+    """The value of --name or $KAJITORI_NAME."""
+    is_selected: bool = False
+    """Whether an option or a variable names the data directory."""
+    is_that_of_kubectl: bool = False
+    """Whether a plain kubectl reads the same files."""
+
+
+@dataclass(frozen=True, slots=True)
+class WhyOptions:
+    """Empty values are taken from the kubeconfig."""
+
+    target: Target
+    user: str = ""
+    namespace: str = ""
     may_exec: bool = False
     """Whether `why` may read the listening ports in containers."""
     overrides: Overrides = field(default_factory=Overrides)
-    is_kubectl: bool = False
-    """Whether the cluster is selected as kubectl does it, without regard to the data directory."""
     has_other_shell: bool = False
     """Whether the commands of fixes are run in another environment, so that they must name the kubeconfig."""
 

@@ -141,12 +141,11 @@ def _kubectl(options: WhyOptions) -> list[str]:
     if given["token"] or given["password"] or "@" in given["proxy_url"] + given["server"]:
         return []
     files = [str(each.absolute()) for each in kubeconfig_files(options)]
-    is_listed = os.environ.get("KUBECONFIG") and not options.kubeconfig and not options.is_data_dir_explicit
-    is_usual = is_listed or (not os.environ.get("KUBECONFIG") and files == [str(Path.home() / ".kube" / "config")])
-    files = [] if is_usual and not options.has_other_shell else files
+    if options.target.is_that_of_kubectl and not options.has_other_shell:
+        files = []
     words = ["env", f"KUBECONFIG={os.pathsep.join(files)}", "kubectl"] if len(files) > 1 else ["kubectl"]
     del given["request_timeout_s"]
-    flags = {"kubeconfig": files[0] if len(files) == 1 else "", "context": options.context, "as": options.user}
+    flags = {"kubeconfig": files[0] if len(files) == 1 else "", "context": options.target.context, "as": options.user}
     for name, value in (flags | {"as_group": given.pop("as_groups")} | given).items():
         values = value if isinstance(value, tuple) else ["true" if value is True else value]
         words += [f"--{name.replace('_', '-')}={each}" for each in values if each]
@@ -155,7 +154,7 @@ def _kubectl(options: WhyOptions) -> list[str]:
 
 def user_access(options: WhyOptions) -> ClusterAccess:
     overrides = replace(options.overrides, as_user=options.user)
-    return read_user_kubeconfig(kubeconfig_files(options), options.context, overrides)
+    return read_user_kubeconfig(kubeconfig_files(options), options.target.context, overrides)
 
 
 def has_kubeconfig(options: WhyOptions) -> bool:
@@ -166,20 +165,13 @@ def has_kubeconfig(options: WhyOptions) -> bool:
 
 
 def kubeconfig_files(options: WhyOptions) -> list[Path]:
-    if options.kubeconfig:
-        return [options.kubeconfig]
-    own, listed = Layout(options.data_dir).kubeconfig, os.environ.get("KUBECONFIG", "")
-    if options.is_data_dir_explicit:
-        candidates = [own]
-    elif listed:
-        candidates = [Path(each) for each in listed.split(os.pathsep) if each]
-    else:
-        candidates = [own if not options.is_kubectl and os.access(own, os.R_OK) else Path.home() / ".kube" / "config"]
-    found = [path for path in candidates if os.access(path, os.F_OK)]
-    if found or (options.overrides.server and not options.is_data_dir_explicit):
+    """Return those of the target's files that exist. Raises CommandError without one, unless --server replaces it."""
+    target = options.target
+    found = [path for path in target.kubeconfigs if os.access(path, os.F_OK)]
+    if found or (options.overrides.server and not target.is_selected):
         return found
-    missing = ", ".join(map(str, candidates))
-    raise CommandError(f"found no kubeconfig ({missing}): give --kubeconfig, or {describe_next_step(options.data_dir)}")
+    missing = ", ".join(map(str, target.kubeconfigs))
+    raise CommandError(f"found no kubeconfig ({missing}): give --kubeconfig, or {describe_next_step(target.data_dir)}")
 
 
 def query_cluster(options: WhyOptions, question: Callable[[Client, str], Awaitable[T]]) -> T:

@@ -8,8 +8,9 @@ import click
 
 from kajitori.app.commands.entering import enter_sandbox, releasing_name
 from kajitori.cli.help import Command
-from kajitori.cli.options.selection import selection
-from kajitori.cli.options.shared import data_dir_option, yes_option
+from kajitori.cli.options.cluster_choice import Use
+from kajitori.cli.options.selection import find_target, selection
+from kajitori.cli.options.shared import cluster_options, data_dir_option, yes_option
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.host.linux_features import require_linux
 from kajitori.kit.console import progress
@@ -26,15 +27,15 @@ def _name(archive: Path, stream: str, *, is_terminal: bool) -> str:
 def _up_command() -> str:
     """The command that starts the cluster which this command's options have selected."""
     chosen = selection()
-    if chosen.name_option:
-        return shlex.join(("kajitori", "up", "--name", chosen.name_option))
-    if chosen.data_dir_option:
-        return shlex.join(("kajitori", "up", "--data-dir", str(chosen.data_dir_option)))
+    if chosen.name:
+        return shlex.join(("kajitori", "up", "--name", chosen.name))
+    if chosen.data_dir:
+        return shlex.join(("kajitori", "up", "--data-dir", str(chosen.data_dir)))
     return "kajitori up"
 
 
 @click.command(cls=Command, examples=("kajitori backup cluster.tar.gz", "kajitori backup - | restic backup --stdin"))
-@data_dir_option
+@data_dir_option(Use.CHANGES)
 @click.argument("archive", type=click.Path(path_type=Path, dir_okay=False, allow_dash=True))
 @click.option(
     "--volumes/--no-volumes",
@@ -67,7 +68,7 @@ def backup(data_dir: Path, archive: Path, volumes: bool) -> None:
         "kajitori restore worker.tar.gz --claim shop/data",
     ),
 )
-@data_dir_option
+@cluster_options
 @click.argument("archive", type=click.Path(path_type=Path, allow_dash=True))
 @click.option("--only-volumes", is_flag=True, help="Restore only this machine's volumes, also before it joins.")
 @click.option("--force", is_flag=True, help="Replace a cluster whose CA differs from the backup's.")
@@ -86,7 +87,6 @@ def backup(data_dir: Path, archive: Path, volumes: bool) -> None:
 @click.option("--from-volume", metavar="NAME", default="", help="With --claim: which volume of the backup to use.")
 @yes_option
 def restore(
-    data_dir: Path,
     archive: Path,
     only_volumes: bool,
     force: bool,
@@ -103,6 +103,8 @@ def restore(
     """
     name = _name(archive, "standard input", is_terminal=bool(sys.stdin) and sys.stdin.isatty())
     require_linux("restore")
+    target = find_target(Use.RESTORES if claim is None else Use.DELETES)
+    data_dir = target.data_dir
     # The owner may choose to continue with no volumes at all.
     is_directory = name == str(archive) and (archive.is_dir() or archive.absolute() == Layout(data_dir).volumes)
     if name == str(archive) and not is_directory and not archive.exists():
@@ -133,7 +135,7 @@ def restore(
     from kajitori.app.commands.sandboxed import enter_new
     from kajitori.cluster.backup.archive import has_volumes
 
-    enter_new(data_dir, selection().name, lambda: has_volumes(archive))
+    enter_new(data_dir, target.name, lambda: has_volumes(archive))
     from kajitori.cluster.backup.restore import restore as run_restore
     from kajitori.cluster.backup.restore import restore_volumes
 

@@ -12,7 +12,9 @@ import click
 from kajitori.api.times import timestamp
 from kajitori.app.commands.entering import enter_sandbox
 from kajitori.cli.help import Group
-from kajitori.cli.options.shared import data_dir_option, output_option
+from kajitori.cli.options.cluster_choice import Use
+from kajitori.cli.options.selection import find_target
+from kajitori.cli.options.shared import cluster_options, data_dir_option, output_option
 from kajitori.cli.output import print_json, print_table
 from kajitori.cluster.host.linux_features import require_linux
 from kajitori.kit.console import progress
@@ -30,10 +32,10 @@ _JSON_TERMS |= {"self-signed": "itself"}
     invoke_without_command=True,
     examples=("kajitori certificates", "kajitori certificates rotate-ca"),
 )
-@data_dir_option
+@cluster_options
 @output_option
 @click.pass_context
-def certificates(context: click.Context, data_dir: Path, output: str) -> None:
+def certificates(context: click.Context, output: str) -> None:
     """List certificates and their expiry, or rotate the CAs.
 
     Without a command, list certificates with subject, issuer, expiry and renewal. The exit code is 1 if one has
@@ -41,6 +43,7 @@ def certificates(context: click.Context, data_dir: Path, output: str) -> None:
     """
     if context.invoked_subcommand is not None:
         return
+    data_dir = find_target(Use.READS).data_dir
     enter_sandbox(data_dir)
     from kajitori.app.commands.certificates import list_certificates
 
@@ -75,7 +78,7 @@ def _row(found: CertificateStatus, data_dir: Path) -> tuple[str, ...]:
 
 
 @certificates.command("rotate-ca")
-@data_dir_option
+@data_dir_option(Use.DELETES)
 @click.option(
     "--without",
     multiple=True,

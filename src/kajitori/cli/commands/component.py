@@ -6,6 +6,7 @@ import click
 
 from kajitori.app.commands.entering import enter_sandbox
 from kajitori.cli.help import Group
+from kajitori.cli.options.cluster_choice import Use
 from kajitori.cli.options.shared import data_dir_option
 from kajitori.kit.console import progress
 
@@ -29,7 +30,7 @@ def component() -> None:
 
 
 @component.command()
-@data_dir_option
+@data_dir_option(Use.CHANGES)
 @click.argument("which", type=_COMPONENT, metavar="COMPONENT")
 @click.argument("node", default="")
 def stop(data_dir: Path, which: str, node: str) -> None:
@@ -43,7 +44,7 @@ def stop(data_dir: Path, which: str, node: str) -> None:
 
 
 @component.command()
-@data_dir_option
+@data_dir_option(Use.CHANGES)
 @click.argument("which", type=_COMPONENT, metavar="COMPONENT")
 @click.argument("node", default="")
 def start(data_dir: Path, which: str, node: str) -> None:

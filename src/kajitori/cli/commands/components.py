@@ -10,6 +10,7 @@ from kajitori.app.flags.controllers import CONTROLLERS
 from kajitori.app.flags.scheduler import SCHEDULER
 from kajitori.app.flags.table import OptionTable, OwnOptions
 from kajitori.cli.help import Command
+from kajitori.cli.options.cluster_choice import Use
 from kajitori.cli.options.shared import EXISTING_FILE, data_dir_option
 from kajitori.cluster.component_options import ComponentOptions
 from kajitori.cluster.datadir.options import CLUSTER, sections
@@ -23,7 +24,7 @@ def component_command(
     own = OwnOptions({"Options": [option for option in sections()[CLUSTER] if option.name in names]})
 
     @click.command(name, cls=Command, help=help_text, **more)
-    @data_dir_option
+    @data_dir_option(Use.NONE)
     @click.option("--kubeconfig", type=EXISTING_FILE, help="Kubeconfig of another cluster to connect to.")
     @click.option("--node", default="", metavar="NAME", help="Name of the node to run.")
     def command(**options: Any) -> None:

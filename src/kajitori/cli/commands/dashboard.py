@@ -4,9 +4,11 @@ from pathlib import Path
 
 import click
 
+from kajitori.app.commands.options import WhyOptions
 from kajitori.cli.help import Command
-from kajitori.cli.options.selection import select_access
-from kajitori.cli.options.shared import data_dir_option, lessons_option, user_kubeconfig_options
+from kajitori.cli.options.cluster_choice import Use
+from kajitori.cli.options.selection import find_target
+from kajitori.cli.options.shared import cluster_options, lessons_option, user_kubeconfig_options
 
 _EXAMPLES = (
     "kajitori dashboard                                   # open the dashboard in a browser",
@@ -24,24 +26,21 @@ _EXAMPLES = (
 @click.option("--read-only", is_flag=True, help="Reject all changes, terminals in pods and port forwarding.")
 @lessons_option
 @user_kubeconfig_options
-@data_dir_option
+@cluster_options
 def dashboard(
     *,
     port: int,
     no_browser: bool,
     read_only: bool,
     lessons: tuple[Path, ...],
-    kubeconfig: Path | None,
-    context_name: str,
     user: str,
-    data_dir: Path,
 ) -> None:
     """Serve the web dashboard on loopback, until Ctrl-C.
 
     Every request runs as the user of the kubeconfig, which may be that of any cluster. The printed URL signs in one
     browser; after that, a new URL is printed.
     """
-    access = select_access(data_dir, kubeconfig, context_name, user)
+    access = WhyOptions(find_target(Use.READS, needs_data_dir=False), user)
     from kajitori.app.commands.dashboard import serve_dashboard
 
     serve_dashboard(access, port, click.echo, browser=not no_browser, read_only=read_only, lessons=lessons)

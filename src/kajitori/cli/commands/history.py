@@ -1,7 +1,6 @@
 """`kajitori history`."""
 
 from dataclasses import asdict
-from pathlib import Path
 
 import click
 from click.core import ParameterSource
@@ -9,8 +8,9 @@ from click.core import ParameterSource
 from kajitori.api.kinds.journal import ACTOR_TYPES
 from kajitori.app.commands.options import HistoryQuery, WhyOptions
 from kajitori.cli.help import Command
-from kajitori.cli.options.selection import select_access
-from kajitori.cli.options.shared import data_dir_option, output_option, user_kubeconfig_options, yes_option
+from kajitori.cli.options.cluster_choice import Use
+from kajitori.cli.options.selection import find_target
+from kajitori.cli.options.shared import cluster_options, output_option, user_kubeconfig_options, yes_option
 from kajitori.cli.output import print_json
 from kajitori.history.arguments import kinds_and_name, moment
 from kajitori.kit.console import confirm
@@ -26,7 +26,7 @@ _OF_LISTS = ("all_namespaces", "limit", "status", "content", "actor")
 
 
 @click.command(cls=Command, examples=_EXAMPLES)
-@data_dir_option
+@cluster_options
 @click.option("--since", default="", metavar="WHEN", help="A revision, a duration such as 10m, or an RFC 3339 time.")
 @click.option("--until", default="", metavar="WHEN", help="The end, in the same forms. [default: now]")
 @click.option("-n", "--namespace", default="", metavar="NAME", help="Namespace. [default: that of the context]")
@@ -46,7 +46,6 @@ _OF_LISTS = ("all_namespaces", "limit", "status", "content", "actor")
 def history(
     context: click.Context,
     *,
-    data_dir: Path,
     since: str,
     until: str,
     namespace: str,
@@ -57,8 +56,6 @@ def history(
     content: bool,
     erase: bool,
     yes: bool,
-    kubeconfig: Path | None,
-    context_name: str,
     user: str,
     output: str,
     kinds: tuple[str, ...],
@@ -70,7 +67,8 @@ def history(
     revision --since; without --since, print the current revision. The values of Secrets are redacted.
     """
     given = {name for name in context.params if context.get_parameter_source(name) is ParameterSource.COMMANDLINE}
-    options = select_access(data_dir, kubeconfig, context_name, user, namespace)
+    target = find_target(Use.DELETES if erase else Use.READS, needs_data_dir=False)
+    options = WhyOptions(target, user, namespace)
     try:
         kinds, name = kinds_and_name(kinds)
         (first, since_s), (last, until_s) = moment("--since", since), moment("--until", until)

@@ -7,7 +7,16 @@ from typing import Any
 import click
 
 from kajitori.cli.help import Group
-from kajitori.cli.options.shared import EXISTING_FILE, NEW_FILE, data_dir_option, output_option, yes_option
+from kajitori.cli.options.cluster_choice import Use
+from kajitori.cli.options.selection import find_target
+from kajitori.cli.options.shared import (
+    EXISTING_FILE,
+    NEW_FILE,
+    cluster_options,
+    data_dir_option,
+    output_option,
+    yes_option,
+)
 from kajitori.cli.output import print_json, print_table
 from kajitori.cluster.host.linux_features import require_linux
 from kajitori.images.options import DockerfileOptions
@@ -25,7 +34,7 @@ def image() -> None:
 
 
 @image.command()
-@data_dir_option
+@cluster_options
 @click.argument("source", type=click.Path(path_type=Path, exists=True))
 @click.option("--load", is_flag=True, help="Load the image into this machine's nodes.")
 @click.option("-o", "--output", type=NEW_FILE, help="Archive to write. [default: a file in the image cache]")
@@ -45,20 +54,21 @@ def image() -> None:
     show_default=True,
     help="Program that builds a Dockerfile; auto takes the first of the others that works.",
 )
-def build(data_dir: Path, source: Path, load: bool, output: Path | None, **more: Any) -> None:
+def build(source: Path, load: bool, output: Path | None, **more: Any) -> None:
     """Build an image from a Dockerfile or an image.toml.
 
     SOURCE is a directory with a Dockerfile, which BuildKit or buildah builds, or an image.toml file. The path
     of the OCI archive is printed.
     """
     require_linux("image build")
+    data_dir = find_target(Use.CHANGES if load else Use.READS).data_dir  # FROM finds the images of the cluster
     from kajitori.images.build_command import build as run_build
 
     click.echo(run_build(data_dir, source, DockerfileOptions(**more), output, load=load))
 
 
 @image.command()
-@data_dir_option
+@data_dir_option(Use.CHANGES)
 @click.argument(
     "archives", nargs=-1, required=True, type=click.Path(path_type=Path, allow_dash=True), metavar="NAME|FILE..."
 )
@@ -75,7 +85,7 @@ def load(data_dir: Path, archives: tuple[Path, ...], nodes: tuple[str, ...]) -> 
 
 
 @image.command("list")
-@data_dir_option
+@data_dir_option(Use.READS)
 @output_option
 def list_images(data_dir: Path, output: str) -> None:
     """List the images on this machine's nodes."""
@@ -91,7 +101,7 @@ def list_images(data_dir: Path, output: str) -> None:
 
 
 @image.command()
-@data_dir_option
+@data_dir_option(Use.DELETES)
 @click.argument("names", nargs=-1, required=True)
 @click.option("--force", is_flag=True, help="Remove an image even if pods use it.")
 def remove(data_dir: Path, names: tuple[str, ...], force: bool) -> None:
@@ -103,7 +113,7 @@ def remove(data_dir: Path, names: tuple[str, ...], force: bool) -> None:
 
 
 @image.command()
-@data_dir_option
+@data_dir_option(Use.DELETES)
 @click.option("--dry-run", is_flag=True, help="Only list the images.")
 @yes_option
 def prune(data_dir: Path, dry_run: bool, yes: bool) -> None:
@@ -122,7 +132,7 @@ def prune(data_dir: Path, dry_run: bool, yes: bool) -> None:
 
 
 @image.command()
-@data_dir_option
+@data_dir_option(Use.CHANGES)
 @click.argument("names", nargs=-1, required=True)
 @click.option(
     "-o",

@@ -13,7 +13,16 @@ from kajitori.api.values.go_durations import duration_ns
 from kajitori.app.commands.options import JoinOptions
 from kajitori.app.flags.table import OwnOptions
 from kajitori.cli.help import Command, Group, help_all_option
-from kajitori.cli.options.shared import data_dir_option, detach_option, only_data_dir_option, output_option, wait_option
+from kajitori.cli.options.cluster_choice import Use
+from kajitori.cli.options.selection import find_target
+from kajitori.cli.options.shared import (
+    cluster_options,
+    data_dir_option,
+    detach_option,
+    only_data_dir_option,
+    output_option,
+    wait_option,
+)
 from kajitori.cli.output import print_json, print_table
 from kajitori.cluster.datadir.options import Scope, in_scope, sections
 from kajitori.cluster.host.linux_features import require_linux
@@ -53,13 +62,13 @@ def _matching(pattern: re.Pattern[str], form: str) -> Callable[[click.Context, c
     cls=Group,
     examples=("sudo kajitori token create --ttl 1h", "sudo kajitori token create --control-plane"),
 )
-@data_dir_option
-def token(data_dir: Path) -> None:
+@cluster_options
+def token() -> None:
     """Manage the bootstrap tokens with which machines join."""
 
 
 @token.command()
-@data_dir_option
+@data_dir_option(Use.CHANGES)
 @click.option(
     "--ttl", callback=_seconds, metavar="DURATION", help="Lifetime of the token; 0 for no expiry. [default: 24h]"
 )
@@ -79,7 +88,7 @@ def create(data_dir: Path, ttl: float | None, control_plane: bool, output: str) 
 
 
 @token.command("list")
-@data_dir_option
+@data_dir_option(Use.READS)
 @output_option
 def list_tokens(data_dir: Path, output: str) -> None:
     """List tokens with their expiry."""
@@ -102,7 +111,7 @@ def list_tokens(data_dir: Path, output: str) -> None:
 
 
 @token.command()
-@data_dir_option
+@data_dir_option(Use.DELETES)
 @click.argument("token")
 def delete(data_dir: Path, token: str) -> None:
     """Delete a token. Machines that joined with it stay in the cluster."""
@@ -138,7 +147,7 @@ def join(**options: Any) -> None:
     require_linux("join")
     from kajitori.app.commands.joining.join import join as run_join
 
-    run_join(JoinOptions(given=given, **options))
+    run_join(JoinOptions(data_dir=find_target(Use.CREATES).data_dir, given=given, **options))
 
 
 _OF_WORKERS.add_to(join)

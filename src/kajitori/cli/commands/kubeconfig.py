@@ -1,12 +1,12 @@
 """`kajitori kubeconfig`."""
 
 import shlex
-from pathlib import Path
 
 import click
 
 from kajitori.cli.help import Command
-from kajitori.cli.options.selection import selection
+from kajitori.cli.options.cluster_choice import Use
+from kajitori.cli.options.selection import find_target, selection
 from kajitori.cli.options.shared import only_data_dir_option
 from kajitori.cluster.datadir.locations import is_cluster_name, named_data_dir
 from kajitori.kit.console import progress
@@ -30,17 +30,18 @@ from kajitori.kit.console import progress
     metavar="URL",
     help="API server address. [default: this machine's IP; 127.0.0.1 with --merge]",
 )
-def kubeconfig(data_dir: Path, merge: bool, name: str | None, server: str) -> None:
+def kubeconfig(merge: bool, name: str | None, server: str) -> None:
     """Print the administrator's kubeconfig, or merge it into yours.
 
     --merge changes no other entry, and sets the current context only if there is none. Under sudo it writes to the
     invoking user's kubeconfig. `kajitori down --purge` removes the context.
     """
     named = named_data_dir(name) if name and is_cluster_name(name) else None
-    if named and named.is_dir() and selection().data_dir_option in (None, named):
-        data_dir = selection().data_dir = named
+    if named and named.is_dir() and selection().data_dir in (None, named):
+        selection().name = name
     elif name is not None and not (merge and name.strip()):
         raise click.UsageError("--name needs --merge and must not be empty, unless it is a cluster in `kajitori list`")
+    data_dir = find_target(Use.CHANGES).data_dir
     if not merge:
         from kajitori.app.commands.kubeconfig import kubeconfig_text
 

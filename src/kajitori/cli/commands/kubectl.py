@@ -1,21 +1,35 @@
 """`kajitori kubectl`."""
 
-from pathlib import Path
+from collections.abc import Sequence
+from contextlib import suppress
+from itertools import takewhile
 from typing import Any
 
 import click
 
 from kajitori.cli.help import Command
-from kajitori.cli.options.selection import selection
-from kajitori.cli.options.shared import data_dir_option
-from kajitori.cluster.datadir.locations import default_data_dir
+from kajitori.cli.options.cluster_choice import Use
+from kajitori.cli.options.selection import find_target
+from kajitori.cli.options.shared import cluster_options
+from kajitori.kit.errors import CommandError
+
+_ELSEWHERE = ("--kubeconfig", "--server", "-s", "--client", "--help", "-h")
+_OFFLINE = frozenset({"help", "completion", "config", "kustomize", "options", "plugin"})
+
+
+def _needs_cluster(arguments: Sequence[str]) -> bool:
+    """Whether kubectl would use our cluster: the command needs one, and no other is named."""
+    own = list(takewhile(lambda argument: argument != "--", arguments))
+    return _OFFLINE.isdisjoint(own[:1]) and not any(argument.partition("=")[0] in _ELSEWHERE for argument in own)
 
 
 def _complete(context: click.Context, _parameter: click.Parameter | None, typed: str) -> list[str]:
-    data_dir = context.params.get("data_dir") or default_data_dir()
     from kajitori.cluster.host.kubectl import kubectl_completions
 
-    return kubectl_completions(data_dir, (*(context.params.get("arguments") or ()), typed))
+    with context.scope(cleanup=False), suppress(CommandError, click.UsageError):
+        target = find_target(Use.READS, needs_data_dir=False)
+        return kubectl_completions(target.kubeconfigs, (*(context.params.get("arguments") or ()), typed))
+    return []
 
 
 class _Verbatim(Command):
@@ -35,13 +49,16 @@ class _Verbatim(Command):
 
 
 @click.command(cls=_Verbatim, examples=("kajitori kubectl get pods --all-namespaces",))
-@data_dir_option
+@cluster_options
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED, shell_complete=_complete)
-def kubectl(data_dir: Path, arguments: tuple[str, ...]) -> None:
+def kubectl(arguments: tuple[str, ...]) -> None:
     """Run the bundled kubectl against the cluster.
 
     --data-dir and --name must come before kubectl's arguments.
     """
     from kajitori.cluster.host.kubectl import replace_with_kubectl
 
-    replace_with_kubectl(data_dir, arguments, is_explicit=selection().is_explicit)
+    # Only kubectl knows what its arguments do, so every command that reaches the cluster counts as a change.
+    needs_cluster = _needs_cluster(arguments)
+    target = find_target(Use.CHANGES if needs_cluster else Use.READS, needs_data_dir=False)
+    replace_with_kubectl(target.data_dir, target.kubeconfigs, arguments, needs_cluster=needs_cluster)

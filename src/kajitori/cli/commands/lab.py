@@ -6,10 +6,11 @@ from typing import Any
 
 import click
 
-from kajitori.app.commands.options import LabOptions
+from kajitori.app.commands.options import LabOptions, WhyOptions
 from kajitori.cli.help import Group
-from kajitori.cli.options.selection import select_access
-from kajitori.cli.options.shared import EXISTING_FILE, NEW_FILE, data_dir_option
+from kajitori.cli.options.cluster_choice import Use
+from kajitori.cli.options.selection import find_target
+from kajitori.cli.options.shared import EXISTING_FILE, NEW_FILE, cluster_options, kubeconfig_options
 from kajitori.kit.errors import CommandError
 
 _RATE = click.FloatRange(1, 50_000)
@@ -118,20 +119,15 @@ def calibrate(experiment: Path, light: tuple[float, Path], saturated: tuple[floa
 
 
 @lab.command()
-@data_dir_option
+@cluster_options
 @click.option("--out", type=NEW_FILE, required=True, help="YAML file to write.")
-@click.option(
-    "--kubeconfig",
-    type=EXISTING_FILE,
-    help="Kubeconfig of any cluster. [default: $KUBECONFIG, or the data directory's]",
-)
-@click.option("--context", "context_name", default="", metavar="NAME", help="Context in the kubeconfig.")
-def snapshot(data_dir: Path, out: Path, kubeconfig: Path | None, context_name: str) -> None:
+@kubeconfig_options
+def snapshot(out: Path) -> None:
     """Save a cluster's nodes and pods as the starting state of an experiment.
 
     Only the fields that affect scheduling are saved: no Secrets, environment variables or commands.
     """
     from kajitori.app.commands.lab import save_snapshot
 
-    counts = save_snapshot(select_access(data_dir, kubeconfig, context_name), out)
+    counts = save_snapshot(WhyOptions(find_target(Use.READS, needs_data_dir=False)), out)
     click.echo(f"Saved {counts['Node']} nodes and {counts['Pod']} pods. In an experiment, write `snapshot: {out}`.")

@@ -12,9 +12,11 @@ from kajitori.app.flags.controllers import CONTROLLERS_OF_CLUSTER
 from kajitori.app.flags.proxy import PROXY
 from kajitori.app.flags.table import OptionTable, OwnOptions
 from kajitori.cli.help import Command, help_all_option
-from kajitori.cli.options.selection import selection
+from kajitori.cli.options.cluster_choice import Use
+from kajitori.cli.options.selection import find_target
 from kajitori.cli.options.shared import (
     EXISTING_FILE,
+    cluster_options,
     data_dir_option,
     detach_option,
     from_option,
@@ -47,7 +49,7 @@ def _load_config(context: click.Context, _parameter: click.Parameter, file: Path
 )
 @detach_option
 @wait_option
-@data_dir_option
+@cluster_options
 @click.option(
     "--config",
     type=EXISTING_FILE,
@@ -74,7 +76,8 @@ def up(**options: Any) -> None:
     given = {name: value for table in _STORED for name, value in table.take(options).items()}
     if options["source"] is not None and given.setdefault("nodes", 0):
         raise click.UsageError("--from: a copy cannot have real nodes; omit --nodes, or use --simulated-nodes")
-    chosen = UpOptions(given=given, name=selection().name, **options)
+    target = find_target(Use.CREATES)
+    chosen = UpOptions(data_dir=target.data_dir, given=given, name=target.name, **options)
     reset_umask()
     if HAS_CONTAINERS:
         from kajitori.app.commands.sandboxed import enter_for_up
@@ -91,7 +94,7 @@ for _table in _STORED:
 
 
 @click.command(cls=Command, examples=("kajitori down", "kajitori down --purge --keep-volumes"))
-@data_dir_option
+@cluster_options
 @click.option("--purge", is_flag=True, help="Also delete data, containers, images, the service and merged contexts.")
 @click.option("--force", is_flag=True, help="Purge a server even if the other servers lose quorum.")
 @click.option("--keep-volumes", is_flag=True, help="With --purge, keep the data of PersistentVolumes.")
@@ -102,11 +105,12 @@ for _table in _STORED:
     help="Limit the pods' grace periods; 0 kills them at once. [default: each pod's own; 0 if volumes are deleted]",
 )
 @yes_option
-def down(data_dir: Path, purge: bool, force: bool, keep_volumes: bool, grace_period: int | None, yes: bool) -> None:
+def down(purge: bool, force: bool, keep_volumes: bool, grace_period: int | None, yes: bool) -> None:
     """Stop the cluster on this machine, or delete it with --purge.
 
     --purge lists the PersistentVolumes and backups that it deletes, and asks for confirmation on a terminal.
     """
+    data_dir = find_target(Use.DELETES if purge else Use.STOPS).data_dir
     enter_sandbox(data_dir, start=True, stops=True)
     from kajitori.app.commands.down import down as run_down
 
@@ -120,7 +124,7 @@ def down(data_dir: Path, purge: bool, force: bool, keep_volumes: bool, grace_per
 
 
 @click.command(cls=Command, examples=("kajitori restart --log-level debug", "kajitori restart --apiserver-processes 2"))
-@data_dir_option
+@data_dir_option(Use.STOPS)
 @help_all_option
 def restart(data_dir: Path, **options: Any) -> None:
     """Restart Kajitori's processes without stopping containers.

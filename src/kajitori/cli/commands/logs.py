@@ -7,8 +7,9 @@ import click
 
 from kajitori.app.commands.entering import enter_sandbox
 from kajitori.cli.help import Command
+from kajitori.cli.options.cluster_choice import Use
+from kajitori.cli.options.selection import find_target
 from kajitori.cli.options.shared import NEW_FILE, data_dir_option
-from kajitori.cluster.datadir.locations import default_data_dir
 from kajitori.kit.console import progress
 from kajitori.kit.errors import CommandError
 
@@ -17,8 +18,9 @@ def _complete(context: click.Context, _parameter: click.Parameter, typed: str) -
     try:
         from kajitori.app.commands.logs import log_names
 
-        names = log_names(context.params.get("data_dir") or default_data_dir())
-    except (CommandError, OSError):
+        with context.scope(cleanup=False):
+            names = log_names(find_target(Use.READS).data_dir)
+    except (CommandError, OSError, click.UsageError):
         return []
     return [name for name in names if name.startswith(typed)]
 
@@ -31,7 +33,7 @@ def _complete(context: click.Context, _parameter: click.Parameter, typed: str) -
         "kajitori logs --bundle report.tar.gz",
     ),
 )
-@data_dir_option
+@data_dir_option(Use.READS)
 @click.argument("component", default="", shell_complete=_complete)
 @click.option("-f", "--follow", is_flag=True, help="Keep printing new lines.")
 @click.option("--tail", type=click.IntRange(0), metavar="N", help="Print only the last N lines. [default: all]")

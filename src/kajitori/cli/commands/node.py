@@ -10,6 +10,7 @@ import click
 from kajitori.app.commands.entering import enter_sandbox
 from kajitori.cli.commands.components import component_command
 from kajitori.cli.help import Group
+from kajitori.cli.options.cluster_choice import Use
 from kajitori.cli.options.shared import data_dir_option, output_option
 from kajitori.cli.output import print_json, print_table
 from kajitori.cluster.host.linux_features import require_linux
@@ -42,7 +43,7 @@ for _option in map(copy.copy, _run.params):
 
 
 @node.command("list")
-@data_dir_option
+@data_dir_option(Use.READS)
 @output_option
 def list_nodes(data_dir: Path, output: str) -> None:
     """List the cluster's nodes: local, remote and simulated."""
@@ -60,7 +61,7 @@ def list_nodes(data_dir: Path, output: str) -> None:
 
 
 @node.command()
-@data_dir_option
+@data_dir_option(Use.CHANGES)
 def add(data_dir: Path) -> None:
     """Add a node on this machine to the running cluster."""
     require_linux("a real node")
@@ -71,7 +72,7 @@ def add(data_dir: Path) -> None:
 
 
 @node.command()
-@data_dir_option
+@data_dir_option(Use.DELETES)
 @click.argument("name")
 @click.option("--force", is_flag=True, help="Skip draining: delete the pods at once, ignoring PodDisruptionBudgets.")
 def remove(data_dir: Path, name: str, force: bool) -> None:
@@ -84,7 +85,7 @@ def remove(data_dir: Path, name: str, force: bool) -> None:
 
 
 @node.command("exec", examples=("kajitori node exec --name dev node-2 -- ls /mnt/data",))
-@data_dir_option
+@data_dir_option(Use.CHANGES)
 @click.argument("node")
 @click.argument("command", nargs=-1)
 def execute(data_dir: Path, node: str, command: tuple[str, ...]) -> None:

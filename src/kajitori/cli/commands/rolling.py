@@ -1,13 +1,14 @@
 """`kajitori rolling`."""
 
-from pathlib import Path
 from typing import Any
 
 import click
 
+from kajitori.app.commands.options import WhyOptions
 from kajitori.cli.help import Command
-from kajitori.cli.options.selection import select_access
-from kajitori.cli.options.shared import data_dir_option, user_kubeconfig_options
+from kajitori.cli.options.cluster_choice import Use
+from kajitori.cli.options.selection import find_target
+from kajitori.cli.options.shared import cluster_options, user_kubeconfig_options
 
 EXAMPLES = (
     "kajitori rolling --dry-run -- ssh {} kajitori restart",
@@ -37,14 +38,11 @@ _SECONDS: dict[str, Any] = {"type": click.IntRange(0, 86_400), "metavar": "SECON
 @click.option("--command-timeout", "command_limit_s", default=3600, help="Limit for the command.", **_SECONDS)
 @click.option("--settle", "settle_s", default=15, help="How long a machine must stay healthy afterwards.", **_SECONDS)
 @user_kubeconfig_options
-@data_dir_option
+@cluster_options
 def rolling(
     *,
     dry_run: bool,
     command_limit_s: int,
-    data_dir: Path,
-    kubeconfig: Path | None,
-    context_name: str,
     user: str,
     **given: Any,
 ) -> None:
@@ -58,7 +56,7 @@ def rolling(
 
     if given["force"] and not given["drain"]:
         raise click.UsageError("--force applies only to a drain: add --drain")
-    access, options = select_access(data_dir, kubeconfig, context_name, user), RollingOptions(**given)
+    access, options = WhyOptions(find_target(Use.CHANGES, needs_data_dir=False), user), RollingOptions(**given)
     if dry_run:
         for line in preview(access, options):
             click.echo(line)

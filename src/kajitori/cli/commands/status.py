@@ -13,6 +13,7 @@ import click
 
 from kajitori.app.commands.entering import enter_sandbox
 from kajitori.cli.help import Command
+from kajitori.cli.options.cluster_choice import Use
 from kajitori.cli.options.selection import selection
 from kajitori.cli.options.shared import data_dir_option, output_option
 from kajitori.cli.output import print_json
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
 
 
 @click.command(cls=Command, examples=("kajitori status --all", "kajitori status -o json"))
-@data_dir_option
+@data_dir_option(Use.READS)
 @click.option("--all", "judges_all", is_flag=True, help="Exit with 1 unless all machines are healthy and agree.")
 @output_option
 def status(data_dir: Path, judges_all: bool, output: str) -> None:
@@ -139,7 +140,7 @@ def _process(component: ComponentStatus) -> str:
 
 
 @click.command(cls=Command, examples=("kajitori doctor", "kajitori doctor --start-pod"))
-@data_dir_option
+@data_dir_option(Use.NONE)
 @click.option("--start-pod", is_flag=True, help="Also run a pod in a temporary cluster, and resolve names in it.")
 @click.option(
     "--resolve", metavar="NAME", help="External name for that pod; implies --start-pod. [default: example.com]"

@@ -6,6 +6,7 @@ import click
 
 from kajitori.app.commands.entering import enter_sandbox
 from kajitori.cli.help import Group
+from kajitori.cli.options.cluster_choice import Use
 from kajitori.cli.options.shared import data_dir_option, yes_option
 from kajitori.cluster.host.linux_features import require_linux
 from kajitori.kit.console import ask, progress
@@ -29,7 +30,7 @@ def store() -> None:
 
 
 @store.command()
-@data_dir_option
+@data_dir_option(Use.DELETES)
 @click.argument("address", default="")
 def rejoin(data_dir: Path, address: str) -> None:
     """Discard this server's etcd data and resync it from the other servers.
@@ -46,7 +47,7 @@ def rejoin(data_dir: Path, address: str) -> None:
 
 
 @store.command("force-new-cluster")
-@data_dir_option
+@data_dir_option(Use.DELETES)
 @yes_option
 def force_new_cluster(data_dir: Path, yes: bool) -> None:
     """Make this server the only etcd member, after quorum is permanently lost.

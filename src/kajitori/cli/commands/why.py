@@ -13,10 +13,11 @@ import click
 from kajitori.app.commands.options import WhyOptions
 from kajitori.app.flags.table import SectionOption
 from kajitori.cli.help import Command
+from kajitori.cli.options.cluster_choice import Use
 from kajitori.cli.options.connection import connection_options, read_overrides
 from kajitori.cli.options.language import language_option
-from kajitori.cli.options.selection import select_access, selection
-from kajitori.cli.options.shared import data_dir_option, user_kubeconfig_options
+from kajitori.cli.options.selection import find_target, selection
+from kajitori.cli.options.shared import cluster_options, user_kubeconfig_options
 from kajitori.cli.output import print_json
 from kajitori.client.overrides import Overrides
 
@@ -100,16 +101,17 @@ def _filter_option(*names: str, metavar: str, text: str) -> Callable[[Callable[.
 @_filter_option("--ignore-kind", metavar="KIND", text="Ignore a kind.")
 @_filter_option("--ignore-selector", metavar="LABELS", text="Ignore objects with these labels.")
 @user_kubeconfig_options
-@data_dir_option
+@cluster_options
 @connection_options
-def why(*, data_dir: Path, kubeconfig: Path | None, context_name: str, user: str, namespace: str, **flags: Any) -> None:
+def why(*, user: str, namespace: str, **flags: Any) -> None:
     """Find the root cause of what is broken, and a fix.
 
     Without an argument, list the findings of a namespace; the exit code is then 1 if there are any, and 3 if a read
     failed. KIND is any kind, as for kubectl; a name without a kind is that of a pod. With a URL or --to, explain
     where traffic goes and what blocks it. With can-i, or with the text of a Forbidden error, explain a denied request.
     """
-    print_response(select_access(data_dir, kubeconfig, context_name, user, namespace), **flags)
+    use = Use.NONE if flags["dump"] or flags["empty_cluster"] else Use.READS
+    print_response(WhyOptions(find_target(use, needs_data_dir=False), user, namespace), **flags)
 
 
 def print_response(
@@ -191,6 +193,5 @@ def _split(values: tuple[str, ...]) -> tuple[str, ...]:
 
 
 def _names_cluster(options: WhyOptions) -> bool:
-    return any(
-        (selection().has_option, options.kubeconfig, options.context, options.user, options.overrides != Overrides())
-    )
+    given = selection()
+    return any((given.has_option, given.kubeconfig, given.context_name, options.user, options.overrides != Overrides()))

@@ -18,7 +18,7 @@ def read_config(file: Path, context: click.Context) -> dict[str, Any]:
     options = {
         name.removeprefix("--"): option
         for option in context.command.params
-        if isinstance(option, click.Option) and (option.expose_value or "--name" in option.opts)
+        if isinstance(option, click.Option) and (option.expose_value or option.opts in (["--name"], ["--data-dir"]))
         for name in option.opts
         if name.startswith("--")
     }

@@ -1,51 +1,37 @@
-"""Selects the cluster on which a command acts, from --name, --data-dir, --kubeconfig and their variables."""
+"""Finds the target of a command, from --name, --data-dir, --kubeconfig, --context, their variables, and the machine."""
 
 import os
-import re
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
 import click
 
-from kajitori.app.commands.options import WhyOptions
-from kajitori.cli.options.cluster_choice import Reason
-from kajitori.cluster.datadir.locations import (
-    default_data_dir,
-    named_data_dir,
-    reject_two_defaults,
-)
-from kajitori.kit.console import warn
+from kajitori.app.commands.options import Target
+from kajitori.cli.options.cluster_choice import Choice, Source, Use, choose_cluster
+from kajitori.client.kubeconfig_paths import kubectl_kubeconfigs
+from kajitori.cluster.datadir.locations import default_data_dir, named_data_dir, reject_two_defaults
+from kajitori.kit.console import progress, warn
+from kajitori.kit.errors import CommandError
 
 _VARIABLE = "KAJITORI_NAME"
-_CREATING = ("up", "restore")
-"""These commands give a name to a directory if they get both."""
-_COMMAND_WITHOUT_CLUSTER = re.compile(
-    r"`kajitori (?:up|down|restart|restore|store|status|logs)\b(?![^`]*--(?:name|data-dir) )"
-)
-"""These commands act on a data directory of this machine, and take its option at their end."""
 
 
 @dataclass(slots=True)
 class Selection:
     """The options of a command and its parent: `kajitori node --name A add` means `node add --name A`."""
 
-    name_option: str | None = None
-    data_dir_option: Path | None = None
-    name: str = ""
-    """The name that applies, from the option or the variable."""
+    name: str | None = None
     data_dir: Path | None = None
-    """The result, or None if the command acts on no data directory."""
-    is_only_cluster: bool = False
-    """Whether the cluster was taken because the user has no other, and kubectl does not use it."""
+    kubeconfig: Path | None = None
+    context_name: str | None = None
+    used_data_dir: Path | None = None
+    """The data directory of the target, if the command has reached its cluster through that."""
 
     @property
     def has_option(self) -> bool:
-        return bool(self.name_option or self.data_dir_option)
-
-    @property
-    def is_explicit(self) -> bool:
-        """Whether the user named the cluster. Then no other one may take its place."""
-        return bool(self.name or self.data_dir_option)
+        """Whether an option selects a data directory."""
+        return bool(self.name or self.data_dir)
 
 
 def selection() -> Selection:
@@ -53,75 +39,120 @@ def selection() -> Selection:
     return found
 
 
-def note_name(_context: click.Context, _parameter: click.Parameter, name: str | None) -> None:
-    if name is not None:
-        selection().name_option = name
+def find_target(use: Use, *, needs_data_dir: bool = True) -> Target:
+    """Return the cluster on which the running command acts. Every command asks here, once.
+
+    Without `needs_data_dir`, the command needs only a kubeconfig, so it also works with clusters that are not ours.
+    Raises CommandError and UsageError.
+    """
+    from kajitori.cluster.datadir.layout import Layout  # slow to import
+
+    given = selection()
+    context = given.context_name or ""
+    named = _find_named(given, may_name_directory=use in (Use.CREATES, Use.RESTORES))
+    data_dir = named.data_dir
+
+    # Options come first.
+    if given.kubeconfig and given.kubeconfig.resolve().parent != data_dir:
+        if given.name:
+            raise click.UsageError("--name and --kubeconfig each select a cluster: omit one")
+        if given.data_dir:
+            warn("--data-dir is ignored, because --kubeconfig selects the cluster")
+    if given.kubeconfig:
+        return Target(data_dir, (given.kubeconfig,), context)
+    if context and not given.has_option:
+        return kubectl_target(data_dir, context)
+
+    # Without an option or one of our variables, the rule chooses.
+    if not named.is_selected and use is not Use.NONE:
+        choice = _choose(use, data_dir, needs_data_dir=needs_data_dir)
+        data_dir = choice.data_dir or data_dir
+        if choice.source in (Source.VARIABLE, Source.CONTEXT) and not needs_data_dir:
+            return kubectl_target(data_dir)  # with the user and the namespace of that context
+
+    if use is not Use.NONE:
+        given.used_data_dir = data_dir
+    return Target(data_dir, (Layout(data_dir).kubeconfig,), context, name=named.name, is_selected=named.is_selected)
 
 
-def select_cluster(context: click.Context, parameter: click.Parameter, given: Path | None) -> Path:
-    """The callback of --data-dir. Options come before variables, and two options must agree."""
-    if not context.resilient_parsing:
-        reject_two_defaults()
-    chosen = selection()
-    given = chosen.data_dir_option = given or chosen.data_dir_option
-    name = chosen.name_option if chosen.name_option is not None else os.environ.get(_VARIABLE) or None
+def kubectl_target(data_dir: Path, context: str = "") -> Target:
+    """Return the cluster that a plain kubectl would use."""
+    return Target(data_dir, tuple(kubectl_kubeconfigs()), context, is_that_of_kubectl=True)
+
+
+@dataclass(frozen=True, slots=True)
+class _Named:
+    data_dir: Path
+    """The default one, unless it `is_selected`."""
+    name: str
+    is_selected: bool
+
+
+def _find_named(given: Selection, *, may_name_directory: bool) -> _Named:
+    """Apply --name, --data-dir and their variables. Options come before variables, and two options must agree.
+
+    With `may_name_directory`, a new name and a directory together give that name to the directory.
+    """
+    reject_two_defaults()
+    name = given.name if given.name is not None else os.environ.get(_VARIABLE) or None
     found = default_data_dir() if name is None else named_data_dir(name)
-    creates = context.command.name in _CREATING
-    if name and given not in (None, found) and (found.exists() or not creates):
-        if chosen.name_option:
-            raise click.UsageError(f"--name {name} means {found}, not {given}: omit --name or --data-dir", context)
-        if creates:
+    if name and given.data_dir not in (None, found) and (found.exists() or not may_name_directory):
+        if given.name:
+            raise click.UsageError(f"--name {name} means {found}, not {given.data_dir}: omit --name or --data-dir")
+        if may_name_directory:
             raise click.UsageError(
-                f"{_VARIABLE}={name} means {found}, not {given}: unset it, or omit --data-dir", context
+                f"{_VARIABLE}={name} means {found}, not {given.data_dir}: unset it, or omit --data-dir"
             )
-        if not context.resilient_parsing:
-            warn(f"{_VARIABLE}={name} is ignored, because --data-dir names another cluster")
+        _say(f"warning: {_VARIABLE}={name} is ignored, because --data-dir names another cluster")
         name = None
-    chosen.name = name or ""
     if os.environ.get(_VARIABLE, name) != name:
         del os.environ[_VARIABLE]  # the processes of this cluster must not inherit another one's name
-    is_named = chosen.is_explicit or os.environ.get("KAJITORI_DATA_DIR")
-    # A subcommand makes its own choice, and may yet name a cluster.
-    if not is_named and not context.resilient_parsing and context.invoked_subcommand is None:
-        from kajitori.cli.options.unnamed_cluster import choose_unnamed  # slow to import
 
-        choice = choose_unnamed(context.command_path.partition(" ")[2], context.params, found.resolve())
-        found = choice.data_dir
-        chosen.is_only_cluster = choice.reason is Reason.ONLY_CLUSTER
-    data_dir: Path = parameter.type.convert(given or found, parameter, context)
-    chosen.data_dir = data_dir
-    return data_dir
+    data_dir = Path(os.path.realpath(given.data_dir or found))
+    if os.path.isfile(data_dir):  # noqa: PTH113 - `Path` raises for another user's directory
+        raise click.UsageError(f"the data directory {data_dir} is a file: name a directory")
+    is_selected = bool(name or given.data_dir or os.environ.get("KAJITORI_DATA_DIR"))
+    return _Named(data_dir, name or "", is_selected)
 
 
-def add_cluster_to_advice(message: str) -> str:
-    """Add the option of the selected cluster to a message that advises a command without it.
+def _choose(use: Use, default: Path, *, needs_data_dir: bool) -> Choice:
+    """Apply the rule to this machine, and say what it has chosen. Raises CommandError if it chooses nothing."""
+    from kajitori.cli.options.choice_messages import describe_choice, describe_doubt  # slow to import
+    from kajitori.cli.options.surroundings import read_surroundings
 
-    Typed as it stands, advice such as `kajitori down --purge` would act on the default cluster.
+    found = read_surroundings(default)
+    choice = choose_cluster(use, found, needs_data_dir=needs_data_dir)
+    if use is Use.STOPS and choice and choice.data_dir and _keeps_objects_in_memory(choice.data_dir):
+        choice = choose_cluster(Use.DELETES, found, needs_data_dir=needs_data_dir)
+    if choice is None:
+        raise CommandError(describe_doubt(found, needs_data_dir=needs_data_dir))
+    if remark := describe_choice(choice, use, found, needs_data_dir=needs_data_dir):
+        _say(remark)
+    return choice
+
+
+def _keeps_objects_in_memory(data_dir: Path) -> bool:
+    from kajitori.cluster.datadir.layout import Layout  # slow to import
+    from kajitori.cluster.datadir.record import require_record
+
+    with suppress(CommandError):  # the command itself reports that
+        return require_record(Layout(data_dir)).store == "memory"
+    return False
+
+
+def _say(line: str) -> None:
+    """Print to standard error, unless the shell is asking for completions."""
+    if not click.get_current_context().resilient_parsing:
+        progress(line)
+
+
+def describe_selection() -> str:
+    """Return a reminder for the end of an error, with its leading space; empty for the default cluster.
+
+    Typed as it stands, advice such as `kajitori down --purge` would act on another cluster.
     """
     from kajitori.cluster.datadir.known_clusters import option_unless_default  # slow to import
 
-    data_dir = selection().data_dir
+    data_dir = selection().used_data_dir
     option = option_unless_default(data_dir).strip() if data_dir else ""
-    # Some advice is for another machine, where the cluster can have another data directory.
-    reminder = f"(commands on this machine need `{option}`)"
-    # A message can quote the error of a child process, which has the reminder already.
-    if not option or reminder in message or not _COMMAND_WITHOUT_CLUSTER.search(message):
-        return message
-    separator = "\n" if "\n" in message else " "
-    return f"{message}{separator}{reminder}"
-
-
-def select_access(
-    data_dir: Path, kubeconfig: Path | None, context_name: str, user: str = "", namespace: str = ""
-) -> WhyOptions:
-    """For commands that work with any cluster. A cluster that the user named comes before $KUBECONFIG."""
-    chosen = selection()
-    if kubeconfig and kubeconfig.resolve().parent != data_dir:
-        if chosen.name_option:
-            raise click.UsageError("--name and --kubeconfig each select a cluster: omit one")
-        if chosen.data_dir_option:
-            warn("--data-dir is ignored, because --kubeconfig selects the cluster")
-        chosen.data_dir = None
-    is_explicit = chosen.has_option if context_name else chosen.is_explicit
-    is_explicit = is_explicit or chosen.is_only_cluster
-    return WhyOptions(data_dir, is_explicit, kubeconfig, context_name, user, namespace)
+    return f" (commands for this cluster need `{option}`)" if option else ""

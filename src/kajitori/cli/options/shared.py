@@ -1,22 +1,35 @@
 """Options that several commands have."""
 
 from collections.abc import Callable
+from functools import wraps
 from pathlib import Path
 from typing import Any, TypeVar
 
 import click
 
-from kajitori.cli.options.selection import note_name, select_cluster
+from kajitori.cli.options.cluster_choice import Use
+from kajitori.cli.options.selection import find_target, selection
 
 _Command = TypeVar("_Command", bound=Callable[..., Any])
 EXISTING_FILE = click.Path(path_type=Path, exists=True, dir_okay=False)
 NEW_FILE = click.Path(path_type=Path, dir_okay=False)
 
 
-only_data_dir_option = click.option(
+def _selecting_option(flag: str, field: str, **attributes: Any) -> Callable[[_Command], _Command]:
+    """An option that only `find_target` reads, from this field of the `Selection`."""
+
+    def note(_context: click.Context, _parameter: click.Parameter, value: object) -> None:
+        if value is not None:
+            setattr(selection(), field, value)
+
+    key = "cluster" if field == "name" else field  # a command may have an argument `name`
+    return click.option(flag, key, expose_value=False, callback=note, **attributes)
+
+
+only_data_dir_option = _selecting_option(
     "--data-dir",
+    "data_dir",
     type=click.Path(path_type=Path, file_okay=False, readable=False, resolve_path=True),
-    callback=select_cluster,
     metavar="DIR",
     help="Data directory of the cluster. [default: /var/lib/kajitori for root]",
 )
@@ -24,12 +37,22 @@ only_data_dir_option = click.option(
 NAME_HELP = "Name of the cluster. [default: $KAJITORI_NAME]"
 
 
-def data_dir_option(command: _Command) -> _Command:
-    """`--data-dir` and `--name`, which both arrive as `data_dir`."""
-    name = click.option(
-        "--name", "cluster", is_eager=True, expose_value=False, callback=note_name, help=NAME_HELP, metavar="NAME"
-    )
-    return only_data_dir_option(name(command))
+def cluster_options(command: _Command) -> _Command:
+    """`--data-dir` and `--name`, for a command that calls `find_target` itself, or leaves that to a subcommand."""
+    return only_data_dir_option(_selecting_option("--name", "name", metavar="NAME", help=NAME_HELP)(command))
+
+
+def data_dir_option(use: Use) -> Callable[[Callable[..., None]], Callable[..., None]]:
+    """`--data-dir` and `--name`. The command gets the data directory of its target as `data_dir`."""
+
+    def decorate(command: Callable[..., None]) -> Callable[..., None]:
+        @wraps(command)
+        def with_data_dir(**parameters: Any) -> None:
+            command(data_dir=find_target(use).data_dir, **parameters)
+
+        return cluster_options(with_data_dir)
+
+    return decorate
 
 
 output_option = click.option(
@@ -48,17 +71,19 @@ from_option = click.option(
 )
 
 
-def user_kubeconfig_options(command: Callable[..., None]) -> Callable[..., None]:
-    """`--kubeconfig`, `--context` and `--as`, for commands that work with any cluster."""
-    kubeconfig = click.option(
-        "--kubeconfig",
-        type=EXISTING_FILE,
-        metavar="FILE",
-        help="Kubeconfig. [default: the named cluster's, $KUBECONFIG, the default cluster's, or ~/.kube/config]",
+def kubeconfig_options(command: _Command) -> _Command:
+    """`--kubeconfig` and `--context`, for commands that work with any cluster."""
+    kubeconfig = _selecting_option(
+        "--kubeconfig", "kubeconfig", type=EXISTING_FILE, metavar="FILE", help="Kubeconfig of any cluster."
     )
-    context = click.option("--context", "context_name", default="", metavar="NAME", help="Context of the kubeconfig.")
+    context = _selecting_option("--context", "context_name", metavar="NAME", help="Context of the kubeconfig.")
+    return kubeconfig(context(command))
+
+
+def user_kubeconfig_options(command: _Command) -> _Command:
+    """The same, and `--as`."""
     user = click.option("--as", "user", default="", metavar="USER", help="User to impersonate.")
-    return kubeconfig(context(user(command)))
+    return kubeconfig_options(user(command))
 
 
 lessons_option = click.option(

@@ -4,12 +4,10 @@ import os
 import shutil
 import subprocess
 import sysconfig
-from collections.abc import Mapping, Sequence
-from itertools import takewhile
+from collections.abc import Sequence
 from pathlib import Path
 
 from kajitori.cluster.datadir.known_clusters import describe_next_step
-from kajitori.cluster.datadir.layout import Layout
 from kajitori.kit.errors import CommandError
 from kajitori.kit.installation import extra_command
 from kajitori.kit.system.files import program_name
@@ -32,42 +30,34 @@ def kubectl_path() -> Path:
     raise CommandError(f"kubectl was not found: install it with `{extra_command()}`")
 
 
-def replace_with_kubectl(data_dir: Path, arguments: Sequence[str], *, is_explicit: bool = False) -> None:
-    """If the cluster does not exist, $KUBECONFIG takes its place, unless the user named it explicitly."""
-    kubeconfig, environment = Layout(data_dir).kubeconfig, dict(os.environ)
-    if kubeconfig.exists():
-        environment["KUBECONFIG"] = str(kubeconfig)
-    elif needs_cluster(arguments) and (is_explicit or not _has_another(environment)):
-        raise CommandError(
-            f"there is no cluster in {data_dir} ({kubeconfig} is missing): {describe_next_step(data_dir)}"
-        )
+def replace_with_kubectl(
+    data_dir: Path, kubeconfigs: Sequence[Path], arguments: Sequence[str], *, needs_cluster: bool
+) -> None:
+    """Raises CommandError if the command needs a cluster, and none of the files exists."""
+    if needs_cluster and not _exists(kubeconfigs):
+        missing = ", ".join(map(str, kubeconfigs))
+        raise CommandError(f"there is no cluster in {data_dir} ({missing} is missing): {describe_next_step(data_dir)}")
     from kajitori.kit.system.foreground import replace_process
 
-    replace_process(kubectl_path(), ["kubectl", *arguments], environment)
+    replace_process(kubectl_path(), ["kubectl", *arguments], _environment(kubeconfigs))
 
 
-def kubectl_completions(data_dir: Path, arguments: Sequence[str]) -> list[str]:
+def _exists(kubeconfigs: Sequence[Path]) -> bool:
+    return any(path.exists() for path in kubeconfigs)
+
+
+def _environment(kubeconfigs: Sequence[Path]) -> dict[str, str]:
+    """Without a cluster, commands such as `kubectl config` keep the user's files."""
+    listed = {"KUBECONFIG": os.pathsep.join(map(str, kubeconfigs))} if _exists(kubeconfigs) else {}
+    return {**os.environ, **listed}
+
+
+def kubectl_completions(kubeconfigs: Sequence[Path], arguments: Sequence[str]) -> list[str]:
     """kubectl's own completions of the last argument; none if it fails."""
-    kubeconfig = Layout(data_dir).kubeconfig
-    environment = os.environ | ({"KUBECONFIG": str(kubeconfig)} if os.access(kubeconfig, os.R_OK) else {})
     try:
         command = [str(kubectl_path()), "__completeNoDesc", *arguments]
+        environment = _environment(kubeconfigs)
         printed = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=5).stdout
     except (CommandError, OSError, subprocess.SubprocessError):
         return []
     return printed.splitlines()[:-1]  # the last line is a directive for the shell
-
-
-def _has_another(environment: Mapping[str, str]) -> bool:
-    """Whether the user has a kubeconfig of another cluster, as on a laptop."""
-    return any(path and Path(path).is_file() for path in environment.get("KUBECONFIG", "").split(os.pathsep))
-
-
-_ELSEWHERE = ("--kubeconfig", "--server", "-s", "--client", "--help", "-h")
-_OFFLINE = frozenset({"help", "completion", "config", "kustomize", "options", "plugin"})
-
-
-def needs_cluster(arguments: Sequence[str]) -> bool:
-    """Whether kubectl would use our cluster: the command needs one, and no other is named."""
-    own = list(takewhile(lambda argument: argument != "--", arguments))
-    return _OFFLINE.isdisjoint(own[:1]) and not any(argument.partition("=")[0] in _ELSEWHERE for argument in own)
