@@ -1,14 +1,17 @@
 """Runs `kajitori dashboard` with the user's kubeconfig."""
 
 import asyncio
+import html
 import os
 import socket
 import threading
 import webbrowser
 from collections.abc import Callable, Sequence
+from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from kajitori.api.errors import StatusError
 from kajitori.app.commands.options import WhyOptions
@@ -34,6 +37,7 @@ from kajitori.dashboard.server import Dashboard, Settings
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.console import progress, warn
 from kajitori.kit.errors import CommandError
+from kajitori.kit.files import replace_file
 from kajitori.kit.system import event_loop, signals
 from kajitori.kit.system.console import has_desktop
 from kajitori.learn.course.catalogue import lesson_files, read_lessons
@@ -93,6 +97,7 @@ async def _serve(
     contexts: Contexts, settings: Settings, listener: socket.socket, show_url: Callable[[str], None], browser: bool
 ) -> None:
     is_first = True
+    sign_in_page = ExitStack()
 
     def announce(url: str) -> None:
         nonlocal is_first
@@ -102,14 +107,31 @@ async def _serve(
             progress("A browser has signed in. This URL signs in another one:")
         show_url(url)
         if is_first and browser:
-            threading.Thread(target=webbrowser.open, args=(url,), daemon=True).start()
+            _open_browser(url, sign_in_page)
+        else:
+            sign_in_page.close()
         is_first = False
 
     stopped = asyncio.Event()
     signals.on_signal((signals.SIGINT, signals.SIGTERM), lambda _: stopped.set())
-    async with Dashboard(contexts, settings).serving(listener, announce):
-        try:
-            await ping(contexts.first.cluster, Params({}))
-        except (Disconnected, StatusError) as error:
-            warn(f"{error}: the page keeps trying; check the cluster with `kajitori status`")
-        await stopped.wait()
+    with sign_in_page:
+        async with Dashboard(contexts, settings).serving(listener, announce):
+            try:
+                await ping(contexts.first.cluster, Params({}))
+            except (Disconnected, StatusError) as error:
+                warn(f"{error}: the page keeps trying; check the cluster with `kajitori status`")
+            await stopped.wait()
+
+
+def _open_browser(url: str, cleanup: ExitStack) -> None:
+    """Other users can read a browser's command line, so it gets a private file that leads to the URL.
+
+    The file is in the home directory, because a browser in a Snap sees neither /tmp nor hidden directories."""
+    try:
+        directory = TemporaryDirectory(prefix="kajitori-sign-in-", dir=Path.home(), ignore_cleanup_errors=True)
+        page = Path(cleanup.enter_context(directory), "dashboard.html")
+        replace_file(page, f'<!doctype html><meta http-equiv="refresh" content="0; url={html.escape(url)}">'.encode())
+    except OSError as error:
+        warn(f"cannot start the browser ({error}): open the URL yourself")
+        return
+    threading.Thread(target=webbrowser.open, args=(page.as_uri(),), daemon=True).start()
