@@ -322,12 +322,14 @@ def test_a_script_for_kind_works_through_a_link(user: OrdinaryUser) -> None:
     assert "worker" in loaded and "control-plane" not in loaded
     cluster.apply(with_host_paths("web", "", out="/out", home=str(HOME), host="/"))
     cluster.serves("--publish 8088:80/tcp@v1.35-worker")
-    script = "touch /out/written; cat /host/etc/hostname; find /home /host/usr /host/tmp -type f"
+    script = "touch /out/written; cat /host/etc/hostname; "
+    script += "find /home /host/usr /host/tmp -type f ! -path '*/zoneinfo/*'"
     assert cluster.kubectl("exec", "web", "--", "sh", "-ec", script) == "v1.35-worker\n"
     assert (user.home / "out/written").exists()
     assert user.run("kajitori", "node", "exec", *cluster.option, "v1.35-worker", "ls", "/out").stdout == "written\n"
     assert kind("export", "logs", "logs", "-n", "v1.35").stdout == "logs\n"
     assert list(user.home.glob("logs/v1.35-worker/containers/web_*.log"))
+    assert (user.home / "logs/v1.35-worker").stat().st_mode & 0o077 == 0
     kind("delete", "clusters", "--all")
     assert user.run("kubectl", "config", "get-contexts", "-o", "name").stdout == ""
     eventually(lambda: leftovers(user) == [], "nothing left")

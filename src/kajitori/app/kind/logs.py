@@ -14,6 +14,9 @@ def export_logs(layout: Layout, directory: Path, version: str) -> None:
     directory.mkdir(parents=True, exist_ok=True)
     (directory / "kind-version.txt").write_text(f"{version}\n")
     for number, node in enumerate(require_record(layout).node_names):
+        # The logs are private in the data directory, and the audit log has the arguments of `exec`.
+        (directory / node).mkdir(exist_ok=True)
+        (directory / node).chmod(0o700)
         for name, source in _logs_of(layout, node, is_first=not number):
             (target := directory / node / name).parent.mkdir(parents=True, exist_ok=True)
             with suppress(FileNotFoundError):

@@ -46,7 +46,7 @@ def fetched(pin: Pin) -> bytes:
     path = cache_folder() / pin.file
     if path.exists() and _sha256(content := path.read_bytes()) == pin.sha256:
         return content
-    path.parent.mkdir(parents=True, exist_ok=True)
+    path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     offline = f"or copy {pin.file} from another machine into {path.parent}"
     tool, command = ("pip", _pip(pin)) if pin.is_wheel else ("npm", _npm(pin))
     if command is None:

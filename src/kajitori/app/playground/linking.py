@@ -30,7 +30,7 @@ def _cached(label: str, inputs: Iterable[Path], make: Callable[[Path], Path]) ->
     """`make` gets a copy of the sources, and returns the directory to keep."""
     digest = hashlib.sha256(b"".join(each.read_bytes() for each in inputs)).hexdigest()[:12]
     if not (kept := cache_folder() / f"{label}-{digest}").exists():
-        kept.parent.mkdir(parents=True, exist_ok=True)
+        kept.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         with TemporaryDirectory(dir=kept.parent) as folder:
             made = make(Path(shutil.copytree(SOURCES, Path(folder, "work"))))
             if not kept.exists():  # another export may have been faster

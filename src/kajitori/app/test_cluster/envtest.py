@@ -51,7 +51,7 @@ def write_programs(flags: Sequence[str] = ()) -> Path:
     # Each installation has its own, so that a removed one does not leave programs behind that cannot start.
     key = hashlib.sha256("\n".join((sys.prefix, *flags)).encode()).hexdigest()[:8]
     folder = (cache_folder().parent / "envtest" / key).absolute()
-    folder.mkdir(parents=True, exist_ok=True)
+    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     replace_file(folder / _FLAGS_FILE, json.dumps(flags).encode())
     programs = {name: python_launcher(__name__, function) for name, function in PROGRAMS.items()}
     for name, content in (programs | {"kubectl": program_launcher(kubectl_path())}).items():
