@@ -6,10 +6,13 @@ writers, so that no write waits for more than a few milliseconds, however much t
 no caller relies on them, a lost one is repeated, and the next write's sync comes after them in the same log.
 """
 
+from contextlib import closing
+from pathlib import Path
+
 import apsw
 
 from kajitori.storage.interface import Revision
-from kajitori.storage.sqlite_file import read_meta
+from kajitori.storage.sqlite_file import empty_log, open_writer, read_meta, unavailable
 
 # The history may exceed its bound by this much, so that the bound is not enforced at every write.
 SLACK_REVISIONS = 500
@@ -84,3 +87,17 @@ class Compaction:
                 self._connection.execute("ROLLBACK")
             raise
         self._swept = through
+
+
+def erase_history(path: Path) -> None:
+    """Leave only the current records in a file that nobody has open: no old revision, free page or log remains.
+
+    Raises StorageError.
+    """
+    with unavailable(path), closing(open_writer(path)) as connection:
+        compaction = Compaction(connection, history_revisions=0)
+        compaction.forget(read_meta(connection)["revision"])
+        while compaction.pending:
+            compaction.step()
+        connection.execute("VACUUM")
+        empty_log(connection)

@@ -109,8 +109,11 @@ def _up(layout: Layout, options: UpOptions, *, in_place: bool) -> None:
         return
     if not options.accept_data_loss and data_dir.entries(layout) and data_dir.is_ours(layout):
         reject_lost_files(layout, read_record(layout))
+    # A process that has loaded SQLite must not fork.
+    if before is not None and options.secure_defaults:
+        in_place = False
     if before is not None and record.nodes:
-        in_place = in_place and not needs_volume_objects(layout)  # a process that has loaded SQLite must not fork
+        in_place = in_place and not needs_volume_objects(layout)
         check_volumes(layout, record)
     with _reserving_ports(layout), ThreadPoolExecutor(1) as beside:  # the checks mostly wait for other programs
         record = _as_one_of_several(layout, record, options)
@@ -216,6 +219,10 @@ def _prepare(
             from kajitori.cluster.etcd.move import keep_store
 
             keep_store(layout, before, record)
+        if before is not None and secure_defaults:
+            from kajitori.app.commands.plain_secrets import erase_plain_secrets
+
+            erase_plain_secrets(layout, before, record)
         layout.logs.mkdir(parents=True, exist_ok=True)
     except OSError as error:
         raise CommandError(about_file(error, layout.root)) from error

@@ -137,6 +137,14 @@ def still_readable(layout: Layout, before: ClusterRecord, after: ClusterRecord) 
     return replace(after, apiserver=(*after.apiserver, *encrypts.options))
 
 
+def has_default_encryption(layout: Layout, record: ClusterRecord) -> bool:
+    """Whether the cluster encrypts Secrets with the default file. Raises CommandError."""
+    try:
+        return DEFAULTS["encryption"].options[0] in record.apiserver and _encrypts(layout.settings / ENCRYPTION)
+    except BadConfiguration as error:
+        raise CommandError(str(error)) from error
+
+
 def _encrypts(path: Path) -> bool:
     from kajitori.apiserver.encryption.configuration import read_encryption
 
