@@ -71,10 +71,11 @@ def test_the_server_gives_a_token_no_certificate_of_a_live_node(machines: Labora
         machines["a1"].kubectl("wait", f"--for=condition={outcome}", f"csr/{node}", TIMEOUT)
 
 
-def test_a_node_joins_again_while_it_still_counts_as_alive(machines: Laboratory) -> None:
+def test_a_node_joins_again_with_its_own_certificate(machines: Laboratory) -> None:
     machines["a2"].kajitori("down", "--grace-period=0")
     line = machines["a1"].run("kajitori", "token").stdout.split()
-    assert "waiting up to" not in machines["a2"].run(*line, "--detach", "--wait").stderr
+    machines["a2"].run(*line, "--detach", "--wait")
+    assert nodes(machines)["a2"] == "Ready"
 
 
 def test_removed_node_stops_and_needs_a_new_join_command(machines: Laboratory) -> None:

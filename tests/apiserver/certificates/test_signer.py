@@ -15,7 +15,6 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 from kajitori.api.kinds.coordination import LEASE
 from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import condition_is
-from kajitori.api.times import micro_timestamp
 from kajitori.api.well_known import SIGNER_CLIENT, SIGNER_KUBELET_CLIENT, SIGNER_KUBELET_SERVING
 from kajitori.apiserver.authn import pki
 from kajitori.apiserver.certificates.node_names import denial_for
@@ -248,27 +247,24 @@ SERVER = {"labels": {"node-role.kubernetes.io/control-plane": ""}}
 
 
 @pytest.mark.parametrize(
-    ("requester", "ready", "renewed_ago_s", "metadata", "reason"),
+    ("requester", "ready", "metadata", "reason"),
     [
-        (TOKEN, "True", 600, {}, "NodeIsAlive"),
-        (TOKEN, "False", 5, {}, "NodeIsAlive"),
-        (TOKEN, "Unknown", 600, {}, "AutoApproved"),
-        (TOKEN, "Unknown", 600, SERVER, "NodeIsServer"),
-        (TOKEN, "Unknown", 600, {"annotations": {"kajitori.io/machine-ip": "192.0.2.1"}}, "NodeIsServer"),
-        (TOKEN, "True", 5, {"name": "other"}, "AutoApproved"),
-        ({}, "True", 5, {}, "AutoApproved"),
-        ({"username": "admin", "groups": []}, "True", 5, {}, "AutoApproved"),
+        (TOKEN, "True", {}, "NodeExists"),
+        (TOKEN, "Unknown", {}, "NodeExists"),
+        (TOKEN, "Unknown", SERVER, "NodeIsServer"),
+        (TOKEN, "Unknown", {"annotations": {"kajitori.io/machine-ip": "192.0.2.1"}}, "NodeIsServer"),
+        (TOKEN, "True", {"name": "other"}, "AutoApproved"),
+        ({}, "True", {}, "AutoApproved"),
+        ({"username": "admin", "groups": []}, "True", {}, "AutoApproved"),
     ],
 )
-async def test_bootstrap_token_cannot_take_the_name_of_a_live_node_or_a_server(
-    requester: dict[str, Any], ready: str, renewed_ago_s: int, metadata: dict[str, Any], reason: str
+async def test_bootstrap_token_cannot_take_the_name_of_an_existing_node(
+    requester: dict[str, Any], ready: str, metadata: dict[str, Any], reason: str
 ) -> None:
     clock = VirtualClock()
     objects, ca = FakeObjects(clock.now()), pki.create_ca("kubernetes", clock.now())
     conditions = [{"type": "Ready", "status": ready}]
     objects.put(NODE, {"metadata": {"name": "n1", **metadata}, "status": {"conditions": conditions}})
-    renewed = {"renewTime": micro_timestamp(clock.now() - renewed_ago_s), "leaseDurationSeconds": 40}
-    objects.put(LEASE, {"metadata": {"name": "n1", "namespace": "kube-node-lease"}, "spec": renewed})
     at = {"kajitori.io/server": "192.0.2.1:6443"}
     objects.put(LEASE, {"metadata": {"name": "apiserver-1", "namespace": "kube-system", "annotations": at}, "spec": {}})
     csr = request(SIGNER_KUBELET_CLIENT, "system:node:n1", ["client auth", "digital signature"], approved=False)
@@ -281,5 +277,5 @@ async def test_bootstrap_token_cannot_take_the_name_of_a_live_node_or_a_server(
 
 
 def test_bootstrap_token_cannot_take_a_reserved_node_name() -> None:
-    denials = [denial_for(FakeObjects(0), name, 0) for name in ("node-2", "node-b")]
+    denials = [denial_for(FakeObjects(0), name) for name in ("node-2", "node-b")]
     assert [denial and denial.reason for denial in denials] == ["NodeIsServer", None]

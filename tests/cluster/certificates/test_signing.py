@@ -4,21 +4,15 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from kajitori.api.objects.machines import NODE_IS_ALIVE
-from kajitori.cluster.certificates.node_certificates import CLIENT, NodeIsAlive, signed_pair
+from kajitori.cluster.certificates.node_certificates import CLIENT, signed_pair
 from kajitori.kit.errors import CommandError
 from tests.support.doubles import SkippingClock
 
 
 @pytest.mark.parametrize(
-    ("condition", "raised", "reason"),
-    [
-        ({"type": "Denied", "reason": NODE_IS_ALIVE, "message": "taken"}, NodeIsAlive, "taken"),
-        ({"type": "Failed"}, CommandError, "Failed"),
-    ],
+    ("condition", "reason"), [({"type": "Denied", "message": "taken"}, "taken"), ({"type": "Failed"}, "Failed")]
 )
-async def test_a_live_node_of_the_same_name_is_a_failure_of_its_own(condition, raised, reason):
+async def test_a_rejected_request_fails_with_its_reason(condition, reason):
     respond = AsyncMock(return_value={"metadata": {"name": "csr"}, "status": {"conditions": [condition]}})
-    with pytest.raises(raised, match=reason) as caught:
+    with pytest.raises(CommandError, match=reason):
         await signed_pair(Mock(create=respond, get=respond), "a", CLIENT, SkippingClock())
-    assert caught.type is raised

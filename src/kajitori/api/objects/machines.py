@@ -20,8 +20,6 @@ cluster's second family follows it after a comma."""
 SEEN_AT = "kajitori.io/seen-at"
 """The annotation of a signing request with the address from which a node sent it. Only the API server writes it."""
 
-NODE_IS_ALIVE = "NodeIsAlive"
-"""The reason for denying a joining machine's signing request: a running node has that name."""
 
 REMOVED = "kajitori.io/removed"
 """The annotation by which an administrator asks a node's machine to leave (ASKED), and the machine agrees (AGREED)."""

@@ -8,14 +8,11 @@ from dataclasses import dataclass
 
 from kajitori.api.kinds import core
 from kajitori.api.kinds.coordination import LEASE
-from kajitori.api.meta import Object, condition_is, labels_of, spec_of
-from kajitori.api.objects.machines import NODE_IS_ALIVE, OF_FIRST_MACHINE, machine_addresses
-from kajitori.api.times import parse_timestamp
+from kajitori.api.meta import Object, labels_of
+from kajitori.api.objects.machines import OF_FIRST_MACHINE, machine_addresses
 from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.client.servers import NAMESPACE, host_and_port, servers_of
-
-_NODE_LEASES, _LEASE_S = "kube-node-lease", 40
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,19 +23,18 @@ class Denial:
     message: str
 
 
-def denial_for(objects: Objects, name: str, now_s: float) -> Denial | None:
-    """None if the name is free, or that of a dead worker, which may have been reinstalled."""
+def denial_for(objects: Objects, name: str) -> Denial | None:
+    """None if no node has the name."""
     node = objects.cached(core.NODE, name)
     if OF_FIRST_MACHINE.fullmatch(name):
         return Denial("NodeIsServer", f'the name "{name}" is reserved for the first server: join under another name')
     if node is None:
         return None
-    remedy = f"join under another name, or remove the node first with `kajitori node remove {name}`"
+    remedy = f"join under another name, or remove the node first with `kajitori node remove {name}` on a server"
     if _is_on_a_server(objects, node):
         return Denial("NodeIsServer", f'node "{name}" belongs to a server: {remedy}')
-    if condition_is(node, "Ready") or _is_renewed(objects.cached(LEASE, name, _NODE_LEASES), now_s):
-        return Denial(NODE_IS_ALIVE, f'node "{name}" is alive: {remedy}')
-    return None
+    # Also a dead node keeps its name: its pods are still bound to it.
+    return Denial("NodeExists", f'node "{name}" already exists: {remedy}')
 
 
 def _is_on_a_server(objects: Objects, node: Object) -> bool:
@@ -48,10 +44,3 @@ def _is_on_a_server(objects: Objects, node: Object) -> bool:
         if LABEL_ROLE_CONTROL_PLANE in labels_of(each):
             servers.update(machine_addresses(each))
     return LABEL_ROLE_CONTROL_PLANE in labels_of(node) or not servers.isdisjoint(machine_addresses(node))
-
-
-def _is_renewed(lease: Object | None, now_s: float) -> bool:
-    """A kubelet that is not Ready still renews its lease."""
-    spec = spec_of(lease or {})
-    renewed = spec.get("renewTime")
-    return bool(renewed) and abs(now_s - parse_timestamp(str(renewed))) < (spec.get("leaseDurationSeconds") or _LEASE_S)

@@ -158,7 +158,7 @@ class CertificateSigner:
             await self._objects.update(CSR, name, "", lambda found: self._decided(found, *outcome))
 
     async def _takeover(self, spec: Object) -> Denial | None:
-        """Such a request is denied, not left pending: it must not succeed when the node reboots one day. The node
+        """Such a request is denied, not left pending: it must not succeed when the node is removed one day. The node
         itself is exempt, and so are users who could approve the request anyway."""
         user, wanted = _requester(spec), _common_name(_parsed(spec))
         if wanted == user.name and _NODES in user.groups:
@@ -166,7 +166,7 @@ class CertificateSigner:
         approval = Attributes(user, "approve", CSR.group, "v1", "signers", name=spec["signerName"])
         if (await decided(self._authorizer, approval))[0] is Verdict.ALLOW:
             return None
-        return denial_for(self._objects, wanted.removeprefix(_NODE), self._clock.now())
+        return denial_for(self._objects, wanted.removeprefix(_NODE))
 
     def _signed(self, request: Object) -> Object:
         if _is_settled(request):

@@ -211,7 +211,10 @@ def restore_volumes(
             unused = report.describe_unused(volumes.current, archive, is_server=present.role.is_server)
             for line in (*unused, *report.describe_waits()):
                 warn(line)
-    return f"start this machine with `{up}`" if present else f"run a join command with --name {node}"
+    if present:
+        return f"start this machine with `{up}`"
+    removal = f"for a worker, first run `kajitori node remove --force {node}` on a server"
+    return f"run a join command with --name {node}; {removal}"
 
 
 def _install_only_volumes(

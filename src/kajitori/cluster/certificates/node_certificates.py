@@ -12,7 +12,6 @@ from cryptography.x509.oid import NameOID
 
 from kajitori.api.kinds.certificates import CERTIFICATE_SIGNING_REQUEST
 from kajitori.api.meta import Object, condition_of, name_of, status_of
-from kajitori.api.objects.machines import NODE_IS_ALIVE
 from kajitori.api.well_known import SIGNER_KUBELET_CLIENT, SIGNER_KUBELET_SERVING
 from kajitori.apiserver.authn.pki import Pair, key_pem
 from kajitori.client.interface import Client
@@ -28,10 +27,6 @@ _SURE_NAMES = 2
 class Purpose:
     signer: str
     usages: tuple[str, ...]
-
-
-class NodeIsAlive(CommandError):
-    """The cluster considers the node of this name alive, so a token does not get its certificate."""
 
 
 CLIENT = Purpose(SIGNER_KUBELET_CLIENT, ("digital signature", "client auth"))
@@ -93,8 +88,7 @@ async def _certificate(client: Client, request: str, clock: Clock) -> bytes:
             return base64.b64decode(certificate)
         for rejection in ("Denied", "Failed"):
             if condition := condition_of(found, rejection):
-                error = NodeIsAlive if condition.get("reason") == NODE_IS_ALIVE else CommandError
-                raise error(f"the cluster did not sign the certificate: {condition.get('message') or rejection}")
+                raise CommandError(f"the cluster did not sign the certificate: {condition.get('message') or rejection}")
         if clock.monotonic() > until_s:
             raise CommandError(
                 f"the CertificateSigningRequest {request} was not approved within {TIMEOUT_S:.0f} s. If a server or "

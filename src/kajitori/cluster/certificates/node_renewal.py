@@ -28,7 +28,10 @@ from kajitori.kit.errors import CommandError
 TIMEOUT_S, POLL_INTERVAL_S, AGAIN_S = 30.0, 1.0, 3.0
 """The time in which all servers publish changed CAs and sign with them, and the pauses between two checks and
 between two requests."""
-_REJOIN = "run `kajitori down` here, then the join command that `kajitori token create` prints on a server"
+_REJOIN = (
+    "run `kajitori down` here and `kajitori node remove` with this node's name on a server, then the join command that "
+    "`kajitori token create` prints there"
+)
 
 
 async def renew_node(layout: Layout, record: ClusterRecord, clock: Clock) -> None:

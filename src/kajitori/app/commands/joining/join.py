@@ -24,7 +24,7 @@ from kajitori.client.http import DirectClient, HttpClient
 from kajitori.client.interface import Client, Disconnected
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.cluster.certificates.machine_identity import Identity, write_identity
-from kajitori.cluster.certificates.node_certificates import CLIENT, SERVING, NodeIsAlive, Purpose, signed_pair
+from kajitori.cluster.certificates.node_certificates import CLIENT, SERVING, Purpose, signed_pair
 from kajitori.cluster.datadir import data_dir
 from kajitori.cluster.datadir.backups import claim_new_directory
 from kajitori.cluster.datadir.failure import about_file
@@ -33,12 +33,9 @@ from kajitori.cluster.datadir.record import ClusterRecord, read_record, write_re
 from kajitori.cluster.datadir.volume_disk import with_linked_disk
 from kajitori.cluster.sandbox.registry import is_named
 from kajitori.kit.clock import Clock, SystemClock
-from kajitori.kit.console import progress
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import reset_umask
 from kajitori.kit.system.users import is_root
-
-DEATH_LIMIT_S, DEATH_LOOK_S = 90.0, 5.0
 
 
 def join(options: JoinOptions) -> None:
@@ -110,7 +107,7 @@ async def node_identity(
     client: Client, server: str, ca: bytes, record: ClusterRecord, clock: Clock, earlier: Pair | None = None
 ) -> Identity:
     """Both certificates of the node. `client` may ask for a node's first certificate. A machine that joins again proves
-    with its `earlier` certificate that it is this node, which may still count as alive."""
+    with its `earlier` certificate that it is this node, whose name no token gets."""
     name, pair = record.joined_as, None
 
     async def signed_as(identity: Pair, purpose: Purpose, names: Sequence[str] = ()) -> Pair:
@@ -129,16 +126,5 @@ async def node_identity(
     if earlier is not None:
         with suppress(StatusError, Disconnected, OSError, ValueError):  # It has expired, is damaged or of a former CA.
             pair = await signed_as(earlier, CLIENT)
-    pair = pair or await first_certificate(client, name, clock)
+    pair = pair or await signed_pair(client, name, CLIENT, clock)
     return Identity(ca, pair, await signed_as(pair, SERVING, (name, *record.node_addresses(name))), (server,))
-
-
-async def first_certificate(client: Client, name: str, clock: Clock) -> Pair:
-    """A node that has just stopped counts as alive for about a minute, which this waits for. Raises CommandError."""
-    for attempt in range(round(DEATH_LIMIT_S / DEATH_LOOK_S)):
-        with suppress(NodeIsAlive):
-            return await signed_pair(client, name, CLIENT, clock)
-        if not attempt:
-            progress(f"waiting up to {DEATH_LIMIT_S:.0f} s for the cluster to detect that {name} has stopped")
-        await clock.sleep(DEATH_LOOK_S)
-    return await signed_pair(client, name, CLIENT, clock)
