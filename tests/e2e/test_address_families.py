@@ -38,7 +38,7 @@ def first(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
         machine.kajitori("image", "load", archive)
         if joins:
             machines["a2"].run("ip", "address", "add", "fd00:a::12/64", "dev", "eth0", "nodad")
-            machines["a2"].run(*machine.run("kajitori", "token").stdout.split(), "--detach", "--wait")
+            machines["a2"].run(*machine.run("kajitori", "token", "create").stdout.split(), "--detach", "--wait")
             machines["a2"].kajitori("image", "load", archive)
         probe = {"tcpSocket": {"port": 8080}, "periodSeconds": 1}
         server = {"name": "main", "image": IMAGE, "command": ["sh", "-c", SERVE], "readinessProbe": probe}

@@ -25,7 +25,7 @@ def machines(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Laboratory]:
 
 
 def join(machines: Laboratory, name: str, *options: str) -> None:
-    program, *line = machines["a1"].run("kajitori", "token").stdout.split()
+    program, *line = machines["a1"].run("kajitori", "token", "create").stdout.split()
     assert program == "kajitori"
     machines[name].kajitori(*line, "--detach", "--wait", *options)
 
@@ -47,14 +47,14 @@ def test_a_machine_joins_and_comes_back_after_a_power_failure(machines: Laborato
 
 
 def test_name_of_a_live_machine_is_rejected_without_leftovers(machines: Laboratory) -> None:
-    line = machines["a1"].run("kajitori", "token").stdout.split()[1:]
+    line = machines["a1"].run("kajitori", "token", "create").stdout.split()[1:]
     rejected = machines["a3"].run("kajitori", *line, "--name", "a2", check=False)
     assert (rejected.returncode, "another machine is already running as the node a2" in rejected.stderr) == (1, True)
     assert machines["a3"].run("ls", "/var/lib/kajitori").stdout == ""
 
 
 def test_the_server_gives_a_token_no_certificate_of_a_live_node(machines: Laboratory) -> None:
-    _, _, server, _, token, *_ = machines["a1"].run("kajitori", "token").stdout.split()
+    _, _, server, _, token, *_ = machines["a1"].run("kajitori", "token", "create").stdout.split()
     kubectl = ("kubectl", f"--server=https://{server}", f"--token={token}", "--insecure-skip-tls-verify")
     key = ec.generate_private_key(ec.SECP256R1())
     for node, outcome in (("a2", "Denied"), ("node-1", "Denied"), ("a3", "Approved")):
@@ -73,7 +73,7 @@ def test_the_server_gives_a_token_no_certificate_of_a_live_node(machines: Labora
 
 def test_a_node_joins_again_with_its_own_certificate(machines: Laboratory) -> None:
     machines["a2"].kajitori("down", "--grace-period=0")
-    line = machines["a1"].run("kajitori", "token").stdout.split()
+    line = machines["a1"].run("kajitori", "token", "create").stdout.split()
     machines["a2"].run(*line, "--detach", "--wait")
     assert nodes(machines)["a2"] == "Ready"
 

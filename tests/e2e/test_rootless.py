@@ -279,7 +279,7 @@ def test_nodes_have_their_own_names_files_ports_and_registries(user: OrdinaryUse
     dev.kubectl("wait", "--for=condition=Ready", "pod/main", "pod/edge", TIMEOUT)
     assert dev.kubectl("get", "nodes", "-l", "node-role.kubernetes.io/edge", "-o=jsonpath={..taints..key}") == "edge"
     assert remote in dev.kubectl("get", "cm", "-n", "kube-public", "local-registry-hosting", "-o", "yaml")
-    assert "networking.k8s.io/v1beta1" in dev.kubectl("api-versions", "--context=admin@kajitori")
+    assert "networking.k8s.io/v1beta1" in dev.kubectl("api-versions")
     assert dev.kubectl("config", "current-context") == "dev\n"
     dev.serves("--publish 8088:80@edge")
 
