@@ -19,7 +19,7 @@ LOOPS_WITHOUT_LIMIT = {
     "explore/runs/programs.py:start_operator": "the whole run has a limit, whose error names the stage",
     "cluster/api_balancer/relay.py:_connect": BACKGROUND,
     "cluster/etcd/process.py:_other_address": BACKGROUND,
-    "cluster/etcd/trust.py:turn_to_restart": BACKGROUND,
+    "cluster/etcd/trust.py:wait_for_removed_ca": BACKGROUND,
     "cluster/nodes/deregistration.py:forget_departed": BACKGROUND,
     "cluster/sandbox/relay.py:_copy": BACKGROUND,
     "cluster/stalls/watchdog.py:_follow_silence": BACKGROUND,

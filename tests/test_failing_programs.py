@@ -35,7 +35,7 @@ STATUS_NOT_NEEDED = {
     "kit/system/processes.py:start_time": "ps fails for a process that has ended",
     "kubelet/node/logind.py:announcements": "every exit is an error",
     "kubelet/node/logind.py:delay": "it runs as long as the lock is held",
-    "kubelet/runtime/ctr.py:program_version": "no output is an unknown version",
+    "kubelet/runtime/ctr.py:_ask_version": "no output is an unknown version",
     "kubelet/runtime/pause.py:_guarded": "its kill fails if the processes have already been resumed",
     "kit/tar.py:__aenter__": "the end of the context reads it",
 }

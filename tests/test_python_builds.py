@@ -32,10 +32,12 @@ ALWAYS = {
 }
 OPTIONAL = {
     "os": """O_CLOEXEC O_DIRECTORY O_NOFOLLOW O_PATH POSIX_SPAWN_DUP2 SEEK_DATA ST_NODEV ST_NOEXEC ST_NOSUID ST_RDONLY
-        WNOHANG chown chroot execv execve execvp fchmod fork fstatvfs fsync ftruncate getegid geteuid getgroups
+        WNOHANG chown chroot execv execve execvp fchmod fchown
+        fork fstatvfs fsync ftruncate getegid geteuid getgroups
         getloadavg getpgid getpgrp getppid kill killpg listxattr major minor mknod nice pipe posix_spawn pread
         sched_getaffinity setegid seteuid setgroups setsid setxattr statvfs sync sysconf truncate uname waitpid""",
-    "signal": """ITIMER_VIRTUAL SIGALRM SIGCHLD SIGCONT SIGHUP SIGIO SIGKILL SIGPIPE SIGQUIT SIGSTOP SIGURG SIGUSR1
+    "signal": """ITIMER_VIRTUAL SIGALRM SIGCHLD SIGCONT SIGHUP SIGIO SIGKILL SIGPIPE SIGQUIT SIGSEGV
+        SIGSTOP SIGURG SIGUSR1
         SIGUSR2 SIGVTALRM SIGWINCH SIGXFSZ SIG_BLOCK SIG_SETMASK alarm pthread_sigmask setitimer siginterrupt sigpending
         sigwait valid_signals""",
     "socket": """AF_INET6 AF_NETLINK AF_PACKET AF_UNIX AI_NUMERICHOST EAI_AGAIN IPPROTO_IPV6 IPV6_V6ONLY NETLINK_ROUTE

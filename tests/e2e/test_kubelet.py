@@ -11,7 +11,6 @@ from kajitori.api.kinds.core import CONFIG_MAP, POD
 from kajitori.api.meta import condition_is
 from kajitori.kubelet.images.loaded import ctr
 from kajitori.kubelet.runtime import containerd_config
-from kajitori.kubelet.runtime.containerd_config import sandbox_setting
 from kajitori.kubelet.runtime.pause_image import PAUSE_ALIAS, sandbox_image
 from tests.support.cluster.one_node import IMAGE, in_own_namespaces, one_node, output_of, pod_object
 from tools.harness.cluster import LIMIT_S
@@ -102,7 +101,7 @@ def test_the_sandbox_image_is_upgraded_under_running_pods_and_imported_again(mon
             await node.until(removed)
             await node.run_pod("third")
             await node.phase("third", "Running")
-            assert sandbox_setting() in node.containerd.config_file.read_text()
+            assert sandbox_image() in node.containerd.config_file.read_text()
             after = first_status(await node.pod("web"))
             assert (after["containerID"], after["restartCount"], after["ready"]) == (before["containerID"], 0, True)
 

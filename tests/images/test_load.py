@@ -21,7 +21,7 @@ from kajitori.images.archive_input import SKIPPED_BYTES_MIN, plain_tar, write_mi
 from kajitori.images.oci import Layer, write_archive
 from kajitori.kit.disk_space import MIB, SpaceLimit
 from kajitori.kit.errors import CommandError
-from kajitori.kubelet.runtime.ctr import ctr_command, program_version
+from kajitori.kubelet.runtime.ctr import ctr_command
 from tests.support.multi_platform import multi_platform_archive
 from tests.support.programs import fake_programs
 
@@ -48,9 +48,6 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     monkeypatch.setenv("CTR_VERSION", "v2.1.9")
     monkeypatch.setattr(node_images, "require_running", lambda layout: None)
     monkeypatch.setattr(Layout, "node", lambda self, name: NodeLayout(tmp_path, tmp_path))
-    program_version.cache_clear()
-    yield
-    program_version.cache_clear()
 
 
 def pipe(content: bytes) -> io.TextIOWrapper:

@@ -57,7 +57,7 @@ async def test_an_own_containerd_is_ready_before_the_servers_start(monkeypatch):
         call.shutdown.run(),
         call.api.run(),
     ]
-    containerd.assert_called_once_with(replace(config.containerd, cdi_dir=config.cdi_dir), clock)
+    containerd.assert_called_once_with(replace(config.containerd, cdi_dir=config.cdi_dir), clock, agent.problems)
     cri.assert_called_once_with(
         str(config.containerd.socket), agent.metrics, print, has_cgroups=config.containerd.has_cgroups, emulated=ANY
     )

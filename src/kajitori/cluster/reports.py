@@ -134,11 +134,14 @@ class ClusterStatus:
     unregistered: list[str] = field(default_factory=list)
     """The nodes of this machine for which the API server has no Node."""
     rolling: RollingStatus | None = None
+    node_problems: dict[str, str] = field(default_factory=dict)
+    """What each node keeps failing to do, and why."""
 
     @property
     def healthy(self) -> bool:
         disagrees = any(self.machine in each.machines for each in self.disagreements)
-        return self.is_ready and not (self.backup and self.backup.problem) and not disagrees
+        has_problem = (self.backup and self.backup.problem) or self.node_problems
+        return self.is_ready and not has_problem and not disagrees
 
     @property
     def all_healthy(self) -> bool:

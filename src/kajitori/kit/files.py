@@ -56,3 +56,8 @@ def private_copy(content: bytes) -> Iterator[Path]:
 def reset_umask() -> None:
     """Use the umask of a system service. The shell's would decide the mode of `/` and of volumes in containers."""
     os.umask(0o022)
+
+
+def nearest_directory(path: Path) -> Path:
+    """The path itself, or its nearest parent that exists."""
+    return next(each for each in (path, *path.parents) if each.is_dir())

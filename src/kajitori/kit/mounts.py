@@ -127,6 +127,15 @@ def _mount_id(path: Path, directory: int | None = None) -> str:
         os.close(descriptor)
 
 
+def filesystem_of(path: Path, mountinfo: bytes) -> str:
+    """The type of the file system that holds `path`, by the longest mount point above it."""
+    best, kind = "", ""
+    for point, found in mount_points(mountinfo):
+        if path.is_relative_to(point) and len(point) >= len(best):
+            best, kind = point, found
+    return kind
+
+
 def mount(source: str, target: Path, kind: str = "", options: str = "", flags: int = 0) -> None:
     """mount(2); raises OSError."""
     libc = ctypes.CDLL(None, use_errno=True)

@@ -18,6 +18,13 @@ class ProcessIdentity:
     def is_alive(self) -> bool:
         return identify(self.pid) == self
 
+    def runs(self, program: Path) -> bool:
+        """Whether the process runs this very file, and not one that an upgrade has replaced. For Linux only."""
+        try:
+            return Path(f"/proc/{self.pid}/exe").samefile(program)
+        except OSError:
+            return False
+
 
 def identify(pid: int) -> ProcessIdentity | None:
     """None when there is no such process, or only a zombie."""

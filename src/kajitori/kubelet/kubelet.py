@@ -19,6 +19,7 @@ from kajitori.client.cache import Cache
 from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Client, Disconnected, WatchEventType
 from kajitori.kit.clock import Clock
+from kajitori.kit.duty import Problems
 from kajitori.kit.user_namespace import mapped_ids
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.csi.plugin import CsiPlugin
@@ -26,6 +27,7 @@ from kajitori.kubelet.devices.manager import DeviceManager
 from kajitori.kubelet.images.loaded import find_loaded, list_irreplaceable
 from kajitori.kubelet.images.puller import Copy, Images
 from kajitori.kubelet.metrics import AgentMetrics, rejection_labels
+from kajitori.kubelet.node.directory_sizes import DirectorySizes
 from kajitori.kubelet.node.document import allocatable, pods_limits
 from kajitori.kubelet.node.events import record_node_events
 from kajitori.kubelet.node.eviction import rejection_under
@@ -58,7 +60,7 @@ from kajitori.kubelet.pods.static_pods import StaticPods, manifest_files
 from kajitori.kubelet.pods.status import NodeAddress
 from kajitori.kubelet.pods.worker import PodWorker
 from kajitori.kubelet.runtime.containerd import Containerd
-from kajitori.kubelet.runtime.containerd_config import read_host_traits
+from kajitori.kubelet.runtime.containerd_config import OVERLAYFS
 from kajitori.kubelet.runtime.interface import AroundPull, ContainerRecord, Runtime, SandboxRecord
 from kajitori.kubelet.volumes.content import Contents
 from kajitori.kubelet.volumes.image import CtrImageMounter
@@ -92,12 +94,15 @@ class Kubelet:
         component_pods: ComponentPods | None = None,
         services_ready: asyncio.Event | None = None,
         network_log: "NetworkLog | None" = None,
+        problems: Problems | None = None,
     ) -> None:
         """`cache` must be run by the caller, who may share it with other components of the node.
 
         `furnish` prepares the runtime before the node takes pods.
         """
         self.component_pods = component_pods
+        self.problems = problems or Problems()
+        self.sizes = DirectorySizes(clock)
         self._furnish = furnish
         self._guard = guard
         self._network_log = network_log
@@ -108,7 +113,9 @@ class Kubelet:
         self._clock = clock
         self._cache = cache
         self._containerd = (
-            Containerd(replace(config.containerd, cdi_dir=config.cdi_dir), clock) if runtime is None else None
+            Containerd(replace(config.containerd, cdi_dir=config.cdi_dir), clock, self.problems)
+            if runtime is None
+            else None
         )
         self.metrics = AgentMetrics()
         self._runtime = runtime or _cri_runtime(config, clock, self.metrics, around_pull)
@@ -175,7 +182,7 @@ class Kubelet:
         await volumes.recover()
         self._context = self._new_context(events, machine, volumes)
         limits = pods_limits(machine, self.config)
-        self._cgroups = NodeCgroups(self.config, limits, self._admitted_pods, self._clock)
+        self._cgroups = NodeCgroups(self.config, limits, self._admitted_pods, self._clock, self.problems)
 
         def record_node_event(type_: str, reason: str, message: str) -> None:
             if node := self._node_as_seen():
@@ -183,7 +190,15 @@ class Kubelet:
 
         loaded = partial(list_irreplaceable, self.config.containerd.socket) if self._containerd else None
         housekeeping = self._housekeeping = Housekeeping(
-            self.config, self._runtime, self._clock, self.workers.values, self.metrics, record_node_event, loaded
+            self.config,
+            self._runtime,
+            self._clock,
+            self.workers.values,
+            self.metrics,
+            record_node_event,
+            loaded,
+            self.sizes,
+            self.problems,
         )
         self._registration = NodeRegistration(
             self.config, self._client, self._runtime, machine, self._clock, housekeeping, self.devices.plugins
@@ -226,6 +241,7 @@ class Kubelet:
             for task in self._tasks.values():
                 task.cancel()
             self._certificates.close()
+            self.sizes.close()
             end_node_events()
             await events.close()
 
@@ -237,10 +253,13 @@ class Kubelet:
     async def _report_large_volumes(self, housekeeping: Housekeeping, events: EventRecorder) -> None:
         volumes = self._cache.informer(PERSISTENT_VOLUME)
         await volumes.synced()
-        await report_large_volumes(housekeeping.disk_pressure, volumes.list, self.config, events, self._clock)
+        await report_large_volumes(
+            housekeeping.disk_pressure, volumes.list, self.sizes, self.config, events, self._clock
+        )
 
     def _new_context(self, events: EventRecorder, machine: Machine, volumes: VolumeReconciler) -> NodeContext:
         objects = self._objects
+        snapshotter = self._containerd.snapshotter if self._containerd else OVERLAYFS
         loaded = partial(find_loaded, self.config.containerd.socket) if self._containerd else None
         return NodeContext(
             config=self.config,
@@ -250,9 +269,7 @@ class Kubelet:
             images=Images(self._runtime, self._clock, objects, self.config, self.metrics, self._copy_image, loaded),
             objects=objects,
             contents=Contents(objects, self._clock, self._bundles, self._certificates),
-            image_mounter=CtrImageMounter(
-                self.config.containerd.socket, read_host_traits(self.config.containerd.root).snapshotter
-            ),
+            image_mounter=CtrImageMounter(self.config.containerd.socket, snapshotter),
             events=events,
             metrics=self.metrics,
             services=self._services.list,
@@ -406,6 +423,7 @@ class Kubelet:
             self._node_as_seen,
             self._orphans.end_earlier_versions,
             config.manifests_dir,
+            self.problems,
         )
 
     def _new_shutdown(self) -> Shutdown:

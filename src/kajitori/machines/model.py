@@ -8,6 +8,7 @@ from typing import Literal
 
 from kajitori.api.meta import Object, condition_is, condition_of, labels_of, name_of, spec_of, status_of
 from kajitori.api.objects.machines import OF_FIRST_MACHINE, SIMULATED, internal_ips, machine_addresses
+from kajitori.api.objects.node_problems import describe_problems
 from kajitori.api.times import parse_timestamp
 from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
 from kajitori.client.servers import SKEW_MAX_S, has_expired
@@ -59,6 +60,8 @@ class Machine:
     """Those of its cordoned nodes that a rolling run has cordoned."""
     pressure: Mapping[str, list[str]] = field(default_factory=dict)
     """The conditions of its nodes that are under pressure, such as DiskPressure."""
+    failing: Sequence[str] = ()
+    """Its nodes that keep failing to do some of their work."""
     clock_ahead_s: int = 0
     """How far its clock is ahead of the API server's, if that is more than the tolerance."""
 
@@ -106,7 +109,7 @@ class Machine:
 
     def warnings(self) -> list[str]:
         """The problems that do not keep it from working yet."""
-        found = []
+        found = [f"node {name} has a problem: see `kajitori why node/{name}`" for name in self.failing]
         if self.clock_ahead_s:
             found.append(f"its clock is {self.clock_ahead_s} s ahead of the API server's: synchronize the clocks")
         if self.facts and self.facts.backup_problem:
@@ -186,6 +189,7 @@ def _with_node_states(machine: Machine, nodes: Mapping[str, Object]) -> Machine:
     return replace(
         machine,
         not_ready=[name for name, node in nodes.items() if not condition_is(node, "Ready")],
+        failing=[name for name, node in nodes.items() if describe_problems(node)],
         cordoned=[name for name, node in nodes.items() if spec_of(node).get("unschedulable")],
         drained=[name for name, node in nodes.items() if is_cordoned_by_rolling(node)],
         pressure={name: conditions for name, conditions in pressure.items() if conditions},

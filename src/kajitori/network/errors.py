@@ -2,6 +2,7 @@
 
 NetworkError
   CommandFailed      `ip`, `nft` or another tool failed; carries its message
+    NftCrashed       `nft` cannot read what another program has put into the kernel
   CommandMissing     the tool is not installed
   AddressTaken       something else listens where we must
 """
@@ -25,6 +26,14 @@ class CommandFailed(NetworkError):
         self.argv = argv
         self.code = code
         self.stderr = stderr
+
+
+class NftCrashed(CommandFailed):
+    def __str__(self) -> str:
+        return (
+            "nft crashed, as versions before 1.1.2 do when a newer nft, for example in a pod on the host's network, "
+            "has created a set: upgrade nftables on this machine, or remove that program and its tables"
+        )
 
 
 class AddressTaken(NetworkError):

@@ -54,12 +54,17 @@ class FileLock:
         self._file = _open_lock(self._path)
         try:
             lock(self._file.fileno(), wait=False)
-        except OSError:
+        except BlockingIOError:
             holder = self._file.read().strip() or "unknown"
             self._file.close()
             raise CannotOpen(
                 f"data directory {path.parent} is in use by process {holder}: "
                 "stop that cluster (`kajitori down`) or choose another --data-dir"
+            ) from None
+        except OSError as error:
+            self._file.close()
+            raise CannotOpen(
+                f"{self._path} cannot be locked ({error.strerror}): choose a directory on a local disk with --data-dir"
             ) from None
         self._file.truncate(0)
         self._file.write(str(os.getpid()))

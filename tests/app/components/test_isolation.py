@@ -7,6 +7,7 @@ import pytest
 
 from kajitori.app.components.isolation import FAILURES_MAX, Components
 from kajitori.kit.clock import VirtualClock
+from kajitori.kit.duty import Problems
 from kajitori.network.errors import AddressTaken
 
 
@@ -21,12 +22,19 @@ def reported():
 
 
 @pytest.fixture
-async def components(clock, reported):
-    return Components(clock, lambda name, why: reported.append(f"{name}: {why}"))
+def problems():
+    return Problems()
+
+
+@pytest.fixture
+async def components(clock, problems, reported):
+    return Components(clock, problems, lambda name, why: reported.append(f"{name}: {why}"))
 
 
 @pytest.mark.parametrize("failure", [TypeError("encrypted"), OSError(28, "No space left on device"), None])
-async def test_failed_service_restarts_with_backoff(components, clock, reported, failure: Exception | None) -> None:
+async def test_failed_service_restarts_with_backoff(
+    components, problems, clock, reported, failure: Exception | None
+) -> None:
     starts: list[float] = []
 
     async def part() -> None:
@@ -41,12 +49,12 @@ async def test_failed_service_restarts_with_backoff(components, clock, reported,
     assert pauses == sorted(pauses)
     assert pauses[-1] == 60
     assert not task.done()
-    assert "the Ingress" in components.failing
+    assert "the Ingress" in problems.reasons
     assert len(reported) == len(starts)
     task.cancel()
 
 
-async def test_recovered_service_is_healthy_and_resets_its_backoff(components, clock, reported) -> None:
+async def test_recovered_service_is_healthy_and_resets_its_backoff(components, problems, clock, reported) -> None:
     lives = iter([0.0, 0.0, 100.0, 0.0, 1000.0])
     starts: list[float] = []
 
@@ -57,9 +65,9 @@ async def test_recovered_service_is_healthy_and_resets_its_backoff(components, c
 
     task = asyncio.ensure_future(components.keep("the name server", part))
     await clock.advance(90)
-    assert components.failing == {}
+    assert problems.reasons == {}
     await clock.advance(20)
-    assert "the name server" in components.failing
+    assert "the name server" in problems.reasons
     assert starts[3] - starts[2] == 100.5
     task.cancel()
 

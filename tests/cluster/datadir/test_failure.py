@@ -5,7 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.cluster.datadir.failure import about_file, last_words, one_line
+from kajitori.cluster.datadir.failure import about_file, last_words
+from kajitori.kit.error_text import one_line
 
 
 def test_exception_group_is_shown_as_its_errors() -> None:

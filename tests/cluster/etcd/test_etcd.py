@@ -18,7 +18,7 @@ from kajitori.cluster.credentials.prepare import prepare
 from kajitori.cluster.datadir.known_servers import write_servers
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord, require_record
-from kajitori.cluster.etcd import membership, trust
+from kajitori.cluster.etcd import membership, restarts, trust
 from kajitori.cluster.etcd.cluster import reject_superseded
 from kajitori.cluster.etcd.maintenance import UNBORN_MAX_S, Maintenance
 from kajitori.cluster.etcd.member import known_members, remember_members, store_url, write_initial_cluster
@@ -237,7 +237,7 @@ def test_members_are_retried_during_certificate_replacement(layout: Layout) -> N
     """A key that does not belong to its certificate yet is no fault of the program."""
     key = layout.pki / "apiserver-etcd-client.key"
     key.write_bytes((layout.pki / "etcd" / "server.key").read_bytes())
-    assert not asyncio.run(trust._others_are_well(layout, ALONE, SystemClock()))
+    assert not asyncio.run(restarts._others_are_well(layout, ALONE, SystemClock()))
 
 
 def test_restored_cluster_forgets_the_backups_servers() -> None:

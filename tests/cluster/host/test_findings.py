@@ -1,5 +1,6 @@
 """Each fault of a host has one finding with its fix, and only those that keep nodes from running are fatal."""
 
+import errno
 import os
 import shutil
 import subprocess
@@ -8,13 +9,14 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from kajitori.cluster.host import bundled_programs, doctor, kernel_checks, kernel_limits
+from kajitori.cluster.host import bundled_programs, data_dir_checks, doctor, kernel_checks, kernel_limits
 from kajitori.cluster.host.bundled_programs import envoy_finding
 from kajitori.cluster.host.doctor import CNI_PLUGINS, node_findings, reject_missing
 from kajitori.cluster.host.kernel_checks import bridge_netfilter, cgroups, privileges, security_module
 from kajitori.cluster.host.kubectl import KUBECTL_VARIABLE
 from kajitori.kit.errors import CommandError
 from kajitori.kit.version import VERSION
+from kajitori.kubelet.runtime.file_system_trials import NO_MODULE
 from kajitori.network.envoy.process.program import ENVOY_VARIABLE
 from kajitori.network.errors import NetworkError
 from kajitori.network.kernel.dropping_chains import Filtering, InputFirewall
@@ -54,8 +56,12 @@ def host(tmp_path, monkeypatch):
     monkeypatch.setattr("platform.release", lambda: "5.13.0")
     monkeypatch.setattr("shutil.disk_usage", lambda _: Mock(free=2 << 30))
     monkeypatch.setattr(
-        "kajitori.kubelet.runtime.containerd_config.why_no_overlayfs",
-        lambda root: "".join(map(Path.read_text, root.glob("why"))),
+        "kajitori.kubelet.runtime.file_system_trials.why_no_overlayfs",
+        lambda root: "".join(map(Path.read_text, root.glob("why"))).strip(),
+    )
+    monkeypatch.setattr(
+        "kajitori.kubelet.runtime.file_system_trials.why_no_owners",
+        lambda root: "".join(map(Path.read_text, root.glob("owners"))),
     )
     monkeypatch.setattr(
         "kajitori.network.kernel.dropping_chains.input_firewall", AsyncMock(return_value=InputFirewall())
@@ -84,6 +90,7 @@ def test_a_sufficient_host_needs_no_fix(tmp_path):
         "nftables",
         "firewall",
         "overlayfs",
+        "file locks",
         "cgroups",
         "AppArmor",
         "inotify",
@@ -113,14 +120,21 @@ def test_a_sufficient_host_needs_no_fix(tmp_path):
         ("rm bin/apparmor_parser", "AppArmor", "unconfined", False),
         ("mkdir -p etc/apparmor.d/runc", "AppArmor", "1.7.16", False),
         ("mkdir sys/fs/selinux; echo 1 > sys/fs/selinux/enforce", "SELinux", "container-selinux", False),
-        ("echo module > why", "overlayfs", "modprobe overlay", False),
-        ("echo type > why", "overlayfs", "mount a volume", False),
+        (f"echo {NO_MODULE} > why", "overlayfs", "modprobe overlay", False),
+        ("echo type > why", "overlayfs", "images are copied", False),
+        ("echo type > why; echo no > owners", "overlayfs", "on a local disk", True),
     ],
 )
 def test_a_fault_has_one_finding(tmp_path, damage, name, fix, is_fatal):
     subprocess.run(damage, shell=True, cwd=tmp_path, env={"PATH": os.defpath}, check=True)
     (finding,) = [each for each in node_findings(tmp_path) if each.remedy]
     assert (finding.name, finding.fatal) == (name, is_fatal) and finding.found and fix in finding.remedy
+
+
+def test_a_directory_without_locks_is_rejected(tmp_path, monkeypatch):
+    monkeypatch.setattr("fcntl.lockf", Mock(side_effect=OSError(errno.ENOLCK, "No locks available")))
+    with pytest.raises(CommandError, match=r"file system of type .*No locks available.*local disk"):
+        reject_missing(tmp_path)
 
 
 def test_only_the_built_in_pod_network_needs_the_cni_plugins(tmp_path):
@@ -158,7 +172,7 @@ def test_only_what_keeps_a_node_from_running_is_fatal(tmp_path, monkeypatch, pat
         monkeypatch.setattr(
             f"{kernel_checks.__name__}{target}" if target[0] == "." else target, Mock(return_value=result)
         )
-    checks = (privileges(), bridge_netfilter(), kernel_checks.overlayfs(tmp_path), cgroups())
+    checks = (privileges(), bridge_netfilter(), data_dir_checks.overlayfs(tmp_path), cgroups())
     (finding,) = (each for each in checks if each.name == name)
     assert found in finding.found and finding.fatal is is_fatal
 

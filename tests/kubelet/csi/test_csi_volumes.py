@@ -288,8 +288,8 @@ async def test_statistics_come_from_the_driver(s):
     await s.install()
     await bound_claim(s.client, "data")
     await s.run()
-    pods = {uid: (worker.state.pod, worker.volumes) for uid, worker in s.node.kubelet.workers.items()}
-    ((found,),) = (await VolumeStats(s.node.clock).of(pods)).values()
+    pods = {uid: worker.volumes.values() for uid, worker in s.node.kubelet.workers.items()}
+    ((found,),) = (await VolumeStats(s.node.clock, s.node.kubelet.sizes).of(pods)).values()
     assert (found["pvcRef"]["name"], found["usedBytes"], found["capacityBytes"]) == ("data", 30, 100)
 
 

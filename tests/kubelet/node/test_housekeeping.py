@@ -8,8 +8,9 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from kajitori.kit.clock import VirtualClock
+from kajitori.kit.duty import Problems
 from kajitori.kubelet.config import KubeletConfig
-from kajitori.kubelet.node.disk_limits import excess, is_limited, sizes
+from kajitori.kubelet.node.disk_limits import excess, is_limited
 from kajitori.kubelet.node.document import conditions
 from kajitori.kubelet.node.eviction import Availability, Pressure, Signal, victim
 from kajitori.kubelet.node.housekeeping import Housekeeping
@@ -103,14 +104,6 @@ def test_only_pods_with_limits_are_measured():
     assert not is_limited(writer()) and not is_limited(writer(size_limit="1Mi", medium="Memory"))
 
 
-def test_directory_size_includes_nested_files(tmp_path):
-    (tmp_path / "v" / "deep").mkdir(parents=True)
-    (tmp_path / "v" / "deep" / "file").write_bytes(b"x" * 100_000)
-    (tmp_path / "v" / "link").symlink_to("/usr")
-    found = sizes(tmp_path, ("v", "missing"))
-    assert 100_000 <= found["v"] < 200_000 and found["missing"] == 0
-
-
 def test_pod_above_its_storage_limit_is_evicted_at_the_next_check(tmp_path):
     containerd = ContainerdConfig(root=tmp_path, state=tmp_path, cni_conf_dir=tmp_path)
     config = KubeletConfig(node_name="n", node_ips=("10.0.0.1",), root_dir=tmp_path, containerd=containerd)
@@ -162,13 +155,6 @@ def test_a_log_stays_when_the_runtime_will_not_reopen_it(tmp_path):
     assert path.read_text() == "old"
 
 
-def test_a_link_does_not_count_with_the_size_of_its_target(tmp_path):
-    (tmp_path / "v").mkdir()
-    (tmp_path / "large").write_bytes(b"x" * MIB)
-    (tmp_path / "v/link").symlink_to(tmp_path / "large")
-    assert sizes(tmp_path, ("v",))["v"] < MIB / 2
-
-
 async def test_a_rotated_log_has_upstreams_name(tmp_path):
     (path := tmp_path / "0.log").write_text("old")
     await rotate(path, "id", Reopening(path), 3, 86_400 + 3723)
@@ -211,3 +197,25 @@ async def test_images_go_first_only_for_disk_space_and_only_a_soft_threshold_has
     await keeper._relieve()
     assert (keeper._images.remove_unused.called, worker.stop.call_args.args[0].grace_s) == (removes_images, grace_s)
     assert read_samples([keeper._metrics.evictions.family]) == {f"kubelet_evictions{{eviction_signal={signal}}}": 1}
+
+
+async def test_a_duty_that_keeps_failing_is_reported_and_stops_no_other(tmp_path):
+    containerd = ContainerdConfig(root=tmp_path, state=tmp_path, cni_conf_dir=tmp_path)
+    config = KubeletConfig(node_name="n", node_ips=("10.0.0.1",), root_dir=tmp_path, containerd=containerd)
+    workers = [Mock(state=PodState(writer(size_limit=limit))) for limit in ("not a quantity", "1Mi")]
+    workers[0].state.pod["metadata"]["name"] = "odd"
+    (volume := config.pod_dir("u") / "volumes/kubernetes.io~empty-dir/v").mkdir(parents=True)
+    (volume / "file").write_bytes(b"x" * 2 * MIB)
+    clock, problems = VirtualClock(), Problems()
+    keeper = Housekeeping(config, FakeRuntime(clock), clock, lambda: workers, problems=problems)
+    keeper._images, keeper._reserve, keeper.headroom = AsyncMock(), Mock(), dict
+    keeper._images.note_existing.side_effect = RecursionError("too deep")
+    for _ in range(2):
+        await keeper.beat()
+        await clock.advance(10)
+    assert [each.stop.called for each in workers] == [False, True]
+    assert keeper._reserve.fill.call_count == 2
+    assert sorted(problems.reasons) == [
+        "image garbage collection",
+        f"storage limits of pod {workers[0].state.full_name}",
+    ]

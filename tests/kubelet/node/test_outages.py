@@ -122,7 +122,9 @@ async def test_inodes_and_processes_are_counted_by_container(node):
         node.config.cgroup_root, {f"memory{node.runtime.sandbox_configs[0].cgroup_parent}/{run}/cgroup.procs": "4 5"}
     )
     for kind, expected in ((Signal.INODES, {"main": 7 + 2, "": 1}), (Signal.PROCESSES, {"main": 2})):
-        assert await usage_by_pod(kind, [node.kubelet.workers[uid].state], node.config, node.runtime) == {uid: expected}
+        assert await usage_by_pod(
+            kind, [node.kubelet.workers[uid].state], node.config, node.runtime, node.kubelet.sizes
+        ) == {uid: expected}
 
 
 async def test_a_large_log_is_rotated(node):

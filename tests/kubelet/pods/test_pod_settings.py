@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from kajitori.kit.mounts import filesystem_of
 from kajitori.kubelet.cgroups.files import cpu_weight, limits_swap, make_cgroup
 from kajitori.kubelet.cgroups.limits import (
     CgroupTraits,
@@ -23,7 +24,7 @@ from kajitori.kubelet.pods.environment import ConfigProblem
 from kajitori.kubelet.pods.hosts_file import LongHostname, hosts_text, kernel_hostname, pod_hostname, with_node
 from kajitori.kubelet.pods.sandbox_spec import sandbox_config
 from kajitori.kubelet.pods.security import container_security, masked_paths, pod_namespaces
-from kajitori.kubelet.runtime.containerd_config import ContainerdConfig, HostTraits, config_toml, filesystem_of
+from kajitori.kubelet.runtime.containerd_config import ContainerdConfig, HostTraits, config_toml
 from kajitori.kubelet.runtime.cri_messages import resources as resource_message
 from kajitori.kubelet.runtime.interface import (
     DnsConfig,

@@ -206,7 +206,8 @@ async def test_the_headers_of_a_url_follow_redirects_only_to_the_same_server(mon
     with HTTPServer(("127.0.0.1", 0), Redirects) as server:
         Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         page = ManifestUrl(f"http://127.0.0.1:{server.server_port}/first", {"Authorization": ("word",)}, "a")
-        await page.refresh()
+        with pytest.raises(BadManifest, match="empty"):
+            await page.refresh()
         server.shutdown()
     assert seen == {"/first": "word", "/same": "word", "/other": None}
 
@@ -236,3 +237,20 @@ async def test_a_pod_that_has_taken_the_name_of_a_mirror_is_not_deleted_for_it(m
         (node.files / "web.yaml").unlink()
         await node.advance(45)
         assert [(await node.pod("web-node-a"))["metadata"]["uid"]] == successors
+
+
+@pytest.mark.parametrize(
+    ("mistake", "subject"),
+    [("name: 5", "static pod manifest {file}"), ("name: a, resourceVersion: '7'", "mirror pod default/a-node-a")],
+)
+async def test_a_wrong_manifest_is_a_problem_of_the_node_and_hides_no_other_pod(mistake, subject):
+    async with settled_node() as node:
+        spec = "spec: {containers: [{name: c, image: 'app:1'}]}"
+        (file := node.files / "a.yaml").write_text(f"apiVersion: v1\nkind: Pod\nmetadata: {{{mistake}}}\n{spec}")
+        (node.files / "z.yaml").write_text(f"apiVersion: v1\nkind: Pod\nmetadata: {{name: z}}\n{spec}")
+        await node.advance(60)
+        assert condition_is(await node.pod("z-node-a"), "Ready")
+        assert list(node.kubelet.problems.reasons) == [subject.format(file=file)]
+        file.unlink()
+        await node.advance(60)
+        assert node.kubelet.problems.reasons == {}

@@ -9,6 +9,7 @@ from unittest.mock import AsyncMock, Mock, call
 import pytest
 
 from kajitori.kit.clock import SystemClock
+from kajitori.kit.process_identity import ProcessIdentity
 from kajitori.kubelet.runtime import containerd
 from kajitori.kubelet.runtime.containerd import Containerd, ContainerdError
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
@@ -21,7 +22,7 @@ from tests.support.programs import fake_programs
 @pytest.fixture
 async def host(tmp_path, monkeypatch):
     monkeypatch.setattr("kajitori.kubelet.runtime.ctr.major_version", lambda *_: 1)
-    monkeypatch.setattr("kajitori.kubelet.runtime.containerd_config.load_module", bool)
+    monkeypatch.setattr("kajitori.kubelet.runtime.containerd_config.why_no_overlayfs", lambda _: "")
     config = ContainerdConfig(
         root=tmp_path / "lib/n",
         state=tmp_path / "run/n",
@@ -30,7 +31,8 @@ async def host(tmp_path, monkeypatch):
         has_cgroups=False,
     )
     host = SimpleNamespace(config=config, daemon=Containerd(config, SystemClock()), runtime=AsyncMock())
-    stub(monkeypatch, containerd, "program_version", (1, 6))
+    host.installed = stub(monkeypatch, containerd, "program_version", (1, 6))
+    host.runs = stub(monkeypatch, ProcessIdentity, "runs", True)  # a script's process runs its interpreter
     host.version = stub(monkeypatch, containerd, "major_version", 1)
     host.runtime.image.side_effect = lambda name: (
         Mock(tags=[PAUSE_ALIAS]) if name and (tmp_path / "imported").exists() else None
@@ -79,6 +81,35 @@ async def test_the_next_agent_adopts_it_and_restarts_it_when_it_is_outdated(host
         assert successor.running not in (None, first)
     await successor.stop()
     assert not host.config.pid_file.exists()
+
+
+async def wait_for_successor(host, first):
+    while host.daemon.running in (None, first):
+        await asyncio.sleep(0.01)
+
+
+async def test_an_upgrade_restarts_it_unless_the_new_program_does_not_run(host, tmp_path, monkeypatch):
+    monkeypatch.setattr(containerd, "CHECK_EVERY_S", 0.01)
+    async with running(host.daemon.run()):
+        await host.daemon.ready(host.runtime)
+        first = host.daemon.running
+        host.runs.return_value, host.installed.return_value = False, (0, 0)
+        assert not await host.daemon.stop_if_outdated()
+
+        host.installed.return_value = (2, 3)
+        (tmp_path / "bin/containerd").touch()
+        await wait_for_successor(host, first)
+    assert "bin_dirs" in host.config.config_file.read_text()
+
+
+async def test_a_new_runtime_in_the_hosts_configuration_restarts_it(host, monkeypatch):
+    monkeypatch.setattr(containerd, "CHECK_EVERY_S", 0.01)
+    async with running(host.daemon.run()):
+        await host.daemon.ready(host.runtime)
+        runtime = '[plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runsc]\nruntime_type = "gvisor"'
+        host.config.host_config.write_text(f"version = 2\n{runtime}")
+        await wait_for_successor(host, host.daemon.running)
+    assert "runsc" in host.config.config_file.read_text()
 
 
 async def test_one_that_ignores_sigterm_is_killed(host, tmp_path, monkeypatch):

@@ -26,36 +26,10 @@ def test_options_stand_where_ctr_expects_them(tmp_path, monkeypatch, version, gi
     assert ctr_command(socket, given.split()) == f"ctr --address {socket} --namespace k8s.io {run}".split()
 
 
-@pytest.mark.parametrize(
-    ("kind", "listed", "loads", "snapshotter"),
-    [
-        ("ext4", "overlay", False, "overlayfs"),
-        ("ext4", "", True, "overlayfs"),
-        ("ext4", "", False, "native"),
-        ("overlay", "overlay", True, "native"),
-    ],
-)
-def test_overlayfs_needs_its_module_and_another_file_system_below(
-    tmp_path, monkeypatch, kind, listed, loads, snapshotter
-):
-    mounts = "".join(
-        f"1 1 0:1 / {point} rw - {name} none rw\n"
-        for point, name in [("/data", "tmpfs"), ("/data", kind), ("/", "overlay"), ("/database", "overlay")]
-    )
-    reroot(
-        monkeypatch,
-        containerd_config,
-        write_files(
-            tmp_path,
-            {
-                "proc/self/status": f"CapEff:\t{int(loads)}000000\n",
-                "proc/filesystems": listed,
-                "mounts": mounts,
-                "sys/fs/selinux/enforce": "",
-            },
-        ),
-    )
-    monkeypatch.setattr(containerd_config, "MOUNTINFO", tmp_path / "mounts")
-    monkeypatch.setattr(containerd_config, "load_module", {"overlay": loads}.get)
+@pytest.mark.parametrize(("why", "may_lower", "snapshotter"), [("", True, "overlayfs"), ("rejected", False, "native")])
+def test_the_traits_come_from_the_host(tmp_path, monkeypatch, why, may_lower, snapshotter):
+    files = {"proc/self/status": f"CapEff:\t{int(may_lower)}000000\n", "sys/fs/selinux/enforce": ""}
+    reroot(monkeypatch, containerd_config, write_files(tmp_path, files))
+    stub(monkeypatch, containerd_config, "why_no_overlayfs", why)
     stub(monkeypatch, containerd_config, "in_user_namespace", False)
-    assert read_host_traits(Path("/data/images")) == HostTraits(loads, snapshotter, selinux=True)
+    assert read_host_traits(Path("/data/images")) == HostTraits(may_lower, snapshotter, selinux=True)

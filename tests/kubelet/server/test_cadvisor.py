@@ -9,7 +9,6 @@ from kajitori.kit.exposition import exposition
 from kajitori.kubelet.cgroups.usage import CgroupFiles, Swap
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.node.machine import read_machine
-from kajitori.kubelet.node.volume_stats import measured, usage_of
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState
 from kajitori.kubelet.server import cadvisor
@@ -112,25 +111,6 @@ def test_every_series_has_pod_and_container_labels(tmp_path):
     assert f'container_fs_usage_bytes{{container="main",{place},device=""}} 77 10000\n' in text
     assert 'container="",id="/kubepods/besteffort/podu",image="",name="",namespace="shop",pod="web"' in text
     assert "machine_cpu_cores{" in text
-
-
-def test_volumes_are_measured_by_their_kind(tmp_path):
-    (tmp_path / "deep").mkdir()
-    (tmp_path / "deep" / "file").write_bytes(b"x" * 100_000)
-    (tmp_path / "again").hardlink_to(tmp_path / "deep" / "file")
-    size, inodes = usage_of(tmp_path)
-    assert 100_000 <= size < 200_000 and inodes == 3
-    volumes = [
-        {"name": "scratch", "emptyDir": {}},
-        {"name": "data", "persistentVolumeClaim": {"claimName": "own"}},
-        {"name": "host", "hostPath": {}},
-        {"name": "not yet", "emptyDir": {}},
-    ]
-    pod = {"metadata": {"name": "p", "namespace": "d"}, "spec": {"volumes": volumes}}
-    scratch, data = measured(pod, dict.fromkeys(("scratch", "data", "host"), tmp_path), 0.0)
-    assert (scratch["usedBytes"], scratch["inodesUsed"]) == (size, 3)
-    assert data["pvcRef"] == {"name": "own", "namespace": "d"}
-    assert data["capacityBytes"] == scratch["capacityBytes"] > 0
 
 
 def test_a_file_system_without_a_block_device_is_labelled_rootfs():

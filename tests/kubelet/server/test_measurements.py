@@ -11,7 +11,6 @@ import pytest
 
 from kajitori.kubelet.cgroups import usage
 from kajitori.kubelet.node.volume_stats import claims_of
-from kajitori.kubelet.node.volume_stats import measured as measure_volumes
 from kajitori.kubelet.runtime.interface import ContainerUsage
 from kajitori.kubelet.server import measurements, stats
 from kajitori.kubelet.server.measurements import Measurements
@@ -222,14 +221,6 @@ async def test_the_short_summary_counts_no_files(measured):
 async def test_metrics_have_upstreams_names(measured, path, samples):
     text = (await measured.metrics(path, ""))[0].decode()
     assert [each for each in samples if not re.search(rf"^{each}\b", text, re.MULTILINE)] == []
-
-
-def test_a_volume_that_is_not_measured_hides_no_other(tmp_path):
-    volumes = [{"name": name, "emptyDir": {}} for name in ("unmounted", "gone", "last")]
-    found = measure_volumes(
-        {"metadata": {"name": "p"}, "spec": {"volumes": volumes}}, {"gone": tmp_path / "gone", "last": tmp_path}, 0
-    )
-    assert [each["name"] for each in found] == ["last"]
 
 
 def test_a_claim_of_two_pods_has_one_series():

@@ -1,5 +1,6 @@
 """Faults around an Ingress are reported, and open nothing."""
 
+import logging
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
 
@@ -8,6 +9,8 @@ import pytest
 from kajitori.api.errors import NotFound
 from kajitori.api.meta import ObjectKey
 from kajitori.client.interface import Disconnected
+from kajitori.kit.clock import VirtualClock
+from kajitori.kit.duty import Duty, Problems
 from kajitori.network.envoy.control.acceptance import Acceptance
 from kajitori.network.envoy.process import restarts
 from kajitori.network.envoy.process.restarts import keep_alive
@@ -21,7 +24,7 @@ from kajitori.network.ingress.readings import FAULT, Readings
 from kajitori.network.ingress.spec_hashes import SpecHashes
 from kajitori.network.ingress.status import write_status
 from kajitori.network.ingress.streams import Stream, compile_streams
-from tests.support.doubles import SkippingClock, stub
+from tests.support.doubles import SkippingClock, running, stub
 from tests.support.network.ingresses import ingress
 
 KEY = ObjectKey("shop", "a")
@@ -96,14 +99,30 @@ async def test_a_silent_envoy_is_reported_after_a_minute():
     assert round(clock.slept_s) == 60
 
 
-async def test_only_an_envoy_that_ends_early_is_restarted_with_backoff(monkeypatch):
+async def test_only_an_envoy_that_ends_early_is_restarted_with_backoff_and_reported(monkeypatch):
     monkeypatch.setattr(restarts, "_RETRY", SimpleNamespace(delay_s=float))
-    clock, lives_s, starts_s = SkippingClock(), [9, 1, 10, 1], []
-    with pytest.raises(IndexError):
-        await keep_alive(
-            Mock(ended=lambda: clock.sleep(lives_s.pop(0)), start=AsyncMock()),
-            clock,
-            Mock(),
-            lambda: starts_s.append(clock.slept_s),
-        )
-    assert starts_s == [9 + 1, 11 + 2, 23 + 0, 24 + 1]
+    clock, problems, starts_s = VirtualClock(0), Problems(), []
+    began_s, ends_s = clock.monotonic(), [9, 11, 17, 50, 1000]
+
+    def started():
+        starts_s.append(clock.monotonic() - began_s)
+        del ends_s[0]
+
+    envoy = Mock(ended=lambda: clock.sleep(began_s + ends_s[0] - clock.monotonic()), start=AsyncMock())
+    envoy.is_replaced.return_value = False
+    async with running(keep_alive(envoy, clock, Duty("Envoy", logging.getLogger(), clock, problems), Mock(), started)):
+        await clock.advance(25)
+        assert "it exited" in problems.reasons["Envoy"]
+        await clock.advance(75)
+    assert (starts_s, problems.reasons) == ([9 + 1, 11 + 2, 17 + 3, 50 + 0], {})
+
+
+async def test_an_upgraded_envoy_takes_over_and_one_that_fails_leaves_the_old_one_serving():
+    clock, problems, ready = VirtualClock(0), Problems(), Mock()
+    envoy = Mock(ended=lambda: clock.sleep(1000), start=AsyncMock(side_effect=NetworkError("it does not start")))
+    async with running(keep_alive(envoy, clock, Duty("Envoy", logging.getLogger(), clock, problems), ready, Mock())):
+        await clock.advance(25)
+        assert problems.reasons == {"Envoy": "it does not start"}
+        envoy.start.side_effect = None
+        await clock.advance(10)
+    assert (problems.reasons, ready.clear.called) == ({}, False)

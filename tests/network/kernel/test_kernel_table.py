@@ -34,6 +34,7 @@ async def test_table_is_rewritten_when_a_chain_or_set_is_missing(
 
     monkeypatch.setattr("kajitori.network.kernel.tables.kernel_table.nft", nft)
     monkeypatch.setattr("kajitori.network.kernel.tables.kernel_table.run", run)
+    monkeypatch.setattr("kajitori.network.kernel.command.run", run)
     table = KernelTable(
         TableForm("t", "things", "skeleton\n", lambda found: Ruleset(count_rules(found)), "heart"), VirtualClock()
     )
@@ -55,6 +56,7 @@ async def test_check_right_after_a_repair_is_deferred(monkeypatch: pytest.Monkey
 
     monkeypatch.setattr("kajitori.network.kernel.tables.kernel_table.nft", nft)
     monkeypatch.setattr("kajitori.network.kernel.tables.kernel_table.run", run)
+    monkeypatch.setattr("kajitori.network.kernel.command.run", run)
     clock, wanted = VirtualClock(), Ruleset({"a": ("accept",)})
     table = KernelTable(TableForm("t", "things", "", lambda found: Ruleset(count_rules(found)), "heart"), clock)
     await table.apply(wanted, Names())

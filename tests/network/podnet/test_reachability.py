@@ -7,6 +7,7 @@ from unittest.mock import Mock
 import pytest
 
 from kajitori.client.cache import Cache
+from kajitori.kit.duty import Problems
 from kajitori.network.layout import ClusterNetwork
 from kajitori.network.podnet.reachability import EVERY_S, TIMEOUT_S, Reachability, responds
 from tests.support.doubles import stub
@@ -32,7 +33,8 @@ async def test_live_but_unreachable_node_is_reported_until_it_responds() -> None
     async with ControlPlane() as plane:
         for each in (node("own", 2), node("good", 3), node("walled", 4), node("off", 5, "Unknown")):
             await plane.add(each)
-        silent, asked, failing, changes = {"10.244.4.1"}, set[str](), dict[str, str](), list[int]()
+        silent, asked, problems, changes = {"10.244.4.1"}, set[str](), Problems(), list[int]()
+        failing, problems.on_change = problems.reasons, lambda: changes.append(1)
 
         async def ask(address: str, port: int) -> bool:
             asked.add(address)
@@ -41,7 +43,7 @@ async def test_live_but_unreachable_node_is_reported_until_it_responds() -> None
             return True
 
         cache = Cache(plane.client, plane.clock)
-        check = Reachability("own", NETWORK, cache, plane.clock, failing, lambda: changes.append(1), ask)
+        check = Reachability("own", NETWORK, cache, plane.clock, problems, ask)
         tasks = [asyncio.ensure_future(part.run()) for part in (cache, check)]
         await plane.virtual.advance(EVERY_S + TIMEOUT_S)
         assert failing == {}, "one silence may be a restart"

@@ -12,6 +12,7 @@ from kajitori.api.meta import name_of
 from kajitori.api.objects.machines import INGRESS_IDENTITY, MACHINE_IP, SERVES_INGRESS
 from kajitori.client.interface import Disconnected, PatchType
 from kajitori.kit.clock import VirtualClock
+from kajitori.kit.duty import Problems
 from kajitori.network.errors import CommandFailed, NetworkError
 from kajitori.network.layout import ClusterNetwork
 from kajitori.network.podnet import cni, machine_address, pod_routes, removal
@@ -127,10 +128,13 @@ async def test_the_stored_address_decides_with_the_oldest_workers_network_as_a_h
     ],
 )
 async def test_a_blocked_node_is_reported_once_beside_other_failures(other, silent, fix):
-    clock, failing, changed = VirtualClock(), {"DNS": "down"}, Mock()
+    clock, problems = VirtualClock(), Problems()
+    problems.report("DNS", "down")
+    problems.on_change = changed = Mock()
     ask = AsyncMock(side_effect=lambda *place: place != (silent, 10250))
-    async with running(Reachability("a", JOINED, cache_of(other), clock, failing, changed, ask).run()):
+    async with running(Reachability("a", JOINED, cache_of(other), clock, problems, ask).run()):
         await clock.advance(100)
+    failing = dict(problems.reasons)
     assert fix in failing.pop(f"the node {name_of(other)}") and failing == {"DNS": "down"} and changed.call_count == 1
 
 

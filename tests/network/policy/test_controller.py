@@ -13,6 +13,7 @@ from kajitori.api.kinds.core import EVENT, POD
 from kajitori.api.kinds.networking import NETWORK_POLICY
 from kajitori.api.meta import Object
 from kajitori.client.interface import Disconnected
+from kajitori.kit.duty import Problems
 from kajitori.network.errors import CommandFailed
 from kajitori.network.family import IPV4, IPV6, IPFamily
 from kajitori.network.policy.controller import IDLE_S, START_TIMEOUT_S, PolicyController
@@ -48,7 +49,10 @@ class Bench:
     def __init__(self, plane: ControlPlane, kernel: Kernel, families: Collection[IPFamily]) -> None:
         self.plane, self.kernel = plane, kernel
         self.monitor = Mock()
-        self.keeper = PolicyController("here", plane.client, plane.clock, self.monitor, families)
+        self.problems = Problems()
+        self.keeper = PolicyController(
+            "here", plane.client, plane.clock, self.monitor, families, problems=self.problems
+        )
         self.task = asyncio.ensure_future(self.keeper.run())
 
     async def pod(self, name: str, ip: str = "", **labels: str) -> Object:
@@ -78,6 +82,7 @@ async def running_controller(
     for module in ("kernel.tables.kernel_table", "policy.controller"):
         monkeypatch.setattr(f"kajitori.network.{module}.nft", kernel.nft)
     monkeypatch.setattr("kajitori.network.kernel.tables.kernel_table.run", kernel.run)
+    monkeypatch.setattr("kajitori.network.kernel.command.run", kernel.run)
 
     async with ControlPlane() as plane:
         bench = Bench(plane, kernel, families)
@@ -407,3 +412,20 @@ async def test_a_pod_that_waits_during_a_failed_sync_is_admitted_by_the_next(mon
         bench.kernel.unknown = "nonsense"
         await bench.plane.virtual.advance(START_TIMEOUT_S)
         assert admission.result() == ""
+
+
+async def test_while_nft_fails_the_node_says_so_and_only_selected_pods_wait(monkeypatch):
+    async with running_controller(monkeypatch) as bench:
+        bench.kernel.unknown = TABLE
+        await bench.policy("closed", {"matchLabels": {"app": "db"}})
+        pods = [await bench.pod("db", app="db"), await bench.pod("web", app="web")]
+        starts = asyncio.gather(*(bench.keeper.admit(pod, [f"10.244.0.{n}"]) for n, pod in enumerate(pods, 2)))
+        await bench.plane.virtual.advance(3 * START_TIMEOUT_S)
+        assert await starts == ["its NetworkPolicies are not enforced yet: closed", ""]
+        assert "syntax error" in bench.problems.reasons["NetworkPolicy rules"]
+
+        bench.kernel.unknown = "nonsense"
+        await bench.plane.virtual.advance(60)
+        start = asyncio.ensure_future(bench.keeper.admit(pods[0], ["10.244.0.2"]))
+        await bench.plane.virtual.advance(1)
+        assert (await start, bench.problems.reasons) == ("", {})

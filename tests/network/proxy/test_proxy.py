@@ -71,6 +71,7 @@ async def running_proxy(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Bench]
     kernel = Kernel()
     monkeypatch.setattr("kajitori.network.kernel.tables.kernel_table.nft", kernel.nft)
     monkeypatch.setattr("kajitori.network.kernel.tables.kernel_table.run", kernel.run)
+    monkeypatch.setattr("kajitori.network.kernel.command.run", kernel.run)
 
     async with ControlPlane() as plane:
         await plane.add({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "one"}})
@@ -245,6 +246,7 @@ async def test_health_check_ports_listen_only_on_the_node_port_addresses(monkeyp
     stub(monkeypatch, proxy, "read_links", {"lan": frozenset({"192.0.2.1/24"}), "wan": frozenset({"198.51.100.1/24"})})
     monkeypatch.setattr("kajitori.network.kernel.tables.kernel_table.nft", (kernel := Kernel()).nft)
     monkeypatch.setattr("kajitori.network.kernel.tables.kernel_table.run", kernel.run)
+    monkeypatch.setattr("kajitori.network.kernel.command.run", kernel.run)
     rules = RuleConfig(NodeView("one"))
     rules = replace(rules, table=replace(rules.table, node_port_ranges=("192.0.2.0/24",)))
     async with ControlPlane() as plane:

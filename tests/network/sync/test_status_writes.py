@@ -1,9 +1,11 @@
 """The status of one user's object may be rejected for ever, and the others are written at once."""
 
 import asyncio
+from unittest.mock import Mock
 
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import VirtualClock
+from kajitori.kit.duty import Duty
 from kajitori.network.sync.changes import Changes
 from kajitori.network.sync.status_writes import Writes
 
@@ -25,7 +27,7 @@ async def test_rejected_write_backs_off_and_delays_no_other() -> None:
     async def sync() -> None:
         await writes.make({key: lambda key=key: write(key) for key in sorted(wanted)})
 
-    task = asyncio.ensure_future(changes.follow(sync, Backoff(), lambda error: None))
+    task = asyncio.ensure_future(changes.follow(sync, Backoff(), Duty("statuses", Mock(), clock)))
     await clock.advance(20)
     assert tries["refused"] == [0, 0.5, 1.5, 3.5, 7.5, 15.5]
     wanted.add("good")

@@ -11,7 +11,7 @@ from kajitori.api.kinds.core import NODE
 from kajitori.api.objects.components import APISERVER, ETCD, STOPPED, WHOLE_NODE
 from kajitori.client.interface import Client
 from kajitori.cluster.credentials.administrator import ask
-from kajitori.cluster.datadir.failure import about_file, one_line
+from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import supervisor_of
 from kajitori.cluster.datadir.record import ClusterRecord
@@ -19,6 +19,7 @@ from kajitori.cluster.etcd.stopped_api import stopped_api
 from kajitori.cluster.host.processes import READ_AGAIN, STOP_LIMIT_S, is_component, read_state, stop_limit_s
 from kajitori.cluster.host.stopped import Stoppable, start_command, stopped_components
 from kajitori.kit.console import warn
+from kajitori.kit.error_text import one_line
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
 from kajitori.kit.system import signals

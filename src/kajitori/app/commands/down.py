@@ -11,7 +11,6 @@ from pathlib import Path
 
 from kajitori.cluster.datadir import data_dir
 from kajitori.cluster.datadir.backups import describe_purged_backups
-from kajitori.cluster.datadir.failure import one_line
 from kajitori.cluster.datadir.known_clusters import describe_clusters, existing_clusters
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import (
@@ -43,6 +42,7 @@ from kajitori.cluster.host.processes import (
 from kajitori.cluster.host.service_unit import Service
 from kajitori.cluster.reports import Stopped
 from kajitori.kit.console import confirm, progress
+from kajitori.kit.error_text import one_line
 from kajitori.kit.errors import CommandError
 from kajitori.kit.system import signals
 from kajitori.kit.system.console import kill_command

@@ -20,12 +20,12 @@ from kajitori.app.commands.certificates import list_certificates
 from kajitori.app.commands.logs import component_logs, program_logs
 from kajitori.app.commands.status import cluster_status
 from kajitori.cluster.backup.save import as_command_error
-from kajitori.cluster.datadir.failure import one_line
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import require_record
 from kajitori.cluster.host.doctor import node_findings
 from kajitori.cluster.host.log_reader import LogReader
 from kajitori.kit.console import progress
+from kajitori.kit.error_text import one_line
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import draft_of
 from kajitori.kit.version import program_versions

@@ -20,7 +20,7 @@ from kajitori.cluster.backup.coverage import note_backups
 from kajitori.cluster.credentials.administrator import ask
 from kajitori.cluster.credentials.prepare import prepare
 from kajitori.cluster.datadir.cluster_network import cluster_network
-from kajitori.cluster.datadir.failure import last_words, one_line
+from kajitori.cluster.datadir.failure import last_words
 from kajitori.cluster.datadir.known_clusters import up_command
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running, supervisor_of
@@ -41,6 +41,7 @@ from kajitori.cluster.sandbox.control import request
 from kajitori.cluster.sandbox.port_sync import node_group, replacement
 from kajitori.kit.clock import SystemClock, within
 from kajitori.kit.console import progress
+from kajitori.kit.error_text import one_line
 from kajitori.kit.errors import CommandError
 from kajitori.kit.linux import process_exit
 from kajitori.kit.system.locks import locked_directory

@@ -20,6 +20,7 @@ from kajitori.cluster.datadir.network_options import reject_changes, reject_furt
 from kajitori.cluster.datadir.record import ETCD, ClusterRecord, read_record
 from kajitori.cluster.datadir.volume_disk import check_volume_dir
 from kajitori.cluster.etcd.member import program
+from kajitori.cluster.host import data_dir_checks
 from kajitori.cluster.host.doctor import reject_missing
 from kajitori.cluster.host.kernel_limits import raise_limits
 from kajitori.cluster.host.linux_features import require_linux
@@ -163,6 +164,8 @@ def check_host(layout: Layout, record: ClusterRecord) -> None:
     """The checks of this machine that are also valid while the cluster runs."""
     if full := data_dir.full_disk(layout):
         raise CommandError(f"the disk is {full}, or choose another directory with --data-dir")
+    if (locks := data_dir_checks.locks(layout.root)).fatal:
+        raise CommandError(f"{locks.found}: {locks.remedy}")
     if record.nodes:
         reject_missing_family(record)
         if not is_root():

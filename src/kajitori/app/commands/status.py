@@ -2,15 +2,16 @@
 
 import asyncio
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds import core
-from kajitori.api.meta import condition_is, name_of
+from kajitori.api.meta import Object, condition_is, name_of
 from kajitori.api.objects.components import APISERVER, OF_NODE, stopped_on
+from kajitori.api.objects.node_problems import describe_problems
 from kajitori.app.commands.machines import disagreements_of, machine_status, read_rolling_status, survey_machines
 from kajitori.app.commands.volume_place import check_volumes
 from kajitori.app.settings.features import features_of
@@ -56,7 +57,8 @@ def cluster_status(data_dir: Path, *, needs_server: bool = False) -> ClusterStat
     serving = {each.name: each.pid for each in working if each.name in (workers or ["apiserver"])}
     saturated = asyncio.run(find_saturated(serving, SystemClock())) if serving else []
     is_serving = running and not Stoppable(APISERVER, APISERVER).is_stopped(layout)
-    api, nodes = asyncio.run(ask_api(layout)) if is_serving else ("stopped", {})
+    api, listed = asyncio.run(_list_nodes(layout)) if is_serving else ("stopped", [])
+    nodes = _node_states(listed)
     unregistered = [name for name in record.node_names if api == "ok" and name not in nodes]
     for name in record.node_names:
         nodes.setdefault(name, "unknown")
@@ -93,6 +95,7 @@ def cluster_status(data_dir: Path, *, needs_server: bool = False) -> ClusterStat
         stopped=_stopped(layout, record, nodes) if running else [],
         machine=record.name_of(1) if record.nodes else "",
         unregistered=unregistered,
+        node_problems={name_of(node): problems for node in listed if (problems := describe_problems(node))},
     )
     return _with_machines(status, layout) if running and record.role.is_server and record.nodes else status
 
@@ -166,21 +169,31 @@ def _component_status(layout: Layout, name: str) -> ComponentStatus:
 
 async def ask_api(layout: Layout) -> tuple[str, dict[str, str]]:
     """The API server's state ("ok" or the reason why not), and that of each node: Ready or NotReady."""
+    api, nodes = await _list_nodes(layout)
+    return api, _node_states(nodes)
+
+
+def _node_states(nodes: Sequence[Object]) -> dict[str, str]:
+    return {name_of(node): "Ready" if condition_is(node, "Ready") else "NotReady" for node in nodes}
+
+
+async def _list_nodes(layout: Layout) -> tuple[str, Sequence[Object]]:
+    """The API server's state, and the Nodes if it is "ok"."""
     try:
         client = DirectClient(read_kubeconfig(layout.kubeconfig), SystemClock())
     except KubeconfigError as error:
-        return str(error), {}
+        return str(error), []
     try:
         async with asyncio.timeout(RESPONSE_LIMIT_S):
             code, _, body = await client.raw("GET", "/readyz")
             if code != 200:
                 lines = body.decode(errors="replace").strip().splitlines() or [f"status {code}"]
-                return f"not ready: {next((each for each in lines if each.startswith('[-]')), lines[0])}", {}
+                return f"not ready: {next((each for each in lines if each.startswith('[-]')), lines[0])}", []
             nodes = await client.list(core.NODE)
     except (Disconnected, StatusError) as error:
-        return str(error), {}
+        return str(error), []
     except TimeoutError:
-        return f"no response within {RESPONSE_LIMIT_S:.0f} s", {}
+        return f"no response within {RESPONSE_LIMIT_S:.0f} s", []
     finally:
         await client.close()
-    return "ok", {name_of(node): "Ready" if condition_is(node, "Ready") else "NotReady" for node in nodes.items}
+    return "ok", nodes.items

@@ -16,7 +16,7 @@ from kajitori.apiserver.worker_group import end_all_loops, seat_table
 from kajitori.apiserver.workers.acceptor import Acceptor
 from kajitori.apiserver.workers.call_router import CallRouter
 from kajitori.cluster.component_options import ComponentOptions
-from kajitori.cluster.datadir.failure import last_words, one_line
+from kajitori.cluster.datadir.failure import last_words
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.host.processes import (
     NOTIFY,
@@ -35,6 +35,7 @@ from kajitori.cluster.stalls.watchdog import Watchdog
 from kajitori.kit import process_metrics
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
+from kajitori.kit.error_text import one_line
 from kajitori.kit.exposition import Family
 from kajitori.kit.link import Link
 from kajitori.kit.log import open_output

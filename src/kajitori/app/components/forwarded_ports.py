@@ -11,6 +11,7 @@ from kajitori.cluster.sandbox.control import Message, request
 from kajitori.cluster.sandbox.object_ports import ObjectPort, pod_ports, port_of, service_ports
 from kajitori.cluster.sandbox.port_sync import PortSync, node_group
 from kajitori.kit.clock import Clock
+from kajitori.kit.duty import Problems
 from kajitori.network.gateway.controller import Gateways
 from kajitori.network.ingress.controller import IngressController
 
@@ -25,6 +26,7 @@ class ForwardedPorts:
         events: EventRecorder,
         clock: Clock,
         report: Callable[[list[Forward]], None],
+        problems: Problems | None = None,
     ) -> None:
         async def forward(message: Message) -> Message:
             return (await asyncio.to_thread(request, sandbox, message))[0]
@@ -32,7 +34,7 @@ class ForwardedPorts:
         self._node_ip = node_ip
         self._report = report
         self._of_pods: list[Forward] = []
-        self._sync = partial(PortSync, forward=forward, events=events, clock=clock)
+        self._sync = partial(PortSync, forward=forward, events=events, clock=clock, problems=problems)
 
     async def of_services(self, services: Informer) -> None:
         sync = self._sync("services")

@@ -2,12 +2,11 @@
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, MutableMapping
+from collections.abc import Awaitable, Callable
 
-from kajitori.cluster.datadir.failure import leaves, one_line
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
-from kajitori.network.errors import NetworkError
+from kajitori.kit.duty import Problems, describe_error
 
 logger = logging.getLogger(__name__)
 
@@ -22,22 +21,13 @@ OnFailure = Callable[[str, str], None]
 
 
 class Components:
-    """Runs components forever. `failing` is the node's health: it maps components that do not work now to the reason. A
-    component may add entries of its own while it runs."""
+    """Runs components for ever. One that has exited is among the `problems` until it has run for a while."""
 
-    def __init__(
-        self, clock: Clock, reported: OnFailure = lambda name, why: None, recovery: Callable[[], None] = lambda: None
-    ) -> None:
-        """`recovery` is called when a component works again."""
-        self._recovery = recovery
+    def __init__(self, clock: Clock, problems: Problems, reported: OnFailure = lambda name, why: None) -> None:
         self._clock = clock
+        self._problems = problems
         self._reported = reported
-        self._failing: dict[str, str] = {}
         self._hopeless: dict[str, asyncio.Event] = {}
-
-    @property
-    def failing(self) -> MutableMapping[str, str]:
-        return self._failing
 
     async def keep(self, name: str, run: Callable[[], Awaitable[None]]) -> None:
         """Run a component until cancelled. When it raises or ends it is restarted, after a longer pause each time."""
@@ -49,14 +39,14 @@ class Components:
                 await run()
                 why = "it exited"
             except Exception as error:
-                why = "; ".join(dict.fromkeys(_sentence(leaf) for leaf in leaves(error)))
+                why = describe_error(error)
                 logger.debug("%s", name, exc_info=True)
             finally:
                 recovery.cancel()
             failures = 1 if self._clock.monotonic() - began_s >= STABLE_AFTER_S else failures + 1
             delay_s = RESTART.delay_s(failures)
             logger.warning("%s failed: %s; restarting it in %.1f s", name, why, delay_s)
-            self._failing[name] = why
+            self._problems.report(name, why)
             if failures >= FAILURES_MAX:
                 self._given_up(name).set()
             self._reported(name, why)
@@ -75,11 +65,6 @@ class Components:
         return self._hopeless.setdefault(name, asyncio.Event())
 
     def _recovered(self, name: str) -> None:
-        if self._failing.pop(name, None) is not None:
+        if name in self._problems.reasons:
             logger.info("%s has recovered", name)
-            self._recovery()
-
-
-def _sentence(error: BaseException) -> str:
-    """The message of an error; a NetworkError needs no name of its type."""
-    return str(error) if isinstance(error, NetworkError) else one_line(error)
+            self._problems.clear(name)

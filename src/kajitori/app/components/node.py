@@ -13,12 +13,13 @@ from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.api.kinds.networking import SERVICE_CIDR
 from kajitori.api.meta import Object, condition_of
 from kajitori.api.objects.components import KUBELET, STOPPED_MESSAGE
+from kajitori.api.objects.node_problems import KUBELET_PROBLEM, NETWORK_PROBLEM
 from kajitori.api.times import parse_timestamp
 from kajitori.app.components.forwarded_ports import ForwardedPorts
 from kajitori.app.components.isolation import Components
 from kajitori.app.components.kubelet_end import run_until_pods_stop
-from kajitori.app.components.network_condition import NetworkCondition
 from kajitori.app.components.node_components import QUERY_LOG, NodeComponents
+from kajitori.app.components.problem_condition import ProblemCondition
 from kajitori.app.components.proxy_ports import serve_health, serve_metrics
 from kajitori.app.settings.kubelet import read_settings
 from kajitori.app.settings.secure_defaults import kubelet_settings_file
@@ -32,7 +33,6 @@ from kajitori.cluster.component_options import ComponentOptions
 from kajitori.cluster.credentials.access import access_of, client_of
 from kajitori.cluster.credentials.identities import DNS, INGRESS, PROXY
 from kajitori.cluster.datadir.cluster_network import cluster_network
-from kajitori.cluster.datadir.failure import leaves
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.node_options import taints_of
 from kajitori.cluster.datadir.record import ClusterRecord, require_record
@@ -57,6 +57,7 @@ from kajitori.cluster.nodes.removal_request import NodeRemoved, leave, watch_for
 from kajitori.cluster.sandbox.control import host_socket
 from kajitori.images.distribution import take_over_images
 from kajitori.kit.clock import Clock, SystemClock, within
+from kajitori.kit.error_text import leaves
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import reset_umask
 from kajitori.kit.health import Health
@@ -156,13 +157,17 @@ class _Node:
         self._services_ready = asyncio.Event()
         self._copying: asyncio.Future[None] | None = None
         self._events = EventRecorder(self._client(self._name), clock, "kajitori-network", self._name)
-        self._components = Components(clock, self._report_failure, lambda: self._condition.changed())
+        self._network_condition = ProblemCondition(NETWORK_PROBLEM, self._client(self._name), self._name, clock)
+        self._kubelet_condition = ProblemCondition(KUBELET_PROBLEM, self._client(self._name), self._name, clock)
+        self._problems = self._network_condition.problems
+        self._components = Components(clock, self._problems, self._report_failure)
         self._reports = NodeComponents(layout, record, self._name, clock)
-        self._condition = NetworkCondition(self._client(self._name), self._name, self._components.failing, clock)
         address = record.node_address(self._name)
         forwards = this_sandbox() and "forwarding" not in options.disable
         report = self._reports.report_ports
-        self._forwarded = ForwardedPorts(layout.sandbox, address, self._events, clock, report) if forwards else None
+        self._forwarded = (
+            ForwardedPorts(layout.sandbox, address, self._events, clock, report, self._problems) if forwards else None
+        )
         families = cluster_network(record).families
         self._kernel = KernelChanges(clock, families)
         self._shared = Cache(self._client(PROXY), clock)
@@ -177,6 +182,7 @@ class _Node:
             [FAMILIES[number] for number in families],
             self._shared.informer(NODE),
             self._failures.extend_policies,
+            self._problems,
         )
 
     def services(self) -> list[Coroutine[Any, Any, None]]:
@@ -215,6 +221,7 @@ class _Node:
         mirrors = self._reports.mirror(client, cache, pods_dir) if self._record.mirror_pods else None
         if mirrors is not None:
             services.append(mirrors.run())
+        services.append(self._kubelet_condition.run())
         kubelet = self._kubelet(client, cache, mirrors)
         return [run_until_pods_stop(kubelet, confirmation), *services, self._notify(mirrors)]
 
@@ -239,6 +246,7 @@ class _Node:
             component_pods=mirrors,
             services_ready=self._services_ready,
             network_log=self._failures,
+            problems=self._kubelet_condition.problems,
         )
         self._waited.append(_node_ready(cache, self._name, self._clock.now(), self._record.has_pod_network))
         return kubelet
@@ -276,7 +284,6 @@ class _Node:
             await asyncio.wait({self._copying}, timeout=IMAGES_LIMIT_S)
 
     def _report_failure(self, component: str, why: str) -> None:
-        self._condition.changed()
         self._warn("NetworkPartFailed", f"{component} failed and is being restarted: {why}")
 
     def _warn(self, reason: str, message: str) -> None:
@@ -290,10 +297,12 @@ class _Node:
         client, clock, keep, cache = self._client(PROXY), self._clock, self._components.keep, self._shared
         track = self._reports.track
         network, kernel = cluster_network(self._record), self._kernel
-        pods = PodNetwork(pod_network_config(self._layout, self._record, self._name), cache, clock, kernel)
+        pods = PodNetwork(
+            pod_network_config(self._layout, self._record, self._name), cache, clock, kernel, self._problems
+        )
         tunnel = cast(Tunnel, self._record.tunnel)
         way = RouteReconcilerConfig(self._name, network, is_host=self._number == 1, tunnel=tunnel)
-        routes = RouteReconciler(way, cache, clock, kernel)
+        routes = RouteReconciler(way, cache, clock, kernel, self._problems)
         own, serves = self._client(self._name), self._serves_ingress
         decide = self._decide_address if self._number == 1 else None
         group = envoy_group() if self._record.has_pod_network else None
@@ -308,9 +317,9 @@ class _Node:
             policies_synced=self._policies.synced if group else None,
             decide=decide,
         )
-        links = LinkReconciler(network, self._number, self._node_numbers, kernel, clock)
+        links = LinkReconciler(network, self._number, self._node_numbers, kernel, clock, self._problems)
         services = [
-            keep("the Node's condition", self._condition.run),
+            keep("the Node's condition", self._network_condition.run),
             keep("the nftables watch", kernel.run),
             keep(
                 "the pod network",
@@ -324,13 +333,18 @@ class _Node:
         if self._record.has_pod_network:
             services.append(keep("network policies", track("kajitori-network", self._policies.run)))
         if serves and group:
-            address = IngressAddress(self._name, network, group, cache, clock, kernel)
+            address = IngressAddress(self._name, network, group, cache, clock, kernel, self._problems)
             services.append(keep("the address of the Ingress", address.run))
         if self._number == 1:
-            reach = Reachability(self._name, network, cache, clock, self._components.failing, self._condition.changed)
+            reach = Reachability(self._name, network, cache, clock, self._problems)
             services.append(keep("the reachability check", reach.run))
             boundary = Boundary(
-                boundary_config(self._record, self._name), cache, clock, kernel, self._reports.report_firewall
+                boundary_config(self._record, self._name),
+                cache,
+                clock,
+                kernel,
+                self._reports.report_firewall,
+                self._problems,
             )
             services.append(keep("the rules that keep other machines out", boundary.run))
         if "proxy" not in self._options.disable:
@@ -415,6 +429,7 @@ class _Node:
                 self._kernel,
                 client,
                 reports,
+                self._problems,
             )
             name = "the Service proxy" if each.family == network.family else f"the Service proxy for {family}"
             self._waited.append(self._components.settled(name, proxy.synced))
@@ -426,8 +441,10 @@ class _Node:
         client = self._client(INGRESS)
         cache = Cache(client, self._clock)
         config = ingress_config(self._layout, self._record, self._name)
-        gateways = Gateways(gateway_config(self._record, self._name), client, cache, self._clock, self._kernel)
-        controller = IngressController(config, client, cache, self._clock, self._kernel, gateways)
+        gateways = Gateways(
+            gateway_config(self._record, self._name), client, cache, self._clock, self._kernel, self._problems
+        )
+        controller = IngressController(config, client, cache, self._clock, self._kernel, gateways, self._problems)
         metrics = EnvoyMetrics(controller.envoy.admin, self._clock, controller.served, self._name)
         self._waited.append(self._components.settled("the Ingress", controller.ready))
         forwarding = [partial(self._forwarded.of_envoy, controller, gateways)] if self._forwarded else []

@@ -18,7 +18,6 @@ from kajitori.app.components.component_logs import read_component_log
 from kajitori.app.components.machine_report import MachineReport
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client, Disconnected
-from kajitori.cluster.datadir.failure import one_line
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.datadir.sandbox import Forward
@@ -26,6 +25,7 @@ from kajitori.cluster.host.processes import components_of, is_component, read_st
 from kajitori.cluster.host.stopped import Stoppable, stoppable_components
 from kajitori.cluster.sandbox.object_ports import HOST_PORT, describe_forwards
 from kajitori.kit.clock import Clock
+from kajitori.kit.error_text import one_line
 from kajitori.kit.inotify import DirectoryWatch
 from kajitori.kit.toggle import Toggle
 from kajitori.kubelet.pods.component_pods import ComponentPods, MirroredComponent, Run

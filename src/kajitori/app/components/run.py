@@ -9,7 +9,7 @@ from dataclasses import replace
 from kajitori.app.settings.features import features_of
 from kajitori.client.trusted_cas import accept_common_names
 from kajitori.cluster.component_options import ComponentOptions
-from kajitori.cluster.datadir.failure import about_file, one_line
+from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import require_record
 from kajitori.cluster.host.linux_features import require_linux
@@ -19,6 +19,7 @@ from kajitori.cluster.host.readiness import die_with_parent
 from kajitori.cluster.host.worker import this_worker
 from kajitori.cluster.stalls.heartbeat import Heartbeat
 from kajitori.kit import log
+from kajitori.kit.error_text import one_line
 from kajitori.kit.errors import CommandError
 from kajitori.kit.gc_pauses import logged_collections
 from kajitori.kit.held_modules import hold_modules

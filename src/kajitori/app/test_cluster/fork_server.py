@@ -33,8 +33,8 @@ from typing import Any, NoReturn
 from kajitori.app.settings.features import features_of
 from kajitori.app.test_cluster.cluster import Keys, scratch_cluster
 from kajitori.app.test_cluster.environment import KUBECONFIG
-from kajitori.cluster.datadir.failure import one_line
 from kajitori.kit import log
+from kajitori.kit.error_text import one_line
 from kajitori.kit.interpreter import module_command
 from kajitori.kit.system import event_loop, signals
 from kajitori.kit.system.children import fork, has_ended, spawn

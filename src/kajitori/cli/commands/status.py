@@ -31,7 +31,8 @@ if TYPE_CHECKING:
 def status(data_dir: Path, judges_all: bool, output: str) -> None:
     """Show the health of the cluster's components, nodes and machines.
 
-    The exit code is 1 if this machine is unhealthy or part of a disagreement, or if a node is not ready.
+    The exit code is 1 if this machine is unhealthy or part of a disagreement, or if a node is not ready or has a
+    problem.
     """
     enter_sandbox(data_dir)
     from kajitori.app.commands.status import cluster_status
@@ -73,6 +74,7 @@ def _print_status(found: ClusterStatus) -> None:
     cluster += [("stopped", f"{each}: run `kajitori component start {each}{option}`") for each in found.stopped]
     for name in found.unregistered:
         cluster.append(("node", f"{name} is not registered: if its Node was deleted, run `kajitori restart`"))
+    cluster += [("problem", f"node {name}: {problems}") for name, problems in sorted(found.node_problems.items())]
     if found.saturation:
         cluster.append(("load", found.saturation))
     if found.kubernetes_version:

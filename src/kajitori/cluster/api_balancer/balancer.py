@@ -26,7 +26,6 @@ from kajitori.cluster.api_balancer.choice import rebalanced, remembered
 from kajitori.cluster.api_balancer.relay import Relay
 from kajitori.cluster.component_options import ComponentOptions
 from kajitori.cluster.credentials.access import access_of
-from kajitori.cluster.datadir.failure import one_line
 from kajitori.cluster.datadir.known_servers import KnownServers, read_servers, write_servers
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.node_ip import on_own_network, primary_family
@@ -34,6 +33,7 @@ from kajitori.cluster.datadir.record import SWITCH_PORT, require_record
 from kajitori.cluster.host.readiness import notify_ready
 from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import Clock, SystemClock, within
+from kajitori.kit.error_text import one_line
 from kajitori.kit.errors import CommandError
 from kajitori.kit.services import run_until
 

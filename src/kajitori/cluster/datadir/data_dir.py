@@ -8,6 +8,7 @@ from pathlib import Path
 from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.layout import VOLUME_MARK, VOLUMES_ON_DISK, Layout
 from kajitori.kit.errors import CommandError
+from kajitori.kit.files import nearest_directory
 from kajitori.kit.mounts import remove_tree
 from kajitori.kit.system import users
 
@@ -96,7 +97,7 @@ def reject_unmountable(layout: Layout) -> None:
 
 def full_disk(layout: Layout) -> str:
     """The message about a disk that is too full for the store; empty when there is enough space."""
-    there = next(path for path in (layout.root, *layout.root.parents) if path.is_dir())
+    there = nearest_directory(layout.root)
     free = shutil.disk_usage(there).free
     return (
         ""

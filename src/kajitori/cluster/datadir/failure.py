@@ -1,25 +1,13 @@
-"""An error as a single line, which a supervisor reports and a user reads; the traceback stays in the log."""
+"""Explains why a process has ended, or why a file of the data directory cannot be written."""
 
 import errno
 import re
 from pathlib import Path
 
 from kajitori.kit.disk_space import NoSpace
+from kajitori.kit.error_text import shorten
 
-LINE_CHARACTERS_MAX = 400
 ANOTHER_DATA_DIR = "choose another directory with --data-dir"
-
-
-def one_line(error: BaseException) -> str:
-    """The message of an error, or of each error in a group, on a single line."""
-    return _cut("; ".join(dict.fromkeys(_sentence(leaf) for leaf in leaves(error))))
-
-
-def leaves(error: BaseException) -> list[BaseException]:
-    """All errors in a group, however deeply nested; any other error by itself."""
-    if isinstance(error, BaseExceptionGroup):
-        return [leaf for inner in error.exceptions for leaf in leaves(inner)]
-    return [error]
 
 
 def last_words(log: Path) -> str:
@@ -30,7 +18,7 @@ def last_words(log: Path) -> str:
         return ""
     # The traceback of a group ends with a ruler, and its inner lines begin with one.
     stripped = (re.sub(r"^[\s|+-]+", "", line).strip() for line in reversed(lines))
-    return _cut(next((line for line in stripped if line), "").removeprefix("kajitori: "))
+    return shorten(next((line for line in stripped if line), "").removeprefix("kajitori: "))
 
 
 def about_file(error: OSError, fallback: Path, alternative: str = ANOTHER_DATA_DIR) -> str:
@@ -51,14 +39,3 @@ _REMEDY = {
     errno.EROFS: "the file system is read-only; remount it",
     errno.ENOTDIR: "a parent in the path is not a directory; fix that",
 }
-
-
-def _sentence(error: BaseException) -> str:
-    text = " ".join(str(error).split())
-    if isinstance(error, OSError) and error.strerror:
-        text = f"{error.filename}: {error.strerror}" if error.filename else error.strerror
-    return f"{type(error).__name__}: {text}" if text else type(error).__name__
-
-
-def _cut(text: str) -> str:
-    return text if len(text) <= LINE_CHARACTERS_MAX else f"{text[:LINE_CHARACTERS_MAX]}..."

@@ -22,7 +22,8 @@ from kajitori.cluster.etcd.member import (
     peer_url,
     program,
 )
-from kajitori.cluster.etcd.trust import note_trusted, turn_to_restart
+from kajitori.cluster.etcd.restarts import turn_to_restart
+from kajitori.cluster.etcd.trust import note_trusted
 from kajitori.cluster.host.processes import is_component, process_end, read_state, stop_limit_s
 from kajitori.cluster.host.readiness import notify_ready
 from kajitori.cluster.host.stopped import Stoppable
@@ -114,12 +115,12 @@ async def run_etcd(options: ComponentOptions, stopping: asyncio.Event) -> None:
         return
     await reject_clone(layout, record, SystemClock())
     await reject_superseded(layout, record, SystemClock())
-    while await _run_once(layout, record, stopping):
-        logger.info("restarting etcd, because a CA that it trusted was removed")
+    while not stopping.is_set():
+        await _run_once(layout, record, stopping)
 
 
-async def _run_once(layout: Layout, record: ClusterRecord, stopping: asyncio.Event) -> bool:
-    """Returns whether etcd is to start again at once."""
+async def _run_once(layout: Layout, record: ClusterRecord, stopping: asyncio.Event) -> None:
+    """Returns when `stopping` is set, or etcd is to start again at once."""
     note_trusted(layout)
     process = await asyncio.create_subprocess_exec(
         *command(layout, record),
@@ -151,7 +152,8 @@ async def _run_once(layout: Layout, record: ClusterRecord, stopping: asyncio.Eve
         raise CommandError(moved.result())
     if not is_outdated and not stopping.is_set():
         raise CommandError(_reason(last, code))
-    return not stopping.is_set()
+    if not stopping.is_set():
+        logger.info("restarting etcd, because %s", outdated.result())
 
 
 async def _other_address(layout: Layout, address: str) -> str:

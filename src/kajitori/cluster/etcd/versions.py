@@ -1,4 +1,4 @@
-"""Checks that this machine's etcd can join a cluster, before a member is added for it."""
+"""Checks that this machine's etcd can join a cluster, or replace the running one."""
 
 import re
 import subprocess
@@ -28,6 +28,12 @@ def reject_incompatible(own: str, others: Iterable[str]) -> None:
             f"this machine has etcd {mine[0]}.{mine[1]}, which cannot join the servers' etcd "
             f"{cluster[0]}.{cluster[1]}: install their version here, or join as a worker"
         )
+
+
+def can_follow(new: str, old: str) -> bool:
+    """Whether the new version opens the data of the old one: etcd is upgraded by one minor version at a time."""
+    after, before = _release(new), _release(old)
+    return before is not None and after in (before, (before[0], before[1] + 1))
 
 
 def _release(version: str) -> tuple[int, int] | None:

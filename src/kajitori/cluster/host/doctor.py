@@ -12,11 +12,12 @@ from pathlib import Path
 
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import read_record
-from kajitori.cluster.host import kernel_checks, kernel_limits
+from kajitori.cluster.host import data_dir_checks, kernel_checks, kernel_limits
 from kajitori.cluster.host.bundled_programs import envoy_finding, kubectl_finding
 from kajitori.cluster.reports import Finding
 from kajitori.kit.distribution import KEYRING, install_command
 from kajitori.kit.errors import CommandError
+from kajitori.kit.files import nearest_directory
 from kajitori.kit.installation import extra_command
 from kajitori.kubelet.config import MAX_PODS
 
@@ -62,7 +63,8 @@ def node_findings(data_dir: Path, *, only_fatal: bool = False, pods: int = MAX_P
         kernel_checks.bridge_netfilter(),
         nftables.result(),
         firewall.result(),
-        kernel_checks.overlayfs(data_dir),
+        data_dir_checks.overlayfs(data_dir),
+        data_dir_checks.locks(data_dir),
         kernel_checks.cgroups(),
         kernel_checks.security_module(containerd.version),
         *kernel_limits.findings(pods),
@@ -183,7 +185,7 @@ def _firewall() -> Finding:
 
 
 def _disk(data_dir: Path) -> Finding:
-    there = next(path for path in (data_dir, *data_dir.parents) if path.is_dir())
+    there = nearest_directory(data_dir)
     free = shutil.disk_usage(there).free
     shown = f"{free / (1 << 30):.1f} GiB free at {there}"
     if free >= DISK_FREE_MIN:

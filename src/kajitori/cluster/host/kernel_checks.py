@@ -89,17 +89,6 @@ def nftables() -> Finding:
     return Finding("nftables", "the kernel accepts the rules of Services")
 
 
-def overlayfs(data_dir: Path) -> Finding:
-    from kajitori.kubelet.runtime.containerd_config import why_no_overlayfs
-
-    if os.geteuid() != 0:
-        return Finding("overlayfs", _NEEDS_ROOT)
-    if why := why_no_overlayfs(data_dir.resolve()):
-        fix = "modprobe overlay" if "module" in why else f"mount a volume at {data_dir}"
-        return Finding("overlayfs", why, f"{fix} (without it images are copied, which is slow)")
-    return Finding("overlayfs", "usable")
-
-
 def cgroups(root: Path = CGROUPS) -> Finding:
     if (sandbox := this_sandbox()) and sandbox.without_limits:
         return Finding("cgroups", "limits are not enforced", sandbox.without_limits)

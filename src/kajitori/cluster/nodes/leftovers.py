@@ -8,12 +8,12 @@ import asyncio
 import socket
 from collections.abc import Collection
 
-from kajitori.cluster.datadir.failure import one_line
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import hold_host
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.nodes.host_nodes import nodes_on_host
 from kajitori.kit.console import progress
+from kajitori.kit.error_text import one_line
 from kajitori.kit.errors import CommandError
 from kajitori.network.layout import POD_BRIDGE, ClusterNetwork
 

@@ -9,13 +9,13 @@ import argparse
 import sys
 from pathlib import Path
 
-from kajitori.cluster.datadir.failure import one_line
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import require_record
 from kajitori.cluster.datadir.volume_use import end_use
 from kajitori.cluster.host.processes import OWN_GRACE_S
 from kajitori.cluster.nodes.host_nodes import HostNode
 from kajitori.cluster.nodes.pod_shutdown import shut_down_nodes, shut_down_pods
+from kajitori.kit.error_text import one_line
 from kajitori.kit.errors import CommandError
 from kajitori.network.errors import NetworkError
 

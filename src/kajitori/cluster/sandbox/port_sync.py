@@ -11,6 +11,7 @@ from kajitori.cluster.sandbox.control import Message
 from kajitori.cluster.sandbox.object_ports import ObjectPort
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
+from kajitori.kit.duty import Duty, Problems
 from kajitori.network.sync.changes import Changes
 
 logger = logging.getLogger(__name__)
@@ -33,10 +34,16 @@ class PortSync:
     """`forward` sends a request to the sandbox. Forwards outlive this process, so a restart breaks no connection."""
 
     def __init__(
-        self, group: str, forward: Callable[[Message], Awaitable[Message]], events: EventRecorder, clock: Clock
+        self,
+        group: str,
+        forward: Callable[[Message], Awaitable[Message]],
+        events: EventRecorder,
+        clock: Clock,
+        problems: Problems | None = None,
     ) -> None:
         self._group, self._forward, self._events = group, forward, events
         self._changes = Changes(clock, _GATHER_S)
+        self._duty = Duty(f"forwarding of {group}", logger, clock, problems)
         self._forwarded: list[ObjectPort] | None = None
         self._reported: set[tuple[str, str]] = set()
         self.on_forwarded: Callable[[list[Message]], None] = lambda _forwards: None
@@ -47,9 +54,7 @@ class PortSync:
         self._changes.mark()
 
     async def run(self, ports: Callable[[], Iterable[ObjectPort]]) -> None:
-        await self._changes.follow(
-            lambda: self._sync(list(ports())), _RETRY, lambda error: logger.warning("port forwarding: %s", error)
-        )
+        await self._changes.follow(lambda: self._sync(list(ports())), _RETRY, self._duty)
 
     async def follow(self, objects: Informer, ports_of: Callable[[Object], Iterable[ObjectPort]]) -> None:
         def note(_kind: str, new: Object, old: Object | None) -> None:

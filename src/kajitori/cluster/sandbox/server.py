@@ -17,6 +17,8 @@ from kajitori.cluster.sandbox.forwarding import Forwarder
 from kajitori.cluster.sandbox.network import start_slirp
 from kajitori.cluster.sandbox.port_choices import PortChoices
 from kajitori.cluster.sandbox.ports import Wanted
+from kajitori.kit.clock import SystemClock
+from kajitori.kit.upgrades import wait_for_upgrade
 
 logger = logging.getLogger(__name__)
 
@@ -49,7 +51,16 @@ class Server:
         loop.call_later(FIRST_COMMAND_S, lambda: None if self._is_used else self._ended.set())
         listener.setblocking(False)
         loop.add_reader(listener, self._accept, listener)
+        upgrades = asyncio.create_task(self._follow_upgrades())
         await self._ended.wait()
+        upgrades.cancel()
+
+    async def _follow_upgrades(self) -> None:
+        """End slirp4netns when another version is installed. It is restarted as after a crash."""
+        while True:
+            await wait_for_upgrade("slirp4netns", SystemClock())
+            if self._slirp:
+                os.kill(self._slirp, signal.SIGTERM)
 
     def _accept(self, listener: socket.socket) -> None:
         with suppress(OSError):
@@ -106,6 +117,7 @@ class Server:
                 if found[0] in self._commands:
                     self._commands[found[0]].set_result(os.waitstatus_to_exitcode(found[1]))
                 elif found[0] == self._slirp:
+                    self._slirp = 0
                     logger.warning("slirp4netns exited; restarting it")
                     asyncio.get_running_loop().call_later(_SLIRP_RESTART_S, self._restart_slirp)
         self._end_if_unused()

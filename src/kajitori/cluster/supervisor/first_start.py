@@ -11,11 +11,11 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import NamedTuple
 
-from kajitori.cluster.datadir.failure import one_line
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.stalls.heartbeat import Heartbeat
 from kajitori.cluster.supervisor.forking import Launch, can_fork, fork_command
 from kajitori.kit import shortcuts
+from kajitori.kit.error_text import one_line
 from kajitori.kit.log import open_output
 from kajitori.kit.system.children import Process
 from kajitori.kit.system.resources import cores

@@ -15,7 +15,6 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from kajitori.cluster.datadir.failure import one_line
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import LOOKING_S, is_stopping_pods, lock_data_dir, lock_host
 from kajitori.cluster.datadir.record import require_record
@@ -36,6 +35,7 @@ from kajitori.cluster.supervisor.progress import (
 from kajitori.cluster.supervisor.supervise import StartLimits, Supervisor
 from kajitori.cluster.supervisor.systemd import STOP_SCOPE, enter_own_scope, machine_is_stopping
 from kajitori.kit import log
+from kajitori.kit.error_text import one_line
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
 from kajitori.kit.system import signals

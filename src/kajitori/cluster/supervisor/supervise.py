@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, replace
 from typing import Any
 
-from kajitori.cluster.datadir.failure import last_words, one_line
+from kajitori.cluster.datadir.failure import last_words
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import LOOKING_S
 from kajitori.cluster.datadir.record import ClusterRecord
@@ -42,6 +42,7 @@ from kajitori.cluster.supervisor.renewal_schedule import RenewalScheduler, renew
 from kajitori.cluster.supervisor.reserve_schedule import keep_reserve
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import SystemClock
+from kajitori.kit.error_text import one_line
 from kajitori.kit.system import signals
 from kajitori.kit.system.children import Process, exit_code_of, reading
 from kajitori.kit.waiting import FIRST_REPORT_S, REPORT_S

@@ -26,6 +26,7 @@ from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
 from kajitori.kit.services import run_until
 from kajitori.kit.system import signals
+from kajitori.kit.upgrades import wait_for_upgrade
 from kajitori.network.errors import NetworkError
 from kajitori.network.family import IPV4
 from kajitori.network.kernel.command import run
@@ -56,7 +57,9 @@ async def run_keepalived(options: ComponentOptions, stopping: asyncio.Event) -> 
     )
     try:
         duties = (candidate.check_health(), candidate.compete(), candidate.follow_peers(process))
-        await run_until(stopping, _forward_log(process), *duties, _watch_address(layout, record, clock))
+        await run_until(
+            stopping, _forward_log(process), *duties, _watch_address(layout, record, clock), _watch_program(clock)
+        )
     except* CommandError as failures:
         raise failures.exceptions[0] from None
     finally:
@@ -68,6 +71,11 @@ async def run_keepalived(options: ComponentOptions, stopping: asyncio.Event) -> 
         for file in files:
             file.unlink(missing_ok=True)
         await servers.close()
+
+
+async def _watch_program(clock: Clock) -> None:
+    await wait_for_upgrade(find_program(), clock)
+    raise CommandError("another version of keepalived was installed; restarting it")
 
 
 async def _forward_log(process: asyncio.subprocess.Process) -> None:

@@ -1,6 +1,7 @@
 """Exclusive locks between processes. A lock ends when its descriptor is closed, or with its process. Functions raise
 OSError, and without `wait` BlockingIOError for a lock that is taken."""
 
+import mmap
 import os
 import sys
 from collections.abc import Iterator
@@ -51,8 +52,16 @@ if sys.platform == "win32":
     def _open_for_directory(path: Path) -> int:
         return open_lock_file(path / ".lock")  # Windows locks only files
 
+    def _lock_range(descriptor: int) -> None:
+        lock(descriptor, wait=False)
+
 else:
     import fcntl
+
+    def _lock_range(descriptor: int) -> None:
+        fcntl.lockf(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB, 1)
+        fcntl.lockf(descriptor, fcntl.LOCK_UN, 1)
+        lock(descriptor, wait=False)
 
     def open_lock_file(path: Path, *, create: bool = True) -> int:
         """Open or create a private file for reading and writing. It can be deleted while it is open."""
@@ -99,3 +108,9 @@ def locked_directory(path: Path, *, wait: bool = True) -> Iterator[None]:
         yield
     finally:
         os.close(descriptor)
+
+
+def try_database_locking(descriptor: int) -> None:
+    """Do to a file that is not empty what SQLite's write-ahead log needs: lock a range, and share it as memory."""
+    _lock_range(descriptor)
+    mmap.mmap(descriptor, 0).close()

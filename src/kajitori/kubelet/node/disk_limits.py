@@ -4,9 +4,7 @@ A container's own layer and its log count for the container, emptyDirs on disk f
 the documentation). Nothing is measured for pods without such limits.
 """
 
-import os
-from collections.abc import Iterable, Iterator, Mapping
-from pathlib import Path
+from collections.abc import Mapping
 
 from kajitori.api.meta import Object
 from kajitori.api.values.quantity import value
@@ -45,23 +43,3 @@ def excess(pod: Object, containers: Mapping[str, int], directories: Mapping[str,
         if containers.get(name, 0) > value(limit):
             return f'Container {name} exceeded its local ephemeral storage limit "{limit}". '
     return ""
-
-
-def sizes(directory: Path, names: Iterable[str]) -> dict[str, int]:
-    """The disk space taken by the files below each of these directories. Files that vanish meanwhile do not count."""
-    return {name: sum(_sizes(str(directory / name))) for name in names}
-
-
-def _sizes(directory: str) -> Iterator[int]:
-    try:
-        entries = list(os.scandir(directory))
-    except OSError:
-        return
-    for entry in entries:
-        try:
-            if entry.is_dir(follow_symlinks=False):
-                yield from _sizes(entry.path)
-            else:
-                yield entry.stat(follow_symlinks=False).st_blocks * 512
-        except OSError:
-            continue

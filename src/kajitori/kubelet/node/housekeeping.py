@@ -6,20 +6,23 @@ The duties are independent: one that fails is tried again at the next beat, and 
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
+from functools import partial
 
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.objects.pods import GUARANTEED, containers_of, is_critical, is_terminal
 from kajitori.kit.clock import Clock
 from kajitori.kit.disk_reserve import PIECE_BYTES, DiskReserve
+from kajitori.kit.duty import Duty, Problems
 from kajitori.kubelet.cgroups.limits import class_cgroup
 from kajitori.kubelet.cgroups.usage import CgroupFiles
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.images.garbage_collection import ImageCollector, ImageLimits, ListNames
 from kajitori.kubelet.images.puller import lookup_name, normalise
 from kajitori.kubelet.metrics import AgentMetrics
-from kajitori.kubelet.node.disk_limits import disk_directories, excess, is_limited, sizes
+from kajitori.kubelet.node.directory_sizes import DirectorySizes
+from kajitori.kubelet.node.disk_limits import excess, is_limited
 from kajitori.kubelet.node.eviction import (
     DISK_SIGNALS,
     Headroom,
@@ -33,19 +36,20 @@ from kajitori.kubelet.node.eviction import (
 )
 from kajitori.kubelet.node.headroom import read_headroom
 from kajitori.kubelet.node.log_rotation import is_too_large, rotate
-from kajitori.kubelet.node.pod_usage import VOLUMES, usage_by_pod, wait_for_disk_usage
+from kajitori.kubelet.node.pod_usage import VOLUMES, usage_by_pod, wait_for_disk_usage, written_directories
 from kajitori.kubelet.pods.container_spec import log_path
 from kajitori.kubelet.pods.lifecycle import is_ending
 from kajitori.kubelet.pods.log_links import make_pod_logs
-from kajitori.kubelet.pods.state import PodEnd
+from kajitori.kubelet.pods.state import PodEnd, PodState
 from kajitori.kubelet.pods.termination import ending_grace_s, left_to_free, spec_grace_s
 from kajitori.kubelet.pods.worker import PodWorker
-from kajitori.kubelet.runtime.interface import Runtime, RuntimeFailure
-from kajitori.kubelet.volumes.in_tree import EMPTY_DIRS
+from kajitori.kubelet.runtime.interface import ContainerRecord, Runtime
 
 logger = logging.getLogger(__name__)
 
 IMAGES_EVERY_S = 300.0
+COUNT_WAIT_S = 2.0
+"""A count of files that takes longer goes on in the background, and its result is used at a later beat."""
 FREEING_MAX_S = 60.0
 """How long, beyond its grace period, the next eviction waits for a pod to free what it holds."""
 STALLED_S = 3.0
@@ -83,7 +87,21 @@ class Housekeeping:
         metrics: AgentMetrics | None = None,
         record_event: ReportNode = lambda type_, reason, message: None,
         loaded_images: ListNames | None = None,
+        sizes: DirectorySizes | None = None,
+        problems: Problems | None = None,
     ) -> None:
+        self._sizes = sizes or DirectorySizes(clock)
+        duty = partial(Duty, logger=logger, clock=clock, problems=problems)
+        self._logs, self._limits = duty("log rotation"), duty("storage limits")
+        self._reclaiming = duty("reclaiming disk space")
+        self._duties = (
+            (duty("resuming paused containers"), self._resume_containers),
+            (self._logs, self._rotate_logs),
+            (self._limits, self._hold_to_limits),
+            (duty("image garbage collection"), self._collect_images),
+            (duty("eviction"), self._relieve),
+            (duty("containerd's reserve of disk space"), self._adjust_reserve),
+        )
         self._config = config
         self._runtime = runtime
         self._clock = clock
@@ -121,56 +139,58 @@ class Housekeeping:
     async def beat(self) -> bool:
         """Returns whether the node's pressure has changed."""
         before = self.pressure
-        duties = (self._rotate_logs, self._hold_to_limits, self._collect_images, self._relieve, self._adjust_reserve)
-        for duty in (self._resume_containers, *duties):
-            await self._alone(duty)
+        for duty, perform in self._duties:
+            with duty.attempt():
+                await perform()
         if self.pressure.disk:
             self.disk_pressure.set()
         else:
             self.disk_pressure.clear()
         return self.pressure != before
 
-    async def _alone(self, duty: Callable[[], Awaitable[None]]) -> None:
-        try:
-            await duty()
-        except (RuntimeFailure, OSError) as error:
-            logger.warning("housekeeping: %s", error)
-
     async def _resume_containers(self) -> None:
         self._config.containers.resume_abandoned()
 
     async def _rotate_logs(self) -> None:
-        for worker in list(self._workers()):
-            pod = worker.state.pod
-            directory = self._config.log_directory(namespace_of(pod), name_of(pod), worker.state.uid)
-            for record in list(worker.state.running()):
-                path = directory / log_path(record.name, record.attempt)
-                try:
-                    if is_too_large(path, self._config.log_bytes_max):
-                        await rotate(path, record.id, self._runtime, self._config.log_files_max, self._clock.now())
-                    elif not path.exists():
-                        # The runtime still writes to the deleted file, which nobody can read or rotate.
-                        make_pod_logs(self._config, pod)
-                        path.parent.mkdir(exist_ok=True)
-                        await self._runtime.reopen_log(record.id)
-                except (RuntimeFailure, OSError) as error:
-                    logger.warning("the log of %s in %s: %s", record.name, worker.state.full_name, error)
+        running = [(worker.state, record) for worker in self._workers() for record in worker.state.running()]
+        items = {f"of {record.name} in pod {state.full_name}": (state, record) for state, record in running}
+        self._logs.retain(items)
+        for item, (state, record) in items.items():
+            with self._logs.attempt(item):
+                await self._rotate_log(state, record)
+
+    async def _rotate_log(self, state: PodState, record: ContainerRecord) -> None:
+        directory = self._config.log_directory(namespace_of(state.pod), name_of(state.pod), state.uid)
+        path = directory / log_path(record.name, record.attempt)
+        if is_too_large(path, self._config.log_bytes_max):
+            await rotate(path, record.id, self._runtime, self._config.log_files_max, self._clock.now())
+        elif not path.exists():
+            # The runtime still writes to the deleted file, which nobody can read or rotate.
+            make_pod_logs(self._config, state.pod)
+            path.parent.mkdir(exist_ok=True)
+            await self._runtime.reopen_log(record.id)
 
     async def _hold_to_limits(self) -> None:
         """End the pods that have written more to the disk than they may."""
-        limited = [worker for worker in self._evictable() if is_limited(worker.state.pod)]
+        limited = {f"of pod {each.state.full_name}": each for each in self._evictable() if is_limited(each.state.pod)}
+        self._limits.retain(limited)
         if not limited:
             return
+
         layers = {usage.container_id: usage.disk_used_bytes for usage in await self._runtime.usage()}
-        for worker in limited:
-            state, pod = worker.state, worker.state.pod
-            logs = self._config.log_directory(namespace_of(pod), name_of(pod), state.uid)
-            volumes = self._config.pod_dir(state.uid) / EMPTY_DIRS
-            of_layers = {record.name: layers.get(record.id, 0) for record in state.running()}
-            of_logs = await asyncio.to_thread(sizes, logs, tuple(of_layers))
-            of_volumes = await asyncio.to_thread(sizes, volumes, tuple(disk_directories(pod)))
-            if why := excess(pod, {name: of_layers[name] + of_logs[name] for name in of_layers}, of_volumes):
-                self._end(worker, PodEnd("Evicted", why, 0.0, disrupted=False), "ephemeralpodfs.limit")
+        written = {item: written_directories(worker.state, self._config) for item, worker in limited.items()}
+        paths = [path for each in written.values() for path in each.every]
+        sizes = await self._sizes.measure(paths, age_max_s=0.0, wait_s=COUNT_WAIT_S)
+
+        for item, worker in limited.items():
+            with self._limits.attempt(item):
+                logs = {name: sizes[path].size_bytes for name, path in written[item].logs.items()}
+                volumes = {name: sizes[path].size_bytes for name, path in written[item].volumes.items()}
+                containers = {
+                    each.name: layers.get(each.id, 0) + logs.get(each.name, 0) for each in worker.state.running()
+                }
+                if why := excess(worker.state.pod, containers, volumes):
+                    self._end(worker, PodEnd("Evicted", why, 0.0, disrupted=False), "ephemeralpodfs.limit")
 
     def _end(self, worker: PodWorker, end: PodEnd, signal: str) -> None:
         worker.record_event("Warning", end.reason, end.message)
@@ -202,9 +222,9 @@ class Housekeeping:
         await self._images.note_existing()
         if self._clock.monotonic() - self._images_at_s < IMAGES_EVERY_S:
             return
-        self._images_at_s = self._clock.monotonic()
         for room in (room for signal, room in self.headroom().items() if signal == "imagefs.available"):
             await self._images.collect(room.capacity - room.available, room.capacity)
+        self._images_at_s = self._clock.monotonic()  # after a failure, the next beat tries again
 
     # --- pressure
 
@@ -212,6 +232,7 @@ class Housekeeping:
         """Under pressure, reclaim what no running pod needs, and evict one pod if that is not enough."""
         victims, self._victims = self._victims, []
         if not self._watch.observe(self.headroom(), self._clock.monotonic()):
+            self._reclaiming.succeed()
             return
         # Without this wait, the usage of the last victim would get an innocent pod evicted.
         await self._wait_until_freed(victims)
@@ -221,7 +242,8 @@ class Housekeeping:
         mark = acting[0]
         self._record_event("Warning", "EvictionThresholdMet", f"Attempting to reclaim {mark.resource}")
         if mark.signal in DISK_SIGNALS:
-            await self._alone(self._reclaim_disk)
+            with self._reclaiming.attempt():
+                await self._reclaim_disk()
             await wait_for_disk_usage([worker.state for worker in self._evictable()], self._runtime, self._clock)
         headroom = self.headroom()
         if mark.is_crossed(headroom[mark.signal], with_reclaim=True):
@@ -274,7 +296,7 @@ class Housekeeping:
     async def _evict(self, mark: Threshold, headroom: Headroom) -> None:
         running = {worker.state.uid: worker for worker in self._evictable()}
         states = [worker.state for worker in running.values()]
-        used = await usage_by_pod(mark.signal, states, self._config, self._runtime)
+        used = await usage_by_pod(mark.signal, states, self._config, self._runtime, self._sizes)
         totals = {uid: sum(parts.values()) for uid, parts in used.items()}
         chosen = victim([state.pod for state in states], totals, mark.signal)
         if chosen is None:

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Mapping
 from kajitori.api.meta import Object
 from kajitori.api.objects.pods import GUARANTEED, is_terminal
 from kajitori.kit.clock import Clock, within
+from kajitori.kit.duty import Duty, Problems
 from kajitori.kubelet.cgroups.driver import fitting, set_cgroup
 from kajitori.kubelet.cgroups.files import is_unified, limits_huge_pages, limits_swap, make_cgroup
 from kajitori.kubelet.cgroups.limits import CgroupTraits, class_cgroup, class_resources
@@ -43,12 +44,14 @@ class NodeCgroups:
         limits: Mapping[str, int],
         pods: Callable[[], Iterable[Object]],
         clock: Clock,
+        problems: Problems | None = None,
     ) -> None:
         """`limits` are those for all pods together (see `class_resources`)."""
         self._config = config
         self._limits = limits
         self._pods = pods
         self._clock = clock
+        self._duty = Duty("cgroup", logger, clock, problems)
         self._changed = asyncio.Event()
         self._written = dict[str, Resources]()
 
@@ -59,7 +62,8 @@ class NodeCgroups:
     async def run(self) -> None:
         while True:
             self._changed.clear()
-            await self._write()
+            with self._duty.attempt():
+                await self._write()
             try:
                 await within(self._clock, RESYNC_S, self._changed.wait())
             except TimeoutError:
@@ -75,12 +79,10 @@ class NodeCgroups:
         # The group above gets the same weight, or the rest of the machine would count for more than all pods.
         above = {config.cgroup: Resources(cpu_shares=classes[GUARANTEED].cpu_shares)}
         for cgroup, resources in (above | groups).items():
-            try:
+            with self._duty.attempt(cgroup):
                 if self._written.get(cgroup) == resources:
                     # systemd knows these already, but other programs may have changed the files.
                     make_cgroup(cgroup, fitting(cgroup, resources), config.cgroup_root)
                 else:
                     await set_cgroup(cgroup, resources, config.cgroup_root)
                     self._written[cgroup] = resources
-            except OSError as error:
-                logger.warning("cgroup %s: %s", cgroup, error)

@@ -1,24 +1,27 @@
 """Measures how much pods use of a resource that the node runs short of. Done only then, since counting files takes
 time."""
 
-import asyncio
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
+from pathlib import Path
+from typing import NamedTuple
 
 from kajitori.api.meta import name_of, namespace_of
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.cgroups.limits import pod_cgroup
 from kajitori.kubelet.cgroups.usage import CgroupFiles
 from kajitori.kubelet.config import KubeletConfig
+from kajitori.kubelet.node.directory_sizes import DirectorySizes
 from kajitori.kubelet.node.disk_limits import disk_directories
 from kajitori.kubelet.node.eviction import Signal
-from kajitori.kubelet.node.volume_stats import usage_of
 from kajitori.kubelet.pods.state import PodState
 from kajitori.kubelet.runtime.cgroup_names import container_cgroup
 from kajitori.kubelet.runtime.interface import ContainerUsage, Runtime
 from kajitori.kubelet.volumes.in_tree import EMPTY_DIRS
 
 MEASUREMENT_CHECK_S, MEASUREMENT_CHECKS_MAX = 2.0, 15
+COUNT_WAIT_S = 30.0
+"""After this time, pods are compared by what has been counted so far."""
 VOLUMES = ""
 """Stands for all of a pod's volumes, among the names of its containers."""
 
@@ -26,7 +29,9 @@ Usage = Mapping[str, Mapping[str, int]]
 """Amounts by the pods' uids, then by the names of containers."""
 
 
-async def usage_by_pod(signal: Signal, states: Iterable[PodState], config: KubeletConfig, runtime: Runtime) -> Usage:
+async def usage_by_pod(
+    signal: Signal, states: Collection[PodState], config: KubeletConfig, runtime: Runtime, sizes: DirectorySizes
+) -> Usage:
     """How much of the signal's resource each container uses. Raises RuntimeFailure."""
     if signal is Signal.PROCESSES:
         return {state.uid: _processes(state, config) for state in states}
@@ -34,9 +39,15 @@ async def usage_by_pod(signal: Signal, states: Iterable[PodState], config: Kubel
     if signal is Signal.MEMORY:
         return {state.uid: _memory(state, config, by_id) for state in states}
     inodes = signal in (Signal.INODES, Signal.IMAGE_INODES)
+    directories = {state.uid: written_directories(state, config) for state in states}
+    paths = [path for each in directories.values() for path in each.every]
+    counted = await sizes.measure(paths, age_max_s=0.0, wait_s=COUNT_WAIT_S, is_urgent=True)
+    amounts = {path: size.inodes if inodes else size.size_bytes for path, size in counted.items()}
     found = {}
     for state in states:
-        used = Counter(await asyncio.to_thread(_written, state, config, list(state.containers), inodes=inodes))
+        written = directories[state.uid]
+        used = Counter({name: amounts[path] for name, path in written.logs.items()})
+        used[VOLUMES] = sum(amounts[path] for path in written.volumes.values())
         # An ended run keeps its writable layer, so the culprit may be a container that has crashed.
         for name, records in state.containers.items():
             layers = [by_id[record.id] for record in records if record.id in by_id]
@@ -71,15 +82,22 @@ def _memory(state: PodState, config: KubeletConfig, by_id: Mapping[str, Containe
     return used | {VOLUMES: rest} if rest > 0 else used
 
 
-def _written(state: PodState, config: KubeletConfig, containers: Iterable[str], *, inodes: bool) -> dict[str, int]:
-    """Disk usage of the logs by container, and of the emptyDirs that lie on disk."""
-    pod = state.pod
-    logs = config.log_directory(namespace_of(pod), name_of(pod), state.uid)
+class WrittenDirectories(NamedTuple):
+    """The directories that count as a pod's ephemeral storage, beside its containers' layers."""
+
+    logs: Mapping[str, Path]
+    """By the names of the containers."""
+    volumes: Mapping[str, Path]
+    """The emptyDirs that lie on disk, by name."""
+
+    @property
+    def every(self) -> list[Path]:
+        return [*self.logs.values(), *self.volumes.values()]
+
+
+def written_directories(state: PodState, config: KubeletConfig) -> WrittenDirectories:
+    logs = config.log_directory(namespace_of(state.pod), name_of(state.pod), state.uid)
     volumes = config.pod_dir(state.uid) / EMPTY_DIRS
-    places = {name: [logs / name] for name in containers}
-    places[VOLUMES] = [volumes / name for name in disk_directories(pod)]
-    found = dict.fromkeys(places, 0)
-    for name, paths in places.items():
-        for size_bytes, files in map(usage_of, paths):
-            found[name] += files if inodes else size_bytes
-    return found
+    return WrittenDirectories(
+        {name: logs / name for name in state.containers}, {name: volumes / name for name in disk_directories(state.pod)}
+    )

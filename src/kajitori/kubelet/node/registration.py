@@ -218,11 +218,8 @@ class NodeRegistration:
     async def _keep_house(self) -> None:
         """Runs beside the lease, so that neither waits for the other. It does not need the API server."""
         while True:
-            try:
-                if await self._housekeeping.beat():
-                    self.changed()
-            except Exception:
-                logger.exception("housekeeping failed; retrying at the next heartbeat")
+            if await self._housekeeping.beat():
+                self.changed()
             await self._clock.sleep(HOUSEKEEPING_S)
 
     async def _renew(self) -> None:

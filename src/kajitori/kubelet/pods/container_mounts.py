@@ -6,11 +6,10 @@ from dataclasses import replace
 from pathlib import Path
 
 from kajitori.api.meta import Object
-from kajitori.kit.mounts import MOUNTINFO
+from kajitori.kit.mounts import MOUNTINFO, filesystem_of
 from kajitori.kit.threads import in_own_thread
 from kajitori.kubelet.pods.environment import ConfigProblem
 from kajitori.kubelet.pods.user_namespaces import has_own_users
-from kajitori.kubelet.runtime.containerd_config import filesystem_of
 from kajitori.kubelet.runtime.interface import Device, Mount
 from kajitori.kubelet.volumes.pod_volumes import PodVolumes
 from kajitori.kubelet.volumes.sub_path import SUB_PATHS, WrongSubPath, sub_path_of

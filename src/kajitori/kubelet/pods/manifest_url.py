@@ -1,15 +1,12 @@
 """Static pods from a web page (`staticPodURL`): one Pod, or a list of them."""
 
-import logging
 from collections.abc import Mapping
+from urllib.parse import urlsplit
 
 from kajitori.api.meta import Object
-from kajitori.api.yaml_documents import YamlError, load_yaml
 from kajitori.client.fetch import Fetch, fetch_url
 from kajitori.kit.clock import SystemClock
-from kajitori.kubelet.pods.static_manifest import FILE_BYTES_MAX, BadManifest, completed
-
-logger = logging.getLogger(__name__)
+from kajitori.kubelet.pods.static_manifest import FILE_BYTES_MAX, BadManifest, completed, read_document
 
 LIMIT_S = 10.0
 PAGE_SOURCE = "http"
@@ -20,10 +17,11 @@ class ManifestUrl:
 
     def __init__(self, url: str, headers: Mapping[str, tuple[str, ...]], node_name: str) -> None:
         self._url = url
+        self.shown_url = urlsplit(url).hostname or "the manifest URL"
+        """For the Node's conditions, which many may read: the rest of the URL may have credentials."""
         self._headers = {name: ", ".join(values) for name, values in headers.items()}
         self._node_name = node_name
         self._text = b""
-        self._logged_error = ""
         self.pods: tuple[Object, ...] = ()
 
     @property
@@ -32,16 +30,10 @@ class ManifestUrl:
         return bool(self._text)
 
     async def refresh(self) -> None:
-        """Fetch the URL, and update `pods`. After an error, the last pods stay, and the error is logged once."""
-        try:
-            text = await self._fetch()
-            if text != self._text:
-                self.pods, self._text = self._read(text), text
-            self._logged_error = ""
-        except (OSError, BadManifest) as error:
-            if self._logged_error != (why := str(error)):
-                logger.warning("static pods of %s: %s", self._url, why)
-            self._logged_error = why
+        """Fetch the URL, and update `pods`. Raises OSError or BadManifest; then the last pods stay."""
+        text = await self._fetch()
+        if text != self._text:
+            self.pods, self._text = self._read(text), text
 
     async def _fetch(self) -> bytes:
         request = Fetch(self._url, self._headers, bytes_max=FILE_BYTES_MAX, timeout_s=LIMIT_S)
@@ -51,10 +43,7 @@ class ManifestUrl:
 
     def _read(self, text: bytes) -> tuple[Object, ...]:
         """Parse a Pod or a list of Pods into static pods. Raises BadManifest."""
-        try:
-            document = load_yaml(text)
-        except YamlError as error:
-            raise BadManifest(f"not YAML: {error}") from None
+        document = read_document(text, self.shown_url)
         is_list = isinstance(document, dict) and document.get("kind") in ("PodList", "List")
         items = [document]
         if is_list:

@@ -10,23 +10,25 @@ happens.
 import asyncio
 import contextlib
 import logging
+import os
 from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from kajitori.api.errors import AlreadyExists, NotFound, StatusError
+from kajitori.api.errors import AlreadyExists, NotFound
 from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, key_of, name_of, uid_of
 from kajitori.api.objects.pods import SOURCE, is_static
 from kajitori.api.well_known import ANNOTATION_MIRROR_POD
 from kajitori.client.interface import Client, Disconnected, WatchEventType
 from kajitori.kit.clock import Clock, within
+from kajitori.kit.duty import Duty, Problems
 from kajitori.kit.inotify import DirectoryWatch
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.node_files import STATIC_PODS
 from kajitori.kubelet.plugins.paths import node_files
 from kajitori.kubelet.pods.manifest_url import PAGE_SOURCE, ManifestUrl
-from kajitori.kubelet.pods.static_manifest import FILE_BYTES_MAX, BadManifest, static_pod
+from kajitori.kubelet.pods.static_manifest import FILE_BYTES_MAX, FILE_SOURCE, BadManifest, static_pod
 from kajitori.kubelet.pods.worker import PodWorker
 
 logger = logging.getLogger(__name__)
@@ -90,6 +92,7 @@ class StaticPods:
         node: Callable[[], Object | None],
         end_earlier_versions: Callable[[Collection[Object]], Awaitable[None]],
         watched_dir: Path | None = None,
+        problems: Problems | None = None,
     ) -> None:
         """Set up the sync, which `run` starts.
 
@@ -97,6 +100,10 @@ class StaticPods:
         left of older pods with the same names as the given ones. Without files and a URL, only leftover mirror pods are
         removed. A change in `watched_dir` is noticed at once.
         """
+        self._syncing = Duty("static pods", logger, clock, problems)
+        self._reading = Duty("static pod manifest", logger, clock, problems)
+        self._fetching = Duty("static pods of", logger, clock, problems)
+        self._mirroring = Duty("mirror pod", logger, clock, problems)
         self._watched_dir = watched_dir
         self._list_files = list_files
         self._manifest_url = manifest_url
@@ -116,6 +123,7 @@ class StaticPods:
         """Set when the pods of the files have their workers."""
         self._has_started_url_pods = manifest_url is None
         """Whether the pods of the manifest URL have their workers. Without a URL, there are none to wait for."""
+        self._has_read_files = False
         self._pods_changed = asyncio.Event()
         self._mirrors_changed = asyncio.Event()
 
@@ -132,8 +140,11 @@ class StaticPods:
     async def _keep_pods(self) -> None:
         while True:
             self._pods_changed.clear()
-            await self._sync()
-            await self._wait(self._pods_changed, CHECK_INTERVAL_S if self._list_files else None)
+            with self._syncing.attempt() as attempt:
+                await self._sync()
+            self.files_read.set()  # also after a failure, because the node's other pods wait for this
+            is_polled = self._list_files is not None or attempt.has_failed
+            await self._wait(self._pods_changed, CHECK_INTERVAL_S if is_polled else None)
 
     async def _watch_files(self, directory: Path) -> None:
         """Without a free inotify instance, only the periodic check remains."""
@@ -146,7 +157,8 @@ class StaticPods:
 
     async def _follow_url(self, manifest_url: ManifestUrl) -> None:
         while True:
-            await manifest_url.refresh()
+            with self._fetching.attempt(manifest_url.shown_url):
+                await manifest_url.refresh()
             self._pods_changed.set()
             await self._clock.sleep(CHECK_INTERVAL_S)
 
@@ -154,10 +166,7 @@ class StaticPods:
         await self.files_read.wait()
         while True:
             self._mirrors_changed.clear()
-            try:
-                await self._mirror()
-            except (StatusError, Disconnected) as error:
-                logger.info("cannot sync mirror pods: %s", error)
+            await self._mirror()
             # A mirror belongs to the Node, which may not be registered yet.
             again_s = CHECK_INTERVAL_S if self._node() else NODE_CHECK_INTERVAL_S
             has_static_pods = self._wanted or self._mirrors  # without any, there is nothing to check periodically
@@ -178,8 +187,10 @@ class StaticPods:
         self._pods_changed.set()
 
     def is_awaited(self, source: str) -> bool:
-        """Whether `source` is the manifest URL ("http"), and its static pods have not been started yet."""
-        return source == PAGE_SOURCE and not self._has_started_url_pods
+        """Whether the static pods of this source have not been started yet, so that theirs are no orphans."""
+        if source == PAGE_SOURCE:
+            return not self._has_started_url_pods
+        return source == FILE_SOURCE and not self._has_read_files
 
     def mirrored(self, kind: WatchEventType, mirror: Object) -> None:
         """Record a watch event of a mirror pod, and pass the mirror to the worker of its static pod."""
@@ -203,6 +214,7 @@ class StaticPods:
         # started although `wanted` lacks them.
         is_url_read = self._manifest_url is None or self._manifest_url.was_read
         wanted = {uid_of(pod): pod for pod in (*self._of_files(), *self._of_url())}
+        self._has_read_files = True
         for uid in self._started_uids - wanted.keys():
             if worker := self._workers.get(uid):
                 worker.remove()
@@ -221,7 +233,6 @@ class StaticPods:
         # `_workers` alone would not do, because it also has the pods from the API server.
         self._started_uids = (self._started_uids | wanted.keys()) & self._workers.keys()
         self._wanted, self._has_started_url_pods = wanted, is_url_read
-        self.files_read.set()
         self._mirrors_changed.set()
 
     def _of_url(self) -> Iterable[Object]:
@@ -233,40 +244,49 @@ class StaticPods:
             return
         files = [file for file in self._list_files() if file.is_file() and not file.name.startswith(".")]
         self._read = {file: known for file, known in self._read.items() if file in files}
+        self._reading.retain(set(map(str, files)))
         for file in files:
-            status, manifest = file.stat(), self._read.setdefault(file, _Manifest())
-            if manifest.time_and_size != (status.st_mtime_ns, status.st_size):
-                manifest.time_and_size = status.st_mtime_ns, status.st_size
-                try:
-                    if status.st_size > FILE_BYTES_MAX:
-                        raise BadManifest(f"larger than {FILE_BYTES_MAX} bytes")
-                    manifest.pod = static_pod(file.read_bytes(), file, self._node_name)
-                except (BadManifest, OSError) as error:
-                    # A file that is being written, or has a mistake in it, must not end a running pod.
-                    logger.warning("static pod %s: %s", file, error)
+            manifest = self._read.setdefault(file, _Manifest())
+            with contextlib.suppress(FileNotFoundError):  # the next sync ends its pod
+                self._refresh(manifest, file, file.stat())
             if manifest.pod is not None:
                 yield manifest.pod
 
+    def _refresh(self, manifest: _Manifest, file: Path, status: os.stat_result) -> None:
+        if manifest.time_and_size == (status.st_mtime_ns, status.st_size):
+            return
+        manifest.time_and_size = status.st_mtime_ns, status.st_size
+        # A file that is being written, or has a mistake in it, must not end a running pod.
+        with self._reading.attempt(str(file), is_final=True):
+            if status.st_size > FILE_BYTES_MAX:
+                raise BadManifest(f"larger than {FILE_BYTES_MAX} bytes")
+            manifest.pod = static_pod(file.read_bytes(), file, self._node_name)
+
     async def _mirror(self) -> None:
-        """Delete the mirrors that no longer match a static pod, and create those that are missing."""
         wanted = {key_of(pod): pod for pod in self._wanted.values()}
-        for key, mirror in list(self._mirrors.items()):
-            pod = wanted.get(key)
-            # The manifest URL has not been read yet, and may still describe this mirror's pod.
+        items = {f"{key.namespace}/{key.name}": key for key in (*self._mirrors, *wanted)}
+        self._mirroring.retain(items)
+        for item, key in items.items():
+            # An outage of the API server is no problem of this node.
+            with self._mirroring.attempt(item), contextlib.suppress(Disconnected):
+                await self._sync_mirror(key, wanted.get(key))
+
+    async def _sync_mirror(self, key: ObjectKey, pod: Object | None) -> None:
+        """Delete a mirror that does not match its static pod, or create a missing one."""
+        if (mirror := self._mirrors.get(key)) is not None:
+            # The source has not been read yet, and may still describe this mirror's pod.
             if pod is None and self.is_awaited(annotations_of(mirror).get(SOURCE, "")):
-                continue
+                return
             if pod is None or is_deleting(mirror) or annotations_of(mirror)[ANNOTATION_MIRROR_POD] != uid_of(pod):
                 try:
                     await self._client.delete(POD, key.name, key.namespace, grace_period_s=0, uid=uid_of(mirror))
                 except NotFound:
                     self._mirrors.pop(key, None)
+
         node = self._node()
-        for key, pod in wanted.items():
-            if key not in self._mirrors and node is not None and uid_of(pod) in self._workers:
-                try:
-                    await self._client.create(POD, mirror_of(pod, node))
-                except AlreadyExists:
-                    continue
+        if pod is not None and node is not None and key not in self._mirrors and uid_of(pod) in self._workers:
+            with contextlib.suppress(AlreadyExists):
+                await self._client.create(POD, mirror_of(pod, node))
 
 
 def mirror_of(pod: Object, node: Object) -> Object:

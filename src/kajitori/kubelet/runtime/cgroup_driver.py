@@ -9,7 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from kajitori.kit.process_identity import read_running
-from kajitori.kubelet.runtime.containerd_config import ContainerdConfig, cgroup_setting
+from kajitori.kubelet.runtime.containerd_config import ContainerdConfig, runs_with_systemd_cgroups
 from kajitori.kubelet.runtime.host_containerd import uses_systemd_cgroups
 
 logger = logging.getLogger(__name__)
@@ -22,8 +22,7 @@ BOOTED = Path("/run/systemd/system")
 def with_cgroup_driver(config: ContainerdConfig, said: str, booted: Path = BOOTED) -> ContainerdConfig:
     """`said` is the administrator's choice, or "". A containerd that runs keeps its driver, as its pods do."""
     if read_running(config.pid_file) is not None:
-        by_systemd = replace(config, systemd_cgroups=True)
-        return by_systemd if cgroup_setting(by_systemd) in config.config_file.read_text().splitlines() else config
+        return replace(config, systemd_cgroups=runs_with_systemd_cgroups(config))
     if not booted.is_dir():
         if said == SYSTEMD:
             logger.warning("cgroupDriver: systemd has no effect, because systemd is not PID 1 on this machine")

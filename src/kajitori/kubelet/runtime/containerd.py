@@ -1,33 +1,40 @@
 """The node's own containerd: started in its own session, so that it survives the agent, and adopted by the next agent.
 
-A containerd that dies is started again; meanwhile the shims hold the containers, which the new one finds.
+A containerd that dies is started again, and so is one whose program or configuration has changed. Meanwhile the shims
+hold the containers, which the new one finds.
 """
 
 import asyncio
 import logging
 import os
+import shutil
 import signal
 import stat
 import subprocess
 from contextlib import suppress
+from functools import cached_property
 from pathlib import Path
 
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.distribution import install_command
 from kajitori.kit.durability import sync_path
+from kajitori.kit.duty import Duty, Problems
 from kajitori.kit.files import replace_file
 from kajitori.kit.linux import process_exit
 from kajitori.kit.process_identity import ProcessIdentity, identify, read_running, write_identity
+from kajitori.kit.upgrades import CHECK_EVERY_S, UpgradeWatch
 from kajitori.kubelet.command import run
 from kajitori.kubelet.runtime.containerd_config import (
     ContainerdConfig,
+    HostTraits,
+    config_table,
     config_toml,
-    is_up_to_date,
+    read_config,
     read_host_traits,
     snapshotter_file,
 )
-from kajitori.kubelet.runtime.ctr import ctr_command, major_version, program_version
+from kajitori.kubelet.runtime.ctr import UNKNOWN_VERSION, ctr_command, major_version, program_version
 from kajitori.kubelet.runtime.interface import Runtime, RuntimeFailure, RuntimeUnavailable
 from kajitori.kubelet.runtime.pause_image import PAUSE_ALIAS, host_architecture, pause_archive, sandbox_image
 from kajitori.kubelet.runtime.registries.hosts_files import write_hosts_files
@@ -51,13 +58,22 @@ class ContainerdError(Exception):
 
 
 class Containerd:
-    def __init__(self, config: ContainerdConfig, clock: Clock) -> None:
+    def __init__(self, config: ContainerdConfig, clock: Clock, problems: Problems | None = None) -> None:
+        self._duty = Duty("containerd", logger, clock, problems)
         self._config = config
         self._clock = clock
         self._child: subprocess.Popen[bytes] | None = None
         self._log_offset = 0
         """Where the output of the last start begins."""
         self._importing = asyncio.Lock()
+
+    @cached_property
+    def _traits(self) -> HostTraits:
+        return read_host_traits(self._config.root.resolve())
+
+    @property
+    def snapshotter(self) -> str:
+        return self._traits.snapshotter
 
     @property
     def running(self) -> ProcessIdentity | None:
@@ -72,12 +88,28 @@ class Containerd:
                 replace_file(self._config.runtime_script, runtime_script(self._config.runtime_binary), 0o700)
             began_s = self._clock.monotonic()
             identity = self.running or self._start()
-            await process_exit(identity.pid)
+            was_stopped = await self._watch(identity)
             self._reap()
-            failures = 1 if self._clock.monotonic() - began_s > LONG_ENOUGH_S else failures + 1
-            delay_s = RESTART.delay_s(failures)
-            logger.warning("containerd (pid %d) exited; restarting it in %.1f s", identity.pid, delay_s)
-            await self._clock.sleep(delay_s)
+            if not was_stopped:
+                failures = 1 if self._clock.monotonic() - began_s > LONG_ENOUGH_S else failures + 1
+                self._duty.fail(f"it exited, and is restarted: see {self._config.log_file}")
+                await self._clock.sleep(RESTART.delay_s(failures))
+
+    async def _watch(self, identity: ProcessIdentity) -> bool:
+        """Return when containerd has ended: True if it was stopped because it is outdated."""
+        upgrade = UpgradeWatch(self._find_sources)
+        while True:
+            with suppress(TimeoutError):
+                await within(self._clock, CHECK_EVERY_S, process_exit(identity.pid))
+                return False
+            with self._duty.attempt():
+                if upgrade.has_changed():
+                    if await self.stop_if_outdated():
+                        return True
+                    upgrade = UpgradeWatch(self._find_sources)
+
+    def _find_sources(self) -> list[Path | str | None]:
+        return [shutil.which(self._config.binary), self._config.host_config]
 
     def _protect_state(self) -> None:
         """The root of a pod with a user namespace (containerd 2 and later) is an ordinary user on the host, and must
@@ -96,7 +128,7 @@ class Containerd:
         config = self._config
         for directory in (config.root, config.data, config.cni_conf_dir):
             directory.mkdir(parents=True, exist_ok=True)
-        traits = read_host_traits(config.root.resolve())
+        traits = self._traits
         write_hosts_files(config.hosts_directory, config.registries())
         replace_file(config.config_file, config_toml(config, traits, program_version(config.binary)).encode())
         replace_file(snapshotter_file(config.socket), traits.snapshotter.encode())
@@ -151,12 +183,24 @@ class Containerd:
             except (ContainerdError, OSError) as error:
                 raise RuntimeFailure(f"the sandbox image cannot be imported: {str(error) or 'timed out'}") from error
 
-    async def stop_if_outdated(self) -> None:
-        """Stop a containerd that an earlier release started with other settings. Its containers keep running."""
-        file = self._config.config_file
-        if self.running and file.exists() and not is_up_to_date(self._config, file.read_text()):
-            logger.info("restarting containerd, because its sandbox image or its CNI directory has changed")
-            await self.stop()
+    async def stop_if_outdated(self) -> bool:
+        """Stop a containerd that runs another program or configuration than a new one would. Its containers keep
+        running. Returns whether it did."""
+        if (identity := self.running) is None:
+            return False
+        program, version = shutil.which(self._config.binary), program_version(self._config.binary)
+        if program is None or version == UNKNOWN_VERSION:
+            logger.warning("keeping the running containerd, because the installed one does not run")
+            return False
+
+        if not identity.runs(Path(program)):
+            logger.info("restarting containerd, because its program has changed")
+        elif config_table(self._config, self._traits, version) != read_config(self._config):
+            logger.info("restarting containerd, because its configuration has changed")
+        else:
+            return False
+        await self.stop()
+        return True
 
     async def _responds(self, runtime: Runtime) -> None:
         while True:

@@ -2,23 +2,33 @@
 
 import functools
 import re
+import shutil
 import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
+from kajitori.kit.upgrades import FileVersion, read_file_version
 from kajitori.kubelet.runtime.containerd_config import CRI_NAMESPACE, snapshotter_file
 from kajitori.kubelet.runtime.pause_image import host_architecture
 
+UNKNOWN_VERSION = (0, 0)
 
-@functools.cache
+
 def program_version(program: str) -> tuple[int, int]:
-    """The major and minor version of `containerd` or `ctr`; zeros if it is unknown."""
+    """The major and minor version of the installed `containerd` or `ctr`."""
+    path = shutil.which(program)
+    return _ask_version(path, read_file_version(Path(path))) if path else UNKNOWN_VERSION
+
+
+@functools.lru_cache(maxsize=8)
+def _ask_version(program: str, _file: FileVersion | None) -> tuple[int, int]:
+    """The version of the file is part of the cache's key, because a node outlives upgrades of its programs."""
     try:
         output = subprocess.run([program, "--version"], capture_output=True, text=True, timeout=60).stdout
     except (OSError, subprocess.SubprocessError):
-        return 0, 0
+        return UNKNOWN_VERSION
     match = re.search(r"\sv?(\d+)\.(\d+)", output)
-    return (int(match[1]), int(match[2])) if match else (0, 0)
+    return (int(match[1]), int(match[2])) if match else UNKNOWN_VERSION
 
 
 def major_version(program: str) -> int:

@@ -18,7 +18,7 @@ from kajitori.kit.exposition import exposed
 from kajitori.kubelet.cgroups.limits import class_cgroup, pod_cgroup
 from kajitori.kubelet.cgroups.usage import CgroupFiles, Metric, Swap, network_metrics, read_stalls
 from kajitori.kubelet.node.machine import read_machine
-from kajitori.kubelet.node.volume_stats import VolumeStats, disk_stats, usage_of
+from kajitori.kubelet.node.volume_stats import WAIT_S, VolumeStats, disk_stats
 from kajitori.kubelet.runtime.cgroup_names import container_cgroup
 from kajitori.kubelet.runtime.interface import RuntimeFailure
 from kajitori.kubelet.server.agent_metrics import agent_families
@@ -50,7 +50,7 @@ class Measurements:
         self._node = node
         self._clock = clock
         self._config = node.config
-        self._volumes = VolumeStats(clock)
+        self._volumes = VolumeStats(clock, node.sizes)
         self._rates = CpuRates()
         self._own = OwnUsage(self._config)
         started = self._node_usage()
@@ -119,6 +119,7 @@ class Measurements:
             image_disk |= {"usedBytes": images.used_bytes, "inodesUsed": images.inodes_used}
         except (RuntimeFailure, OSError):
             image_disk = {}
+        logs = await self._logs(pods)
         boxes = {uid: worker.state.sandbox for uid, worker in self._node.workers.items()}
         inside = {uid: box.id for uid, box in boxes.items() if box is not None}
 
@@ -132,7 +133,7 @@ class Measurements:
                 swap=self._swap(pods),
                 network=dict(self._networks(pods, inside)),
                 volumes=volumes,
-                logs=dict(self._logs(pods)),
+                logs=logs,
                 disk=disk_stats(self._config.root_dir, now_s),
                 image_disk={"time": timestamp(now_s), **image_disk} if image_disk else {},
             )
@@ -169,15 +170,22 @@ class Measurements:
                 if inside := files.processes(container_cgroup(cgroup, sandboxes[uid])):
                     yield uid, list(network_metrics(inside[0]))
 
-    def _logs(self, pods: list[PodContainers]) -> Iterator[tuple[str, dict[str, tuple[int, int]]]]:
+    async def _logs(self, pods: list[PodContainers]) -> dict[str, dict[str, tuple[int, int]]]:
+        """The bytes and inodes of each container's logs, by the uid of its pod."""
+        directories = {}
         for entry in pods:
             uid = entry.pod["metadata"]["uid"]
-            directory = self._config.log_directory(namespace_of(entry.pod), name_of(entry.pod), uid)
-            yield uid, {name: usage_of(directory / name) for name, _ in entry.containers.values()}
+            of_pod = self._config.log_directory(namespace_of(entry.pod), name_of(entry.pod), uid)
+            directories[uid] = {name: of_pod / name for name, _ in entry.containers.values()}
+        paths = [path for each in directories.values() for path in each.values()]
+        sizes = await self._node.sizes.measure(paths, age_max_s=0.0, wait_s=WAIT_S)
+        return {
+            uid: {name: (sizes[path].size_bytes, sizes[path].inodes) for name, path in each.items()}
+            for uid, each in directories.items()
+        }
 
     async def _volume_stats(self) -> Mapping[str, list[Object]]:
-        workers = self._node.workers.items()
-        return await self._volumes.of({uid: (worker.state.pod, worker.volumes) for uid, worker in workers})
+        return await self._volumes.of({uid: list(each.volumes.values()) for uid, each in self._node.workers.items()})
 
     async def _pods(self) -> list[PodContainers]:
         """The pods that have a sandbox or running containers, each with the usage of its own cgroup."""

@@ -8,6 +8,7 @@ from kajitori.api.meta import Object
 from kajitori.client.interface import Client
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.metrics import AgentMetrics
+from kajitori.kubelet.node.directory_sizes import DirectorySizes
 from kajitori.kubelet.pods.component_pods import ComponentPods
 from kajitori.kubelet.pods.worker import PodWorker
 from kajitori.kubelet.runtime.interface import Runtime
@@ -30,6 +31,9 @@ class NodeView(Protocol):
 
     @property
     def runtime(self) -> Runtime: ...
+
+    @property
+    def sizes(self) -> DirectorySizes: ...
 
     @property
     def metrics(self) -> AgentMetrics: ...

@@ -5,15 +5,14 @@ import os
 import stat
 from contextlib import suppress
 from pathlib import Path
-from typing import NamedTuple
 
 from kajitori.kit.mounts import current_mounts_under, is_mount_in
+from kajitori.kit.tree_walk import walk_directories
 
 logger = logging.getLogger(__name__)
 
 READ, READ_WRITE, SET_GID, EXECUTE = 0o440, 0o660, 0o2000, 0o110
 GROUP_DIRECTORY = READ_WRITE | SET_GID | EXECUTE
-_DIRECTORY = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 
 
 def own_by_group(root: Path, group: int, *, on_mismatch_only: bool = False, read_only: bool = False) -> None:
@@ -27,52 +26,10 @@ def own_by_group(root: Path, group: int, *, on_mismatch_only: bool = False, read
     if on_mismatch_only and top.st_gid == group and top.st_mode & GROUP_DIRECTORY == GROUP_DIRECTORY:
         return
     file_bits = READ if read_only else READ_WRITE
-    _own_below(root, group, file_bits)
-    _own(None, str(root), group, file_bits)
-
-
-class _Level(NamedTuple):
-    """A directory on the path from the root to the open one."""
-
-    identity: os.stat_result
-    unvisited: list[str]
-    """The names of the subdirectories that the walk has yet to enter."""
-
-
-def _own_below(root: Path, group: int, file_bits: int) -> None:
-    """Changes everything below `root`, depth first.
-
-    The walk uses descriptors, because a container may replace or move directories meanwhile. It keeps only the current
-    directory open and returns through `..`, so that no depth exhausts the descriptors."""
     mounted = {Path(point).name for point in current_mounts_under(root)}
-
-    def visit(directory: int) -> _Level:
-        return _Level(os.fstat(directory), _own_entries(directory, group, file_bits, mounted))
-
-    here = os.open(root, _DIRECTORY)
-    try:
-        levels = [visit(here)]
-        while levels[-1].unvisited or len(levels) > 1:
-            if unvisited := levels[-1].unvisited:
-                try:
-                    here = _change_directory(here, unvisited.pop())
-                except OSError:  # it is gone, or no longer a directory
-                    continue
-                levels.append(visit(here))
-            else:
-                here = _change_directory(here, "..")
-                levels.pop()
-                if not os.path.samestat(os.fstat(here), levels[-1].identity):
-                    raise OSError("a directory was moved while fsGroup was being applied")
-    finally:
-        os.close(here)
-
-
-def _change_directory(directory: int, name: str) -> int:
-    """Opens `name` in the directory, and closes the directory if that succeeds."""
-    opened = os.open(name, _DIRECTORY, dir_fd=directory)
-    os.close(directory)
-    return opened
+    for visit in walk_directories(root):
+        visit.subdirectories.extend(_own_entries(visit.descriptor, group, file_bits, mounted))
+    _own(None, str(root), group, file_bits)
 
 
 def _own_entries(directory: int, group: int, file_bits: int, mounted: set[str]) -> list[str]:

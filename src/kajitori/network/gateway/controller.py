@@ -19,6 +19,7 @@ from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
+from kajitori.kit.duty import Duty, Problems
 from kajitori.network.envoy.control.acceptance import Acceptance
 from kajitori.network.envoy.control.events import NoticeEvents
 from kajitori.network.envoy.control.peers import PeerAddresses
@@ -69,7 +70,13 @@ class Gateways:
     """Beside the Ingresses, a source of Envoy's resources (`ingress.source.Source`)."""
 
     def __init__(
-        self, config: GatewayConfig, client: Client, cache: Cache, clock: Clock, kernel: KernelChanges | None = None
+        self,
+        config: GatewayConfig,
+        client: Client,
+        cache: Cache,
+        clock: Clock,
+        kernel: KernelChanges | None = None,
+        problems: Problems | None = None,
     ) -> None:
         """`kernel` reports when this machine's addresses may have changed."""
         self._kernel = kernel
@@ -77,6 +84,8 @@ class Gateways:
         self._config = config
         self._client = client
         self._clock = clock
+        self._compiling = Duty("Gateways", logger, clock, problems)
+        self._publishing = Duty("publishing the status of Gateways", logger, clock)
         self._changed: Callable[[], None] = lambda: None
         self._informers = {resource: cache.informer(resource) for resource in kinds.EVERY}
         for resource, informer in self._informers.items():
@@ -148,7 +157,7 @@ class Gateways:
             endings.append(self._kernel.subscribe(self._refresh_addresses))
         self.note()
         try:
-            await self._tellings.follow(self._write_statuses, _RETRY, _failed)
+            await self._tellings.follow(self._write_statuses, _RETRY, self._publishing)
         finally:
             for end in endings:
                 end()
@@ -218,10 +227,8 @@ class Gateways:
 
     def _take_changes(self) -> None:
         if self._compiled is None:
-            try:
+            with self._compiling.attempt(is_final=True):  # Ingresses go on
                 self._compiled = self._served = self._compile()
-            except Exception:  # Ingresses go on
-                logger.exception("failed to apply Gateway changes; retrying with the next change")
 
     def _compile(self) -> Compiled:
         self._world = self._observe()
@@ -335,7 +342,3 @@ def _merged(resources: EnvoyResources, found: Compiled) -> EnvoyResources:
         services=resources.services | found.services if found.services else resources.services,
         secrets=resources.secrets | found.secrets,
     )
-
-
-def _failed(error: Exception) -> None:
-    logger.warning("cannot update the status of Gateways: %s; retrying", error)

@@ -18,6 +18,7 @@ from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Client
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
+from kajitori.kit.duty import Duty, Problems
 from kajitori.kit.toggle import Toggle
 from kajitori.network.envoy.control.acceptance import Acceptance, short
 from kajitori.network.envoy.control.events import NoticeEvents
@@ -98,6 +99,7 @@ class IngressController:
         clock: Clock,
         kernel: KernelChanges | None = None,
         gateways: Source | None = None,
+        problems: Problems | None = None,
     ) -> None:
         """`kernel` reports when this machine's addresses may have changed."""
         self._gateways = gateways
@@ -105,6 +107,10 @@ class IngressController:
         self._clock = clock
         self._changes = Changes(clock, config.interval_s)
         self._checks = Changes(clock, config.interval_s)
+        self._writing = Duty("Ingresses", logger, clock, problems)
+        self._checking = Duty("Envoy's configuration", logger, clock, problems)
+        self._running = Duty("Envoy", logger, clock, problems)
+        self._rotating = Duty("rotation of the Ingress's access log", logger, clock, problems)
         self._own = OwnIngresses(cache)
         self._services = cache.informer(SERVICE)
         self._secrets = Secrets(cache, self._note_object, one_by_one=not config.reads_all_certificates)
@@ -188,12 +194,12 @@ class IngressController:
                 await self._start()
                 if self._gateways is not None:
                     group.create_task(self._gateways.run())
-                group.create_task(self._changes.follow(self._sync, _RETRY, _failed("Ingresses")))
-                group.create_task(self._checks.follow(self._check, _RETRY, _failed("Envoy's check of Ingresses")))
-                group.create_task(keep_alive(self.envoy, self._clock, self.ready, self._checks.mark))
+                group.create_task(self._changes.follow(self._sync, _RETRY, self._writing))
+                group.create_task(self._checks.follow(self._check, _RETRY, self._checking))
+                group.create_task(keep_alive(self.envoy, self._clock, self._running, self.ready, self._checks.mark))
                 group.create_task(self._passwords.run())
                 group.create_task(self._resolver.run())
-                group.create_task(keep_log_small(self._config.directory, self.envoy.admin, self._clock))
+                group.create_task(keep_log_small(self._config.directory, self.envoy.admin, self._clock, self._rotating))
                 group.create_task(self._failing.run(self._config.directory, self.envoy.admin))
                 if self._status is not None:
                     group.create_task(self._status.run())
@@ -383,7 +389,3 @@ class IngressController:
 
     def _access_of(self, owner: ObjectKey) -> Access | None:
         return access_in(owner, self._resources.passwords.get(owner) if self._resources else None, self._secrets.get)
-
-
-def _failed(what: str) -> Callable[[Exception], None]:
-    return lambda error: logger.warning("%s: %s; retrying", what, error)

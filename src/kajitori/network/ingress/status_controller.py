@@ -10,6 +10,7 @@ from kajitori.client.cache import Cache
 from kajitori.client.interface import Client
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
+from kajitori.kit.duty import Duty
 from kajitori.network.envoy.control.peers import PeerAddresses
 from kajitori.network.ingress.own_ingresses import OwnIngresses
 from kajitori.network.ingress.status import has_status, wanted_status, write_status
@@ -38,6 +39,7 @@ class IngressStatusController:
     ) -> None:
         """With `is_outside`, the machine's addresses take the place of `own`, once its Node has them."""
         self._client = client
+        self._duty = Duty("publishing the addresses of Ingresses", logger, clock)
         self._ingresses = OwnIngresses(cache)
         self._wanted: list[Object] = []
         self._due: dict[ObjectKey, None] = {}
@@ -54,14 +56,11 @@ class IngressStatusController:
         with ExitStack() as subscriptions:
             subscriptions.callback(await self._ingresses.follow(self._note, with_status=True))
             subscriptions.callback(self._others.subscribe(self._changes.mark))
-            await self._changes.follow(self._sync, _RETRY, self._failed)
+            await self._changes.follow(self._sync, _RETRY, self._duty)
 
     def _note(self, key: ObjectKey) -> None:
         self._due[key] = None
         self._changes.mark()
-
-    def _failed(self, error: Exception) -> None:
-        logger.warning("cannot update the addresses of Ingresses: %s; retrying", error)
 
     async def _sync(self) -> None:
         own = self._own

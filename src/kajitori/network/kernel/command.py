@@ -6,13 +6,14 @@ netlink library would stay resident for good (measured: pyroute2 11 MB).
 
 import asyncio
 import os
+import re
 import signal
 from collections import deque
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
 from kajitori.kit.linux import memfd_create
-from kajitori.network.errors import CommandFailed, CommandMissing
+from kajitori.network.errors import CommandFailed, CommandMissing, NftCrashed
 
 _PACKAGES = {
     "ip": "iproute2",
@@ -26,6 +27,7 @@ _PACKAGES = {
 
 LIMIT_S = 600.0
 """nft takes minutes for the rules of a very large cluster on a slow machine."""
+_FIRST_TABLE = re.compile(r"\b(?:table|chain|rule|set|map|element) ((?:ip6?|inet|bridge) [\w-]+)")
 _started: deque[int] = deque(maxlen=1024)
 
 
@@ -52,6 +54,8 @@ async def run(*argv: str, stdin: str = "") -> str:
     finally:
         if process.returncode is None:
             process.kill()
+    if process.returncode == -signal.SIGSEGV and argv[0] == "nft":
+        raise NftCrashed(argv, process.returncode, "")
     if process.returncode:
         raise CommandFailed(argv, process.returncode, stderr.decode(errors="replace"))
     return stdout.decode(errors="replace")
@@ -85,4 +89,21 @@ async def ip_batch(lines: Sequence[str], netns: str = "", *, keep_going: bool = 
 async def nft(text: str) -> None:
     """Apply a ruleset text as one transaction: all of it or nothing."""
     if text:
-        await run("nft", "-f", "-", stdin=text)
+        await _run_transaction(("nft", "-f", "-"), text)
+
+
+async def check_transaction(text: str) -> None:
+    """Raise the error that `nft` would, without changing anything."""
+    await _run_transaction(("nft", "-c", "-f", "-"), text)
+
+
+async def _run_transaction(command: Sequence[str], text: str) -> None:
+    try:
+        await run(*command, stdin=text)
+    except NftCrashed:
+        # Before it changes anything, nft reads the sets of all tables, also those that it does not understand. If the
+        # last command lists a table, it reads only that one. The listing takes time, so it is not the first choice.
+        table = _FIRST_TABLE.search(text)
+        if table is None or text.rstrip().rpartition("\n")[2].startswith("delete table"):  # nothing to list
+            raise
+        await run(*command, stdin=f"{text}\nlist table {table[1]}\n")

@@ -12,6 +12,7 @@ from kajitori.api.services import load_balancer_addresses
 from kajitori.client.cache import Cache
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
+from kajitori.kit.duty import Duty, Problems
 from kajitori.network.errors import CommandFailed
 from kajitori.network.kernel.command import ip_batch
 from kajitori.network.kernel.dropping_chains import Filtering, input_firewall
@@ -84,6 +85,7 @@ class Boundary:
         clock: Clock,
         kernel: KernelChanges,
         report_firewall: Callable[[str], None],
+        problems: Problems | None = None,
     ) -> None:
         """`report_firewall` gets the program of a firewall that drops by default, or ""."""
         self._config = config
@@ -93,6 +95,7 @@ class Boundary:
         self._services = cache.informer(SERVICE)
         self._cidrs = cache.informer(SERVICE_CIDR)
         self._changes = Changes(clock, _INTERVAL_S)
+        self._duty = Duty("rules against other machines", logger, clock, problems)
         self._table = FixedTable(TABLE, config.network.families)
         self._links: frozenset[str] = frozenset()
         self._resends = True
@@ -105,10 +108,7 @@ class Boundary:
             subscriptions.callback(self._services.subscribe(self._note_service))
             subscriptions.callback(self._cidrs.subscribe(self._changes.mark))
             subscriptions.callback(self._kernel.subscribe(self._changes.mark))
-            await self._changes.follow(self._sync, _RETRY, self._failed)
-
-    def _failed(self, error: Exception) -> None:
-        logger.warning("cannot update the rules that keep other machines out: %s; retrying", error)
+            await self._changes.follow(self._sync, _RETRY, self._duty)
 
     def _note_node(self, kind: str, node: Object, old: Object | None) -> None:
         network = self._config.network

@@ -16,6 +16,7 @@ from kajitori.api.meta import Object, ObjectKey
 from kajitori.client.cache import Cache
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
+from kajitori.kit.duty import Duty, Problems
 from kajitori.kit.files import replace_file
 from kajitori.network.family import FAMILIES, IPV4, family_of
 from kajitori.network.kernel.command import ip_batch
@@ -142,12 +143,18 @@ class PodNetwork:
     """Prepares the node's namespace for pods as soon as the node has its pod range, and restores what others change."""
 
     def __init__(
-        self, config: PodNetworkConfig, cache: Cache, clock: Clock, kernel: KernelChanges | None = None
+        self,
+        config: PodNetworkConfig,
+        cache: Cache,
+        clock: Clock,
+        kernel: KernelChanges | None = None,
+        problems: Problems | None = None,
     ) -> None:
         """Without `kernel`, settings that others remove are restored only at the next start."""
         self._config = config
         self._nodes = cache.informer(NODE)
         self._changes = Changes(clock, 0.0)
+        self._duty = Duty("pod network", logger, clock, problems)
         self._kernel = kernel
         self._masquerade = Masquerade(config.network)
         self._host_ports = HostPorts(config.plugins, clock, config.network.families)
@@ -160,16 +167,13 @@ class PodNetwork:
             subscriptions.callback(self._nodes.subscribe(self._note))
             if self._kernel is not None:
                 subscriptions.callback(self._kernel.subscribe(self._changes.mark))
-            await self._changes.follow(self._sync, _RETRY, self._failed)
+            await self._changes.follow(self._sync, _RETRY, self._duty)
 
     async def prepare_host(self) -> None:
         """Instead of `run`, for another CNI plugin: only the kernel settings and firewall rules that Services need."""
         await open_firewall(self._config.network, None)
         await apply_sysctls(self._config.tracking, self._config.network.families, self._config.sysctl_record)
         await asyncio.Event().wait()
-
-    def _failed(self, error: Exception) -> None:
-        logger.warning("the pod network is not ready: %s; retrying", error)
 
     def _note(self, kind: str, node: Object, old: Object | None) -> None:
         """React only when the node's pod range or a machine's address changes, not to every heartbeat."""

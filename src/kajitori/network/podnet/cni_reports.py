@@ -15,6 +15,7 @@ from kajitori.api.objects.other_networks import OTHER_NETWORK, OtherNetwork
 from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
+from kajitori.kit.duty import Duty
 from kajitori.network.errors import NetworkError
 from kajitori.network.podnet.cni_results import StrayPod
 from kajitori.network.podnet.host_ports import forget_host_ports
@@ -42,6 +43,7 @@ class OtherNetworkReports:
         self._find_strays = find_strays
         self._warn = warn
         self._changes = Changes(clock, 1.0)
+        self._duty = Duty(f"publishing the condition {OTHER_NETWORK}", logger, clock)
         self._files: list[str] = []
         self._strays: Sequence[StrayPod] = ()
 
@@ -61,7 +63,7 @@ class OtherNetworkReports:
 
     async def run(self) -> None:
         """Runs until cancelled. It polls only while pods remain to be replaced."""
-        await self._changes.follow(self._sync, _RETRY, lambda error: logger.info("%s: %s", OTHER_NETWORK, error))
+        await self._changes.follow(self._sync, _RETRY, self._duty)
 
     async def _sync(self) -> None:
         strays = self._find_strays()

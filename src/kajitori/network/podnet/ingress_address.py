@@ -10,6 +10,7 @@ from kajitori.api.meta import Object, ObjectKey
 from kajitori.client.cache import Cache
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
+from kajitori.kit.duty import Duty, Problems
 from kajitori.network.family import FAMILIES, collapsed, is_within
 from kajitori.network.ingress_identity import knows_ingress, source_of
 from kajitori.network.kernel.monitor import KernelChanges
@@ -59,7 +60,14 @@ class IngressAddress:
     """Keeps the table current until cancelled. It stays afterwards, as Envoy does."""
 
     def __init__(
-        self, node_name: str, network: ClusterNetwork, group: int, cache: Cache, clock: Clock, kernel: KernelChanges
+        self,
+        node_name: str,
+        network: ClusterNetwork,
+        group: int,
+        cache: Cache,
+        clock: Clock,
+        kernel: KernelChanges,
+        problems: Problems | None = None,
     ) -> None:
         """`group` is that of Envoy's process."""
         self._key = ObjectKey("", node_name)
@@ -69,16 +77,14 @@ class IngressAddress:
         self._kernel = kernel
         self._table = FixedTable(TABLE, network.families)
         self._changes = Changes(clock, 0.2)
+        self._duty = Duty("source address of the Ingress", logger, clock, problems)
 
     async def run(self) -> None:
         await self._nodes.synced()
         with ExitStack() as subscriptions:
             subscriptions.callback(self._nodes.subscribe(self._note))
             subscriptions.callback(self._kernel.subscribe(self._changes.mark))
-            await self._changes.follow(self._sync, _RETRY, self._failed)
-
-    def _failed(self, error: Exception) -> None:
-        logger.warning("cannot set the source address of the Ingress: %s; retrying", error)
+            await self._changes.follow(self._sync, _RETRY, self._duty)
 
     def _note(self, kind: str, node: Object, old: Object | None) -> None:
         """React only to what the rules depend on, not to every heartbeat."""

@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Mapping
 
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
+from kajitori.kit.duty import Duty, Problems
 from kajitori.network.kernel.command import ip_batch, run
 from kajitori.network.kernel.links import DEFAULT, Link, observe_destinations, observe_links
 from kajitori.network.kernel.monitor import KernelChanges
@@ -57,6 +58,7 @@ class LinkReconciler:
         nodes: Callable[[], Collection[int]],
         kernel: KernelChanges,
         clock: Clock,
+        problems: Problems | None = None,
     ) -> None:
         """`nodes` returns the current numbers of all nodes of this machine."""
         self._network = network
@@ -64,16 +66,14 @@ class LinkReconciler:
         self._nodes = nodes
         self._kernel = kernel
         self._changes = Changes(clock, 0.0)
+        self._duty = Duty("network interfaces", logger, clock, problems)
 
     async def run(self) -> None:
         unsubscribe = self._kernel.subscribe(self._changes.mark)
         try:
-            await self._changes.follow(self._sync, _RETRY, self._failed)
+            await self._changes.follow(self._sync, _RETRY, self._duty)
         finally:
             unsubscribe()
-
-    def _failed(self, error: Exception) -> None:
-        logger.warning("cannot restore the cluster's links: %s; retrying", error)
 
     async def _sync(self) -> None:
         links, destinations = await observe_links(), await observe_destinations(self._network.families)

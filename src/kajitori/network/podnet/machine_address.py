@@ -12,6 +12,7 @@ from kajitori.client.cache import Cache
 from kajitori.client.interface import Client, Disconnected, PatchType
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
+from kajitori.kit.duty import Duty
 from kajitori.kit.toggle import Toggle
 from kajitori.network.errors import NetworkError
 from kajitori.network.family import FAMILIES
@@ -58,6 +59,7 @@ class MachineAddress:
         self._serves_ingress = serves_ingress
         self._policies_synced = policies_synced
         self._changes = Changes(clock, 1.0)
+        self._duty = Duty("publishing the machine's address", logger, clock)
         if policies_synced is not None:
             policies_synced.listeners.append(self._changes.mark)
 
@@ -67,10 +69,7 @@ class MachineAddress:
             subscriptions.callback(self._nodes.subscribe(self._note))
             if self._kernel is not None:
                 subscriptions.callback(self._kernel.subscribe(self._changes.mark))
-            await self._changes.follow(self._sync, _RETRY, self._failed)
-
-    def _failed(self, error: Exception) -> None:
-        logger.info("cannot publish the address of this machine: %s; retrying", error)
+            await self._changes.follow(self._sync, _RETRY, self._duty)
 
     def _note(self, _kind: str, node: Object, old: Object | None) -> None:
         if old is None or place_of(node, self._network) != place_of(old, self._network):

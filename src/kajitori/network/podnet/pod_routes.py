@@ -18,6 +18,7 @@ from kajitori.api.meta import Object, ObjectKey, name_of
 from kajitori.client.cache import Cache
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
+from kajitori.kit.duty import Duty, Problems
 from kajitori.network.family import FAMILIES, IPV4, family_of
 from kajitori.network.kernel.command import ip_batch, run
 from kajitori.network.kernel.links import observe_links
@@ -145,13 +146,19 @@ class RouteReconciler:
     """Keeps this namespace's routes and the tunnel current until cancelled; they stay when it ends."""
 
     def __init__(
-        self, config: RouteReconcilerConfig, cache: Cache, clock: Clock, kernel: KernelChanges | None = None
+        self,
+        config: RouteReconcilerConfig,
+        cache: Cache,
+        clock: Clock,
+        kernel: KernelChanges | None = None,
+        problems: Problems | None = None,
     ) -> None:
         self._config = config
         self._kernel = kernel
         self._nodes = cache.informer(NODE)
         self._cidrs = cache.informer(SERVICE_CIDR)
         self._changes = Changes(clock, config.interval_s)
+        self._duty = Duty("routes", logger, clock, problems)
 
     async def run(self) -> None:
         await self._nodes.synced()
@@ -161,10 +168,7 @@ class RouteReconciler:
             subscriptions.callback(self._cidrs.subscribe(self._note_range))
             if self._kernel is not None:
                 subscriptions.callback(self._kernel.subscribe(self._changes.mark))
-            await self._changes.follow(self._sync, _RETRY, self._failed)
-
-    def _failed(self, error: Exception) -> None:
-        logger.warning("cannot update the routes to pods and Services: %s; retrying", error)
+            await self._changes.follow(self._sync, _RETRY, self._duty)
 
     def _note(self, kind: str, node: Object, old: Object | None) -> None:
         """React only when a node's addresses or pod range have changed, not to every heartbeat."""

@@ -3,13 +3,14 @@ drops packets, and only its owner can change that."""
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Mapping, MutableMapping
+from collections.abc import Awaitable, Callable, Mapping
 from ipaddress import ip_network
 
 from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import Object, condition_of, name_of
 from kajitori.client.cache import Cache
 from kajitori.kit.clock import Clock, within
+from kajitori.kit.duty import Duty, Problems
 from kajitori.network.family import FAMILIES
 from kajitori.network.layout import VXLAN_PORT, ClusterNetwork
 from kajitori.network.machines import internal_ip_of, is_elsewhere, machine_of, pod_cidr_of
@@ -18,8 +19,6 @@ logger = logging.getLogger(__name__)
 
 EVERY_S = 30.0
 TIMEOUT_S = 5.0
-BLOCKED_AFTER = 2
-"""Failures in a row after which a node counts as blocked."""
 AT_ONCE = 16
 """The number of concurrent probes."""
 KUBELET_PORT = 10250
@@ -40,7 +39,7 @@ async def responds(address: str, port: int) -> bool:
 
 
 class Reachability:
-    """Writes into `failing` for each blocked node the reason and the remedy, and calls `changed` after that."""
+    """Reports each node that stays blocked as a problem, with the reason and the remedy."""
 
     def __init__(
         self,
@@ -48,8 +47,7 @@ class Reachability:
         network: ClusterNetwork,
         cache: Cache,
         clock: Clock,
-        failing: MutableMapping[str, str],
-        changed: Callable[[], None],
+        problems: Problems,
         ask: Ask = responds,
     ) -> None:
         self._name = node_name
@@ -57,10 +55,8 @@ class Reachability:
         self._family = FAMILIES[network.family]
         self._nodes = cache.informer(NODE)
         self._clock = clock
-        self._failing = failing
-        self._changed = changed
+        self._duty = Duty("the node", logger, clock, problems)
         self._ask = ask
-        self._failures: dict[str, int] = {}
         self._room = asyncio.Semaphore(AT_ONCE)
 
     async def run(self) -> None:
@@ -99,22 +95,6 @@ class Reachability:
                 return False
 
     def _note(self, reasons: Mapping[str, str]) -> None:
-        self._failures = {name: self._failures.get(name, 0) + 1 for name in reasons}
-        blocked = {_part(name): why for name, why in reasons.items() if self._failures[name] >= BLOCKED_AFTER}
-        before = {part: why for part, why in self._failing.items() if part.startswith(_PREFIX)}
-        if blocked == before:
-            return
-        for part in before.keys() - blocked.keys():
-            del self._failing[part]
-            logger.info("%s can be reached again", part)
-        for part in blocked.keys() - before.keys():
-            logger.warning("%s cannot be reached: %s", part, blocked[part])
-        self._failing.update(blocked)
-        self._changed()
-
-
-_PREFIX = "the node "
-
-
-def _part(name: str) -> str:
-    return f"{_PREFIX}{name}"
+        for name, reason in reasons.items():
+            self._duty.fail(reason, name)
+        self._duty.retain(reasons)

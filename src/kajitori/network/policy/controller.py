@@ -17,6 +17,7 @@ from kajitori.client.events import EventRecorder
 from kajitori.client.informer import Informer
 from kajitori.client.interface import Client, Disconnected, WatchEventType
 from kajitori.kit.clock import Clock, within
+from kajitori.kit.duty import Problems
 from kajitori.kit.toggle import Toggle
 from kajitori.network.family import IPV4, IPFamily
 from kajitori.network.kernel.command import nft
@@ -49,10 +50,12 @@ class PolicyController:
         families: Collection[IPFamily] = (IPV4,),
         nodes: Informer | None = None,
         after_rewrite: Callable[[IPFamily], Awaitable[None]] | None = None,
+        problems: Problems | None = None,
     ) -> None:
         """Without `nodes`, which the caller runs, policies do not know the Ingress. `after_rewrite` is called when a
         table has been written as a whole."""
         self._nodes = nodes
+        self._problems = problems
         self._after_rewrite = after_rewrite
         self._families = families
         self._node = node
@@ -103,6 +106,7 @@ class PolicyController:
             self._families,
             self._nodes,
             self._after_rewrite,
+            self._problems,
         )
         self._began.set()
         task = group.create_task(self._enforcement.run())

@@ -13,6 +13,7 @@ from kajitori.client.informer import Informer
 from kajitori.client.interface import Client, WatchEventType
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
+from kajitori.kit.duty import Duty, Problems
 from kajitori.network.errors import CommandFailed
 from kajitori.network.family import IPV4, IPFamily
 from kajitori.network.kernel.monitor import KernelChanges
@@ -64,7 +65,9 @@ class Enforcement:
         families: Collection[IPFamily] = (IPV4,),
         nodes: Informer | None = None,
         after_rewrite: Callable[[IPFamily], Awaitable[None]] | None = None,
+        problems: Problems | None = None,
     ) -> None:
+        self._duty = Duty("NetworkPolicy rules", logger, clock, problems)
         self._nodes = nodes
         self._after_rewrite = after_rewrite
         self._ingress = {family: IngressPeers(family) for family in families}
@@ -114,8 +117,9 @@ class Enforcement:
             if self._kernel is not None:
                 unsubscribe.append(self._kernel.subscribe(self._note_kernel))
             try:
-                await self._changes.follow(self._sync, _RETRY, self._failed)
+                await self._changes.follow(self._sync, _RETRY, self._duty, self._failed)
             finally:
+                self._duty.succeed()  # without policies, nothing is left to apply
                 for end in unsubscribe:
                     end()
 
@@ -135,8 +139,8 @@ class Enforcement:
     def _addressed(self, pod: Object, ips: Sequence[str] = ()) -> _Addressed:
         return {family: found for family in self._families if (found := pod_of(pod, ips, family))}
 
-    def _failed(self, error: Exception) -> None:
-        logger.warning("cannot apply NetworkPolicy rules: %s; rebuilding the table", error)
+    def _failed(self) -> None:
+        """The kernel's state is unknown after a failed sync, so the next one rewrites the tables."""
         for table in self._tables.values():
             table.distrust()
         self._grants.suspect_all()

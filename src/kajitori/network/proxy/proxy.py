@@ -15,6 +15,7 @@ from kajitori.client.events import WARNING, EventRecorder
 from kajitori.client.interface import Client
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
+from kajitori.kit.duty import Duty, Problems
 from kajitori.kit.toggle import Toggle
 from kajitori.network.errors import CommandFailed
 from kajitori.network.family import IPV4, IPFamily, within
@@ -76,6 +77,7 @@ class Proxy:
         kernel: KernelChanges | None = None,
         client: Client | None = None,
         reports: Reports | None = None,
+        problems: Problems | None = None,
     ) -> None:
         """Set up the proxy, which `run` starts.
 
@@ -99,6 +101,7 @@ class Proxy:
         self._node_port_ranges = config.rules.table.node_port_ranges
         self._table = KernelTable(form_of(config.rules.table), clock)
         self._changes = Changes(clock, config.interval_s)
+        self._duty = Duty(f"{self._family} Service rules", logger, clock, problems)
         self._dirty: set[ObjectKey] = set()
         self._unconfirmed: set[ObjectKey] = set()
         """Services whose current rules the kernel has not taken yet."""
@@ -127,15 +130,14 @@ class Proxy:
             self._checks.addresses = addresses_within(ranges, await read_links())
         try:
             async with asyncio.TaskGroup() as group:
-                group.create_task(self._changes.follow(self._sync, _RETRY, self._failed))
+                group.create_task(self._changes.follow(self._sync, _RETRY, self._duty, self._failed))
                 group.create_task(self._checks.run())
         finally:
             for end in unsubscribe:
                 end()
 
-    def _failed(self, error: Exception) -> None:
+    def _failed(self) -> None:
         """Handle a failed sync. The kernel's state is then unknown, so the next sync rewrites the whole table."""
-        logger.warning("cannot apply Service rules: %s; rebuilding the table", error)
         self._numbers.failures += 1
         self._table.distrust()
         self._unconfirmed.update(self._compiled.rules)

@@ -1,14 +1,11 @@
 """Wakes a loop when something has changed: at once the first time, then at most once per interval."""
 
 import asyncio
-import logging
 from collections.abc import Awaitable, Callable
 
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, Timer
-from kajitori.network.errors import NetworkError
-
-logger = logging.getLogger(__name__)
+from kajitori.kit.duty import Duty
 
 
 class Changes:
@@ -49,24 +46,24 @@ class Changes:
         self._last_s = self._clock.monotonic()
 
     async def follow(
-        self, sync: Callable[[], Awaitable[None]], retry: Backoff, failed: Callable[[Exception], None]
+        self,
+        sync: Callable[[], Awaitable[None]],
+        retry: Backoff,
+        duty: Duty,
+        after_failure: Callable[[], None] = lambda: None,
     ) -> None:
-        """Call `sync` at once and after every change, until cancelled. After a failure call `failed`, and try again as
-        `retry` allows.
-
-        Every exception of `sync` counts as a failure, so that neither a full disk nor an internal error ends the loop.
-        """
+        """Call `sync` at once and after every change, until cancelled. Each call is an attempt of `duty`, and a failed
+        one is repeated as `retry` allows."""
         failures = 0
         self.mark()
         while True:
             await self.wait()
-            try:
+            with duty.attempt() as attempt:
                 await sync()
-                failures = 0
-            except Exception as error:
+            if attempt.has_failed:
                 failures += 1
-                if not isinstance(error, NetworkError | OSError):
-                    logger.exception("internal error in the network component")
-                failed(error)
+                after_failure()
                 await self._clock.sleep(retry.delay_s(failures))
                 self.mark()
+            else:
+                failures = 0

@@ -11,7 +11,7 @@ from kajitori.kit.exposition import TEXT
 from kajitori.kit.http_messages import Request, Response
 from kajitori.kit.process_identity import identify
 from kajitori.network.envoy.process.metrics_port import EnvoyMetrics
-from kajitori.network.envoy.process.pid_record import runs, without_directory
+from kajitori.network.envoy.process.pid_record import without_directory
 
 
 async def test_no_other_page_of_the_admin_interface_is_served():
@@ -34,4 +34,4 @@ def test_an_envoy_is_found_after_its_directory_was_deleted(tmp_path, word):
         assert without_directory(tmp_path) == []
         tmp_path.rmdir()
         assert without_directory(tmp_path) == [own] * word.startswith("--")
-        assert [runs(own, Path(each)) for each in ("/bin/sh", "/bin/cat", "/none")] == [True, False, False]
+        assert [own.runs(Path(each)) for each in ("/bin/sh", "/bin/cat", "/none")] == [True, False, False]

@@ -11,13 +11,13 @@ import pytest
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.process_identity import identify
 from kajitori.network.envoy.process.envoy import Envoy, EnvoyConfig
-from kajitori.network.envoy.process.pid_record import read_record, runs, without_directory, write_record
+from kajitori.network.envoy.process.pid_record import read_record, without_directory, write_record
 from kajitori.network.envoy.resources.listeners import ListenConfig
 
 
 def test_a_process_runs_only_the_very_file_that_it_was_started_from(tmp_path):
     own = identify(os.getpid())
-    assert [runs(own, path) for path in (Path(sys.executable), tmp_path, tmp_path / "missing")] == [True, False, False]
+    assert [own.runs(path) for path in (Path(sys.executable), tmp_path, tmp_path / "missing")] == [True, False, False]
 
 
 @pytest.mark.parametrize(

@@ -23,7 +23,6 @@ def host(monkeypatch, tmp_path):
         "find_envoy": Path("envoy"),
         "identify": process,
         "read_record": ([], ""),
-        "runs": True,
         "Admin": AsyncMock(),
         "write_record": None,
         "listen_once": None,
@@ -81,7 +80,7 @@ async def test_the_next_agent_adopts_envoy_and_reports_if_it_survives_sigkill(ho
     await (adopted := host.new()).start()
     await adopted.ended()
     assert (adopted.pid, host.spawn.call_count, host.process_exit.call_args) == (7, 1, call(7))
-    host.runs.assert_called_once_with(host.process, Path("envoy"))
+    host.process.runs.assert_called_once_with(Path("envoy"))
     with pytest.raises(NetworkError, match="process 7"):
         await adopted.stop()
     assert host.kill.call_args_list == [call(7, 15), call(7, 9)] and round(host.clock.slept_s) == 10

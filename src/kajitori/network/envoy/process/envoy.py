@@ -16,9 +16,10 @@ from typing import Any
 from kajitori.kit.clock import Clock
 from kajitori.kit.linux import process_exit
 from kajitori.kit.process_identity import ProcessIdentity, identify
+from kajitori.kit.upgrades import UpgradeWatch
 from kajitori.network.envoy.process.admin import ADMIN_SOCKET, OLD_ADMIN_SOCKET, Admin
 from kajitori.network.envoy.process.free_ports import listen_once
-from kajitori.network.envoy.process.pid_record import RECORD_FILE, read_record, runs, without_directory, write_record
+from kajitori.network.envoy.process.pid_record import RECORD_FILE, read_record, without_directory, write_record
 from kajitori.network.envoy.process.program import find_envoy
 from kajitori.network.envoy.resources.clusters import FROM_AGENT
 from kajitori.network.envoy.resources.listeners import HTTP, HTTPS, STAT_PREFIX, TLS_STAT_PREFIX, ListenConfig
@@ -144,6 +145,13 @@ def _when_heap(action: str, share: float) -> dict[str, Any]:
     return {"name": f"envoy.overload_actions.{action}", "triggers": [trigger]}
 
 
+def _installed() -> list[Path]:
+    try:
+        return [find_envoy()]
+    except NetworkError:
+        return []
+
+
 class Envoy:
     """One process per directory. `start` adopts a running one that has the same settings. One with others serves until
     its successor is ready: with ten thousand Services that takes many seconds."""
@@ -154,6 +162,7 @@ class Envoy:
         self.admin = Admin(config.directory, clock)
         self._process: ProcessIdentity | None = None
         self._child: subprocess.Popen[bytes] | None = None
+        self._upgrade = UpgradeWatch(_installed)
 
     @property
     def pid(self) -> int:
@@ -166,10 +175,10 @@ class Envoy:
 
     async def start(self) -> None:
         """Return when Envoy is ready to serve. Raises AddressTaken or NetworkError with the end of its log."""
-        opened = await self.opened()
+        opened, upgrade = await self.opened(), UpgradeWatch(_installed)
         before, settings = read_record(self._config.directory)
         try:
-            if before and settings == self._settings() and runs(before[0], find_envoy()):
+            if before and settings == self._settings() and before[0].runs(find_envoy()):
                 self._process = before.pop(0)
                 logger.info("adopted Envoy, process %d", self._process.pid)
             else:
@@ -181,12 +190,18 @@ class Envoy:
             if self._process is None or not self._process.is_alive():
                 with contextlib.suppress(FileNotFoundError):  # the one before goes on
                     (self._config.directory / OLD_ADMIN_SOCKET).replace(self._config.directory / ADMIN_SOCKET)
+                self._process = next((each for each in before if each.is_alive()), self._process)
             raise
+        self._upgrade = upgrade
         if any(process.is_alive() for process in before):
             with migrating_connections():
                 await self._finish_requests()
                 await self._terminate(before)
         (self._config.directory / OLD_ADMIN_SOCKET).unlink(missing_ok=True)
+
+    def is_replaced(self) -> bool:
+        """Whether another program was installed since the start. While none is, the running one is kept."""
+        return self._upgrade.has_changed() and any(_installed())
 
     async def opened(self) -> Mapping[str, int]:
         """The listeners of the Envoy that an earlier agent started, with their ports. One that hangs is ended."""

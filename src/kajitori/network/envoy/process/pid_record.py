@@ -12,15 +12,6 @@ from kajitori.kit.process_identity import ProcessIdentity, identify
 RECORD_FILE = "envoy.json"
 
 
-def runs(process: ProcessIdentity, program: Path) -> bool:
-    """Whether the process runs this very file, and not one that an upgrade has replaced: an older Envoy rejects
-    settings that it does not know."""
-    try:
-        return Path(f"/proc/{process.pid}/exe").samefile(program)
-    except OSError:
-        return False
-
-
 def write_record(directory: Path, process: ProcessIdentity, settings: str, before: Iterable[ProcessIdentity]) -> None:
     """`before` are those that end when this one is ready."""
     record = {**asdict(process), "settings": settings, "before": [asdict(old) for old in before]}

@@ -9,7 +9,7 @@ from typing import Any
 from kajitori.kit.clock import Clock, Timer
 from kajitori.network.errors import CommandFailed
 from kajitori.network.family import IPV4, IPFamily
-from kajitori.network.kernel.command import nft, run
+from kajitori.network.kernel.command import check_transaction, nft, run
 from kajitori.network.kernel.tables.ruleset import Names, Ruleset, difference
 from kajitori.network.kernel.tables.trial import Key, find_rejected_rules, reason_of
 
@@ -201,7 +201,7 @@ class KernelTable:
 async def _errors(text: str) -> str:
     """What `nft` says against a transaction; "" when it would be accepted."""
     try:
-        await run("nft", "-c", "-f", "-", stdin=text)
+        await check_transaction(text)
         return ""
     except CommandFailed as failed:
         return failed.stderr.strip() or "no reason given"
