@@ -7,6 +7,7 @@ from dataclasses import replace
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, uid_of
+from kajitori.api.redaction import HIDDEN
 from kajitori.api.resource import Resource
 from kajitori.history.reading import NoJournal, changes
 from kajitori.why.explanation import Cause, Change, Explanation, Ref
@@ -98,6 +99,8 @@ async def last_change(ref: Ref, view: View) -> tuple[Change, list[Command]] | No
 
 async def _undo(entry: Object, ref: Ref, resource: Resource, view: View) -> list[Command]:
     before = entry.get("before") or {}
+    if HIDDEN in str(before.get("spec")):  # the journal has masked earlier values for this user
+        return []
     current = await view.find(resource, ref.name, ref.namespace) if resource in WORKLOADS else None
     if current and uid_of(current) == entry["uid"] and not manager_of(before or current):
         return patch(current, lambda each: each.update(spec=before["spec"]))

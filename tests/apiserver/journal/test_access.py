@@ -8,13 +8,17 @@ import orjson
 import pytest
 
 from kajitori.api.errors import Forbidden
-from kajitori.api.kinds import core
+from kajitori.api.kinds import apps, core, rbac
+from kajitori.api.redaction import CHANGED, HIDDEN
 from kajitori.apiserver.extension import Extension
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, User, Verdict
 from kajitori.apiserver.requests.types import Request
 from kajitori.history.reading import NoJournal, changes, snapshot
 from kajitori.testing.simulated import simulated_cluster
+from kajitori.why.changes import last_change
+from kajitori.why.explanation import Ref
+from kajitori.why.view import View
 from tests.support.apiserver.journal import config_map, journaled, reasons, revision_of, set_data
 from tests.support.why import grant, pod
 
@@ -138,4 +142,60 @@ async def test_a_webhook_authorizer_is_asked_for_each_kind_and_not_for_each_chan
             await alice.create(core.CONFIG_MAP, config_map(name, "a"))
             await alice.create(core.SECRET, {"metadata": {"name": name}}, "a")
         assert objects(await changes(alice, "a")) == {("configmaps", "a", name) for name in "xyz"}
-        assert webhook.asked == [("v1", kind, where) for kind in ("configmaps", "secrets") for where in ("", "a")]
+        of_kinds = [("v1", kind, where) for kind in ("configmaps", "secrets") for where in ("", "a")]
+        assert webhook.asked == [*of_kinds, ("v1", "secrets", "a")]  # the last is for earlier values
+
+
+def with_password(value):
+    """A Deployment as `kubectl apply` leaves it."""
+    env = [{"name": "PASSWORD", "value": value}, {"name": "MODE", "value": "plain"}]
+    spec = {"containers": [{"name": "env", "image": value[:3], "env": env}]}
+    template = {"metadata": {"labels": {"app": "web"}}, "spec": spec}
+    found = {"spec": {"replicas": 1, "selector": {"matchLabels": {"app": "web"}}, "template": template}}
+    annotations = {"kubectl.kubernetes.io/last-applied-configuration": orjson.dumps(found).decode()}
+    return {"metadata": {"name": "web", "namespace": "a", "annotations": annotations}, **found}
+
+
+async def test_earlier_values_need_the_permission_for_secrets_in_their_namespace():
+    async with two_teams() as cluster:
+        admin, ann = cluster.client, cluster.client_of("ann")
+        for namespace in ("a", "b"):
+            await set_data(admin, "open", namespace, k="first-password", kept="same")
+            await set_data(admin, "open", namespace, k="second-password", kept="same")
+            await set_data(admin, "open", namespace, k="present", kept="same")
+        await set_data(admin, "closed", "a", k="deleted-password")
+        earlier = revision_of(await admin.create(apps.DEPLOYMENT, with_password("old-password")))
+        await admin.patch(apps.DEPLOYMENT, "web", with_password("new"), namespace="a")
+        await admin.delete(core.CONFIG_MAP, "closed", "a")
+        subjects = [{"kind": "User", "name": "ann"}]
+        view = {"roleRef": {"kind": "ClusterRole", "name": "view"}, "subjects": subjects}
+        await admin.create(rbac.CLUSTER_ROLE_BINDING, {"metadata": {"name": "ann"}, **view})
+        await cluster.apply(grant("ann", ["list"], "secrets", "b"))
+        await cluster.advance(1)
+
+        async def values(namespace):
+            page = await changes(ann, "", "configmaps", "open", detail="states")
+            return [each["after"]["data"] for each in page["items"] if each["namespace"] == namespace][:3]
+
+        assert await values("a") == [{"k": each, "kept": "same"} for each in ("present", CHANGED, CHANGED)]
+        assert [each["k"] for each in await values("b")] == ["present", "second-password", "first-password"]
+        of_web = await changes(ann, "a", "deployments.apps", "web", detail="states")
+        (container,) = of_web["items"][-1]["after"]["spec"]["template"]["spec"]["containers"]
+        assert (container["image"], [each["value"] for each in container["env"]]) == ("old", [HIDDEN, "plain"])
+        for client, is_shown in ((ann, False), (admin, True)):
+            for resource in ("configmaps", "deployments.apps"):
+                page = await changes(client, "a", resource, detail="states")
+                then = await snapshot(client, "a", revision=earlier, resource=resource)
+                assert ["-password" in str(each) for each in (page, then)] == [is_shown, is_shown]
+
+
+async def test_why_reverts_no_change_to_a_masked_value():
+    async with two_teams() as cluster:
+        await cluster.client.create(apps.DEPLOYMENT, with_password("old-password"))
+        await cluster.advance(30)
+        await cluster.client.patch(apps.DEPLOYMENT, "web", with_password("new"), namespace="a")
+        await cluster.apply(grant("ann", ["get", "list"], "deployments", "a"))
+        await cluster.advance(1)
+        for client, commands in ((cluster.client, 1), (cluster.client_of("ann"), 0)):
+            _, undo = await last_change(Ref.to(apps.DEPLOYMENT, "web", "a"), View(client))
+            assert len(undo) == commands

@@ -23,6 +23,7 @@ class Access:
     | list in all namespaces | everything of the kind |
     | list in the namespace | everything since the namespace was created: an earlier one may have been another team's |
     | get or list of one name | the existing object of that name, since it was created |
+    | list Secrets | also the earlier values of ConfigMaps and variables |
     """
 
     def __init__(self, backend: Backend, context: RequestContext) -> None:
@@ -35,6 +36,7 @@ class Access:
         self._request = context.request
         self._namespace = context.namespace
         self._floor_of_namespace: int | None = None
+        self._reads_secrets: dict[str, bool] = {}
 
     async def of_kinds(self, kinds: Iterable[str]) -> Scope:
         """The kinds that the user may not list are left out."""
@@ -50,6 +52,13 @@ class Access:
                 return Scope({kind: floor}, self._namespace, name)
             raise forbidden(self._attributes("list", kind), "the history of a deleted object needs this permission")
         raise forbidden(self._attributes("get" if name else "list", kind, name), "")
+
+    async def reads_secrets(self, namespace: str) -> bool:
+        """Whether the user may list the Secrets of a namespace, or of all if that is empty."""
+        if namespace not in self._reads_secrets:
+            attributes = replace(self._attributes("list", "core/secrets"), namespace=namespace)
+            self._reads_secrets[namespace] = await self._allows(attributes)
+        return self._reads_secrets[namespace]
 
     async def _listed(self, kind: str) -> int | None:
         if await self._allows(self._attributes("list", kind, everywhere=True)):

@@ -10,6 +10,7 @@ from kajitori.api.meta import Object
 from kajitori.api.redaction import redacted
 from kajitori.api.times import micro_timestamp
 from kajitori.apiserver.journal.blocks import Entry, Gap, Reason, resource_of
+from kajitori.apiserver.journal.earlier_values import mask_earlier_values, may_have_values
 from kajitori.apiserver.requests.origin import read_note
 
 _MESSAGES: Mapping[Reason, str] = {
@@ -46,11 +47,15 @@ def change_document(entry: Entry, process: str) -> Object:
     }
 
 
-def details(entry: Entry, before: bytes, after: bytes, *, with_states: bool) -> Object:
-    """The further fields of a change. An empty state is absent or lost."""
+def details(entry: Entry, before: bytes, after: bytes, visible: bytes | None, *, with_states: bool) -> Object:
+    """The further fields of a change. An empty state is absent or lost.
+
+    `visible` is the present state, beyond which the user sees no values of ConfigMaps and variables; None for all."""
     line = entry.line
     old, new = _decoded(before, line.previous), _decoded(after, line.revision)
     old, new = _redacted(before, old), _redacted(after, new, old)
+    if visible is not None and (may_have_values(before) or may_have_values(after)):
+        mask_earlier_values(old, new, _decoded(visible, 0))
     changes: list[Object] | None = []
     if line.previous and not line.is_deletion:
         changes = difference(old, new) if old and new else None
@@ -64,8 +69,11 @@ def details(entry: Entry, before: bytes, after: bytes, *, with_states: bool) -> 
     }
 
 
-def state_document(body: bytes, revision: int) -> Object | None:
-    return _redacted(body, _decoded(body, revision))
+def state_document(body: bytes, revision: int, visible: bytes | None) -> Object | None:
+    state = _redacted(body, _decoded(body, revision))
+    if visible is not None and visible != body and may_have_values(body):
+        mask_earlier_values(None, state, _decoded(visible, 0))
+    return state
 
 
 def _decoded(body: bytes, revision: int) -> Object | None:

@@ -75,24 +75,26 @@ class JournalHandlers:
             detail=_choice(query, "detail", _DETAILS),
             actor=_choice(query, "actor", ACTOR_TYPES) if query.get("actor") else "",
         )
-        scope, revision = await self._scope(context, with_current=False)
+        access = Access(self._backend, context)
+        scope, revision = await self._scope(context, access, with_current=False)
         if since_s is not None:
             window = replace(window, after=max(window.after, await self._revision_at(since_s)))
         if until_s is not None:
             window = replace(window, before=min(window.before, await self._revision_at(until_s) + 1))
-        return await self._reader.changes(scope, window, revision)
+        return await self._reader.changes(scope, window, revision, access)
 
     async def _snapshot(self, context: RequestContext) -> bytes:
         query = _known(context.query, "resource", "revision", "time")
         revision, time_s = _number(query, "revision", 1, lookup.NEWEST), _time_s(query, "time")
         if not context.namespace or (revision is None) == (time_s is None):
             raise BadRequest("a snapshot needs a namespace, and either `revision` or `time`")
-        scope, newest = await self._scope(context, with_current=True)
+        access = Access(self._backend, context)
+        scope, newest = await self._scope(context, access, with_current=True)
         if revision is None:
             revision = min(await self._revision_at(time_s or 0.0), newest)
         elif revision > newest:
             raise BadRequest(f"revision {revision} is ahead of the current one, {newest}")
-        return await self._reader.snapshot(scope, revision, newest)
+        return await self._reader.snapshot(scope, revision, newest, access)
 
     async def _revision_at(self, time_s: float) -> int:
         return await self._journal.call(lookup.revision_at, self._journal.file, time_s)
@@ -117,11 +119,11 @@ class JournalHandlers:
         about = {"resource": resource, "namespace": context.namespace, "name": name}
         return orjson.dumps({**about, "revision": until, "matched": has_match})
 
-    async def _scope(self, context: RequestContext, *, with_current: bool) -> tuple[Scope, int]:
+    async def _scope(self, context: RequestContext, access: Access, *, with_current: bool) -> tuple[Scope, int]:
         """The query's objects that the user may see, and the newest revision. `with_current` includes the kinds of
         existing objects that have no entries."""
         (resource, name), namespace = _object(context.query), context.namespace
-        access, cache = Access(self._backend, context), self._backend.cache
+        cache = self._backend.cache
         await cache.caught_up()
         revision = await self._journal.flush()
         if resource:

@@ -10,6 +10,7 @@ import orjson
 from kajitori.api.meta import Object
 from kajitori.api.times import micro_timestamp
 from kajitori.apiserver.journal import documents, lookup
+from kajitori.apiserver.journal.access import Access
 from kajitori.apiserver.journal.blocks import Entry, Gap, Lane, Scope, resource_of
 from kajitori.apiserver.journal.drafts import EXCLUDED, WITH_HEARTBEATS
 from kajitori.apiserver.journal.recorder import Journal
@@ -62,7 +63,7 @@ class JournalReader:
         self._journal = journal
         self._cache = cache
 
-    async def changes(self, scope: Scope, window: Window, revision: int) -> bytes:
+    async def changes(self, scope: Scope, window: Window, revision: int, access: Access) -> bytes:
         """`revision` is one that has been flushed; later changes are left to the next query."""
         call, file, before = self._journal.call, self._journal.file, min(window.before, revision + 1)
         span = window.after, before
@@ -72,17 +73,27 @@ class JournalReader:
             pairs = list(zip(map(_before, entries), await self._after(entries, scope.name), strict=True))
             entries = entries[: _fitting(_size(old) + _size(new) for old, new in pairs)]
             bodies = await self._load([state for pair in pairs[: len(entries)] for state in pair])
+        detailed = entries if bodies else ()
+        visible = [await self._visible(access, each.namespace, each.kind, each.line.name) for each in detailed]
         gaps, since_s = await self._gaps(scope, window.after, before, revision)
         server = {"store": self._journal.store, "time": micro_timestamp(self._journal.now_s())}
 
         def render() -> bytes:
             items = [documents.change_document(entry, self._journal.notes.process) for entry in entries]
-            for item, entry, old, new in zip(items, entries, bodies[::2], bodies[1::2], strict=False):
-                item |= documents.details(entry, old, new, with_states=window.detail == "states")
+            for item, entry, old, new, now in zip(items, entries, bodies[::2], bodies[1::2], visible, strict=False):
+                item |= documents.details(entry, old, new, now, with_states=window.detail == "states")
             about = {"more": len(found) > len(entries), "revision": revision, "since": micro_timestamp(since_s)}
             return _encoded(items, {**about, **server, "gaps": gaps})
 
         return await call(render)
+
+    async def _visible(self, access: Access, namespace: str, kind: str, name: str) -> bytes | None:
+        """Return the object's present state, empty without one; None if the user may also see its earlier values."""
+        if await access.reads_secrets(namespace):
+            return None
+        cached = self._cache.existing(f"{ROOT}{kind}/")
+        current = cached.get(f"{namespace}/{name}".lstrip("/")) if cached is not None else None
+        return current.body if current is not None else b""
 
     async def _after(self, entries: Sequence[Entry], name: str) -> list[_State]:
         """The state after each write."""
@@ -102,7 +113,7 @@ class JournalReader:
             states |= {revision: _before(entry) for revision, entry in following.items()}
         return [states.get(entry.line.revision, b"") for entry in entries]
 
-    async def snapshot(self, scope: Scope, revision: int, newest: int) -> bytes:
+    async def snapshot(self, scope: Scope, revision: int, newest: int, access: Access) -> bytes:
         """An object's state is the one before its first write after the revision, or else the current one."""
         assert scope.namespace
         found: list[tuple[str, str, int, _State]] = []
@@ -122,11 +133,16 @@ class JournalReader:
             ]
         shown = found[: _fitting(_size(state) for *_, state in found)]
         bodies = await self._load([state for *_, state in shown])
+        visible = {(kind, name): await self._visible(access, scope.namespace, kind, name) for kind, name, *_ in shown}
         gaps, _ = await self._gaps(scope, revision - 1, lookup.NEWEST, newest)
 
         def render() -> bytes:
             pairs = list(zip(shown, bodies, strict=True))
-            items = (documents.state_document(body, written) for (_, _, written, _), body in pairs if body)
+            items = (
+                documents.state_document(body, written, visible[kind, name])
+                for (kind, name, written, _), body in pairs
+                if body
+            )
             unknown = [{"resource": resource_of(kind), "name": name} for (kind, name, *_), body in pairs if not body]
             about = {"namespace": scope.namespace, "revision": revision, "truncated": len(shown) < len(found)}
             return _encoded(items, {**about, "unknown": unknown, "gaps": gaps})
