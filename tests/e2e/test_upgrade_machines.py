@@ -1,8 +1,5 @@
 """Three servers and two workers, on two links, take up a new version one after the other, while a web
 application and cluster DNS are asked at every machine without a pause.
-
-KAJITORI_UPGRADE_FROM names a folder with the `src` of an earlier release; without it, the earlier one is today's code
-with a lower version.
 """
 
 import json
@@ -21,15 +18,15 @@ from tests.e2e.test_servers import Writer, go_on, turns
 from tests.support.cluster import small_web, steady_reader, steady_resolver
 from tests.support.cluster.one_node import busybox_archive
 from tests.support.cluster.own_namespace import obj
-from tests.support.cluster.releases import Release, containers, versions
+from tests.support.cluster.releases import PREVIOUS_RELEASE, Release, containers, versions
 from tests.support.network.ingress_nodes import SYSTEM
+from tools.benchmarks.against import export_source
 from tools.harness.cluster import HOST, TIMEOUT, eventually, took
 from tools.harness.machines import Laboratory, Machine, laboratory
 
 pytestmark = [pytest.mark.e2e, pytest.mark.machines, pytest.mark.skipif(os.geteuid() != 0, reason="machines need root")]
 
 READER = Path(steady_reader.__file__)
-EARLIER = os.environ.get("KAJITORI_UPGRADE_FROM", "")
 SERVERS, WORKERS = ("a1", "a2", "b1"), ("a3", "b2")
 
 
@@ -64,14 +61,21 @@ class Readers:
 
 
 @pytest.fixture
-def machines(tmp_path: Path) -> Iterator[Laboratory]:
-    """A cluster of the earlier release, with a web application."""
-    before = Release(tmp_path / "before", release_before(__version__), EARLIER)
+def before() -> Iterator[Release]:
+    with export_source(PREVIOUS_RELEASE) as source:
+        yield Release(source, "", str(source))
+
+
+@pytest.fixture
+def machines(tmp_path: Path, before: Release) -> Iterator[Laboratory]:
+    """A cluster of the previous release, with a web application."""
     with laboratory(tmp_path / f"upgrade-{os.getpid()}", a=3, b=2) as found:
         first = found["a1"]
         before.run(first, "up", "--store", "etcd", "--detach", "--wait")
         for name in (*SERVERS[1:], *WORKERS):
-            line = before.run(first, "token", *(("--control-plane",) if name in SERVERS else ())).stdout.split()
+            line = before.run(
+                first, "token", "create", *(("--control-plane",) if name in SERVERS else ())
+            ).stdout.split()
             before.run(found[name], *line[1:], "--detach", "--wait")
         small_web.deploy(first, replicas=3)  # loads its image into the first machine alone
         yield found
@@ -139,16 +143,14 @@ def test_every_machine_is_upgraded_and_no_request_is_lost(machines: Laboratory) 
     assert {stored[label] for label in acknowledged} == {1}
 
 
-@pytest.mark.skipif(not EARLIER, reason="needs KAJITORI_UPGRADE_FROM")
-def test_mixed_versions_reach_a_single_pod_in_both_directions(tmp_path: Path) -> None:
+def test_mixed_versions_reach_a_single_pod_in_both_directions(tmp_path: Path, before: Release) -> None:
     """The pod's machine is the second of three, so that no other replica hides a blocked path."""
-    before = Release(tmp_path, "", EARLIER)
     with laboratory(tmp_path / f"mixed-{os.getpid()}", a=2, b=1) as machines:
         first = machines["a1"]
         # On a busy host, a restart can outlast the grace period, and the only pod would lose its endpoint.
         before.run(first, "up", "--node-monitor-grace-period=10m", "--detach", "--wait")
         for name in ("a2", "b1"):
-            before.run(machines[name], *before.run(first, "token").stdout.split()[1:], "--detach", "--wait")
+            before.run(machines[name], *before.run(first, "token", "create").stdout.split()[1:], "--detach", "--wait")
         before.run(machines["a2"], "image", "load", str(busybox_archive()))
         small_web.deploy(first, nodeName="a2")
         with steady_traffic(machines):

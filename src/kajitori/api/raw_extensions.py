@@ -2,7 +2,7 @@
 
 Most are compact JSON with Go's escapes, which can be rebuilt from the value. Any other spelling is stored before its
 value under the same key: `"data":"raw:BASE64","data":{...}`. A JSON parser takes the last of two equal keys, so
-only this module sees it, and earlier releases read the same object.
+only this module sees it.
 """
 
 import json

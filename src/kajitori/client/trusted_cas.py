@@ -8,7 +8,7 @@ _accepts_common_name = False
 def accept_common_names() -> None:
     """Makes this process accept, with a warning, a server whose name is only in its certificate's Common Name.
 
-    Earlier releases did, so an upgrade would otherwise cut a cluster off from its webhooks."""
+    This is `--accept-common-name`, for webhooks whose certificates have no alternative names."""
     global _accepts_common_name
     _accepts_common_name = True
 

@@ -38,7 +38,7 @@ def read_features(version: str = RELEASE, entries: Iterable[str] = ()) -> Featur
 def usable_features(version: str, entries: Iterable[str]) -> tuple[Features, list[str]]:
     """The features without the gates that cannot be set, and a message for each of those.
 
-    Earlier releases ignored most gates and stored them, so a stored one must not stop its cluster. Raises
+    A stored gate that cannot be set must not stop its cluster. Raises
     BadConfiguration for the version and for syntax.
     """
     minor, wanted = read_version(version), dict(map(_entry, entries))

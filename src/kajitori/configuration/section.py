@@ -107,7 +107,7 @@ class Section:
         log.warning("%s (read without it)", error)
 
     def newly_rejected(self, field: str, text: str) -> None:
-        """Rejects a value that earlier versions accepted; in a file that is in use, only warns about it."""
+        """Rejects a value. In a file that is in use, only warns about it, so that its cluster still starts."""
         if not self.in_use:
             raise self.error(field, text)
         log.warning("warning: %s (tolerated, because the cluster already uses this file)", self.error(field, text))

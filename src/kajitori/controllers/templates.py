@@ -1,4 +1,4 @@
-"""Compares pod templates by the pods they make, even if an earlier version or another server wrote one. Pure."""
+"""Compares pod templates by the pods they make, even if one was stored with other defaults. Pure."""
 
 import copy
 from typing import Any

@@ -50,8 +50,7 @@ class MachineFacts:
 def annotations_for(facts: MachineFacts, stopped_on_node: str) -> dict[str, str]:
     """The annotations that publish the facts, with the value of the annotation for the stopped components.
 
-    That one is written even if it is empty. An earlier release removes it then, but would leave the facts: without
-    this, a machine would still show the facts of the newer release after a rollback."""
+    That one is written even if it is empty. The previous release, like `facts_of`, ignores facts without it."""
     return {FACTS: json.dumps(asdict(facts), separators=(",", ":"), sort_keys=True), STOPPED: stopped_on_node}
 
 

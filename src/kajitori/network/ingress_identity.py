@@ -36,7 +36,7 @@ def envoy_group() -> int | None:
 
 
 def knows_ingress(node: Object) -> bool:
-    """Whether the node takes part. One of an earlier release admits the Ingress only by the address of its node."""
+    """Whether the node takes part. One that does not admits the Ingress only by the address of its node."""
     annotations = annotations_of(node)
     return INGRESS_IDENTITY in annotations and annotations.get(SERVES_INGRESS, WITH_IDENTITY) == WITH_IDENTITY
 
@@ -47,7 +47,7 @@ def source_of(node: Object, family: IPFamily) -> IngressSource | None:
 
 
 def planned_source_of(node: Object, family: IPFamily) -> IngressSource | None:
-    """The same, also for a node of an earlier release, which will use that address after its upgrade."""
+    """The same, also for a node that does not take part yet, but will use that address."""
     cidr = pod_cidr_of(node, family)
     if not cidr or SERVES_INGRESS not in annotations_of(node):
         return None

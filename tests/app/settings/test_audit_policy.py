@@ -18,6 +18,8 @@ from kajitori.apiserver.requests.types import Request
 from kajitori.app.settings import audit_policy
 from kajitori.app.settings.audit_policy import AUDIT_POLICY, FILE, upgrade_audit_policy
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.migration.files import migrate
+from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.configuration.controllers import DECLARATIONS
 from kajitori.kit.clock import VirtualClock
 
@@ -114,6 +116,7 @@ async def test_a_server_logs_or_rejects_every_write_whatever_its_path(policy: Po
 def test_an_unedited_earlier_default_is_replaced(file: Path, tmp_path: Path, earlier: Path) -> None:
     file.write_text(earlier.read_text())
     file.chmod(0o600)
+    migrate(Layout(tmp_path), ClusterRecord())
     upgrade_audit_policy(Layout(tmp_path))
     assert file.read_text() == AUDIT_POLICY
     assert file.stat().st_mode & 0o777 == 0o600
@@ -121,6 +124,7 @@ def test_an_unedited_earlier_default_is_replaced(file: Path, tmp_path: Path, ear
 
 def test_an_edited_policy_stays(file: Path, tmp_path: Path) -> None:
     file.write_text(edited := EARLIER[0].read_text() + "# reviewed\n")
+    migrate(Layout(tmp_path), ClusterRecord())
     upgrade_audit_policy(Layout(tmp_path))
     assert file.read_text() == edited
 
@@ -137,6 +141,7 @@ def test_a_full_disk_is_reported_and_does_not_prevent_the_start(
         raise OSError(errno.ENOSPC, "No space left on device")
 
     file.write_text(EARLIER[0].read_text())
+    migrate(Layout(tmp_path), ClusterRecord())
     monkeypatch.setattr(audit_policy, "replace_file", full)
     upgrade_audit_policy(Layout(tmp_path))
     assert "cannot be upgraded (No space left on device)" in caplog.text

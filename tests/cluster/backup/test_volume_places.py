@@ -27,6 +27,7 @@ from kajitori.cluster.datadir import volume_use
 from kajitori.cluster.datadir.data_dir import volumes_in
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import lock_data_dir
+from kajitori.cluster.datadir.migration.files import migrate
 from kajitori.cluster.datadir.record import require_record, write_record
 from kajitori.cluster.datadir.saved_volumes import saved_annotation
 from kajitori.cluster.datadir.volume_claims import read_claims
@@ -94,6 +95,7 @@ def test_the_owner_chooses_between_two_copies_and_the_backup_has_that_one(layout
         back_up(copy.root, archive.with_name("only objects"))
     with pytest.raises(OSError, match="moved or copied"):
         kubelet_config(copy, RECORD, "node-1").check_volume_path(rows(copy).parent)
+    migrate(copy, RECORD)
     with pytest.raises(CommandError, match=r"\(claim shop/a\) exist twice") as error:
         start(copy)
     run_fix(error, fix)

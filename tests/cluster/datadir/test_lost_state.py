@@ -21,6 +21,7 @@ from kajitori.cluster.datadir.backups import last_backup
 from kajitori.cluster.datadir.datastore_check import reject_lost_state
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.lost_state import begin_first_start, missing_datastore
+from kajitori.cluster.datadir.migration.files import migrate
 from kajitori.cluster.datadir.record import read_record
 from kajitori.cluster.etcd.member import remember_members
 from kajitori.kit.errors import CommandError
@@ -109,6 +110,7 @@ def test_a_loss_in_a_directory_of_an_earlier_release_is_rejected(layout, loss):
     layout.revision_mark.unlink()
     with closing(JournalFile(JournalConfig(layout.journal))) as journal:
         journal.append([], [], (1, stored_revision(layout.store)), "", NOW_S, bool)
+    migrate(layout, RECORD)
     reject_lost_state(layout, RECORD)
     rejection(layout, loss)
 

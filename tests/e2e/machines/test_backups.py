@@ -1,5 +1,6 @@
 """When `backup` and `restore` report success, the application responds and has the row that was written last."""
 
+import json
 import os
 import re
 import shlex
@@ -13,7 +14,7 @@ from tests.e2e.machines.test_networks import join_command
 from tests.support.cluster.one_node import busybox_archive
 from tests.support.cluster.own_namespace import obj
 from tests.support.cluster.owner import DOWN, UP, WAIT_S, Owner
-from tests.support.cluster.releases import Release
+from tests.support.cluster.releases import PREVIOUS_RELEASE, Release
 from tools.benchmarks.against import export_source
 from tools.harness.cluster import ROOT, eventually
 from tools.harness.machines import Laboratory, laboratory
@@ -23,7 +24,7 @@ exhaustive = pytest.mark.skipif(not os.environ.get("KAJITORI_ALL_MACHINES"), rea
 
 OLDER_RELEASES = ("6c8240e", "1cbc00f9", "d4ccf4ad", "37a138ee", "88fd1c5a", "11ff1c43", "3bfc2367", "822339fb")
 OLDER_RELEASES += ("6af04260", "d55c4ec5")
-LAST_RELEASE = pytest.param("d729586a", marks=pytest.mark.core)
+LAST_RELEASE = pytest.param(PREVIOUS_RELEASE, marks=pytest.mark.core)
 LISTING = "find . -exec stat -c '%n %u %g %a' {} + | LC_ALL=C sort; cat own/* | sha256sum"
 
 
@@ -201,7 +202,8 @@ def test_the_volumes_and_the_backup_of_a_release_open_whole(owner: Owner, commit
 
     owner.succeeds(UP)
     assert_whole()
-    owner.sh("test -s /var/lib/kajitori/volumes/.pvc-generation")
+    owner.sh("cd /var/lib/kajitori; test -s volumes/.pvc-generation; ! ls nodes/*/ingress/listeners.json")
+    assert json.loads(owner.sh("cat /var/lib/kajitori/cluster.json"))["format"] == 9
     if has_volumes:
         owner.write("mistake")
     if has_backup:
@@ -211,7 +213,7 @@ def test_the_volumes_and_the_backup_of_a_release_open_whole(owner: Owner, commit
 
 
 @exhaustive
-def test_a_cluster_that_the_previous_release_has_copied_is_reported_and_can_roll_back(owner: Owner) -> None:
+def test_a_copied_cluster_of_an_old_release_is_reported_and_can_roll_back_to_the_previous(owner: Owner) -> None:
     with export_source("3bfc2367") as source:
         release = partial(Release(source, "", str(source)).run, owner.machine)
         release(*UP.split())
@@ -224,10 +226,10 @@ def test_a_cluster_that_the_previous_release_has_copied_is_reported_and_can_roll
         release(*UP.split(), "--data-dir", owner.data_dir)
         owner.write("later")
         release("backup", "--volumes", "/mnt/stale", "--data-dir", owner.data_dir)
-        status = owner.fails("status")
-        assert "exist twice" in status and "no backup of claim default/app" in status
-        choice = owner.fails("restart").split("`")[1]
-        owner.succeeds(DOWN)
+        release("down", "--data-dir", owner.data_dir)
+    with export_source(PREVIOUS_RELEASE) as source:
+        release = partial(Release(source, "", str(source)).run, owner.machine)
+        choice = owner.fails(UP).split("`")[1]
         owner.sh(choice)
         owner.succeeds(UP)
         assert owner.last_row() == "later"
@@ -252,6 +254,8 @@ def test_a_marked_disk_survives_an_upgrade_a_rollback_and_a_lost_system_disk(own
         owner.write("saved")
         release("backup", "--volumes", "/mnt/backup")
         release(*DOWN.split())
+    with export_source(PREVIOUS_RELEASE) as source:
+        release = partial(Release(source, "", str(source)).run, owner.machine)
         owner.succeeds(UP)
         assert owner.last_row() == "saved"
         owner.write("upgraded")

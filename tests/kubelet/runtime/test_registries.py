@@ -113,12 +113,10 @@ def test_only_an_insecure_registry_may_fall_back_to_http():
     ]
 
 
-def test_the_nodes_files_are_replaced_and_the_hosts_never(tmp_path):
-    write_files(tmp_path, {f"{name}/hosts.toml": "old" for name in ("host", "own/b", "own/gone")})
-    (tmp_path / "own/a").symlink_to(tmp_path / "host")
+def test_the_nodes_files_are_replaced(tmp_path):
+    write_files(tmp_path, {f"{name}/hosts.toml": "old" for name in ("own/b", "own/gone")})
     write_hosts_files(tmp_path / "own", Registries(insecure=frozenset("ab")))
     assert {path.parent.name: path.read_text() == "old" for path in tmp_path.rglob("*.toml")} == {
-        "host": True,
         "a": False,
         "b": False,
     }

@@ -9,6 +9,9 @@ from kajitori import __version__
 from tools.harness.cluster import ROOT
 from tools.harness.machines import Machine
 
+PREVIOUS_RELEASE = "d729586a"
+"""The commit from which a running cluster must upgrade, and to which it must roll back."""
+
 
 class Release:
     """Today's code with another version, or the code in `source`."""

@@ -1,4 +1,4 @@
-"""Provisioned volumes in a data directory, without any process."""
+"""Provisioned volumes in a data directory, without any process. Tests also run this with the code of old commits."""
 
 import json
 from dataclasses import replace
@@ -7,10 +7,11 @@ from pathlib import Path
 from kajitori.api.kinds.core import PERSISTENT_VOLUME
 from kajitori.api.objects import local_path
 from kajitori.apiserver.store.documents import key_in_store
-from kajitori.app.commands.volume_place import check_volumes, place_volumes
+from kajitori.app.commands.volume_place import place_volumes
 from kajitori.cluster.backup.volume_data import read_objects
 from kajitori.cluster.datadir.record import ClusterRecord, require_record, write_record
 from kajitori.cluster.datadir.restore_commit import recover
+from kajitori.cluster.datadir.volume_inventory import reject_misplaced, take_inventory
 from kajitori.cluster.datadir.volume_objects import record_volumes
 from tests.support.cluster.used_directory import serve
 from tests.support.doubles import write_files
@@ -44,5 +45,5 @@ def start(layout, **options):
     """The steps of `up` that concern volumes."""
     recover(layout)
     before = require_record(layout)
-    check_volumes(layout, before)
+    reject_misplaced(take_inventory(layout))
     write_record(layout, place_volumes(layout, before, replace(before, **options)))

@@ -50,7 +50,7 @@ class Scorer {
 
   /** Takes samples until the time is up. If it ran out while the page was closed, the saved result is the score. */
   async follow(): Promise<void> {
-    // Earlier releases saved no result during an attempt.
+    // A saved attempt may have no result yet.
     if (!(this.hasTime || this.attempt?.provisional)) return await this.finish();
     let commands = commandsEnded.peek();
     let dueAt = 0;

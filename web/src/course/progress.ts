@@ -83,7 +83,7 @@ export const firstSteps = (count: number) => Array.from({ length: count }, (_, p
 
 export const passedSteps = (met: boolean[][]) => firstSteps(met.length).filter((place) => met[place]?.every(Boolean));
 
-/** Earlier releases recorded only whole lessons. */
+/** Saved progress may record only whole lessons. */
 export function solvedSteps({ name, stepCount }: { name: string; stepCount: number }): number[] {
   const steps = solved.value.find((each) => each.lesson === name)?.steps;
   return steps?.filter((place) => place < stepCount) ?? (completed.value.includes(name) ? firstSteps(stepCount) : []);

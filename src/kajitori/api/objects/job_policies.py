@@ -77,7 +77,7 @@ def early_success(job: Object, succeeded: Iterable[int]) -> str:
             try:
                 ranges = index_ranges(wanted, job["spec"].get("completions") or 0)
             except ValueError:
-                continue  # Only an earlier release could store such a rule; the API server rejects it now.
+                continue  # a stored Job is not validated again, so it may have such a rule
             # The ranges are sorted, so only the last one that begins at or before an index can contain it.
             begins = [each.start for each in ranges]
             matching = {index for index in done if index in ranges[bisect_right(begins, index) - 1]}

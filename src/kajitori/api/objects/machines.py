@@ -28,7 +28,7 @@ ASKED, AGREED = "asked", "agreed"
 SERVES_INGRESS = "kajitori.io/serves-ingress"
 """The annotation of a Node whose machine serves Ingresses at that address."""
 WITH_IDENTITY = "with-identity"
-"""Its value together with INGRESS_IDENTITY. Earlier releases write "true", also after a rollback."""
+"""Its value together with INGRESS_IDENTITY. A node writes "true" until its policies admit that identity."""
 
 INGRESS_IDENTITY = "kajitori.io/ingress-identity"
 """The annotation of a Node whose NetworkPolicies know the Ingress by its own address."""

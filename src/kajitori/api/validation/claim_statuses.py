@@ -47,7 +47,7 @@ def _status(claim: Object, status: Object, before: Object) -> Errors:
     allocation, reserved = status.get("allocation"), status.get("reservedFor") or []
     reserved_before = before.get("reservedFor") or []
     yield from each_of(status, "reservedFor", "status", _CONSUMERS_MAX, _consumer, named="uid")
-    if status.get("devices") != before.get("devices"):  # an earlier version may have stored what is rejected now
+    if status.get("devices") != before.get("devices"):  # what is stored stays valid
         yield from _devices(status)
     if reserved and allocation is None:
         yield forbidden("status.reservedFor", "may not be specified when `allocated` is not set")

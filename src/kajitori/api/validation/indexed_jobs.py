@@ -14,8 +14,7 @@ _ABOUT_INDEXES = ("completions", "parallelism", "backoffLimitPerIndex", "maxFail
 
 
 def changes_indexes(spec: Object, stored: Object | None) -> bool:
-    """Whether the rules about indexes apply. Earlier versions did not have them all, and Jobs that they accepted stay
-    valid."""
+    """Whether the rules about indexes apply. A stored Job stays valid while it keeps its indexes."""
     return stored is None or any(spec.get(name) != stored.get(name) for name in _ABOUT_INDEXES)
 
 

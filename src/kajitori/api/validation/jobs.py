@@ -185,8 +185,8 @@ def revalidate_job(new: Object, old: Object) -> list[FieldError]:
 
 def _generated_labels(new: Object, old: Object) -> Errors:
     """Checks the labels that the server generated to identify the job's pods. Older jobs have only the two without a
-    prefix. For a create, `old` is `new`. An update may keep wrong values, such as the empty name that earlier releases
-    stored for a job with a generated name."""
+    prefix. For a create, `old` is `new`. An update may keep wrong values, such as an empty name in a job with a
+    generated one."""
     if new["spec"].get("manualSelector") or not new["spec"].get("selector"):
         return
     labels = ((new["spec"].get("template") or {}).get("metadata") or {}).get("labels") or {}
@@ -275,8 +275,8 @@ def validate_cron_job(cron_job: Object) -> list[FieldError]:
 
 
 def revalidate_cron_job(new: Object, old: Object) -> list[FieldError]:
-    """Validates an update. A selector that is stored already is accepted: earlier versions took it, and the status of
-    such an object changes all the time."""
+    """Validates an update. A selector that is stored already is accepted: the status of such an object
+    changes all the time."""
     return first_errors(_cron_job(new, _job_of(old)))
 
 

@@ -46,7 +46,7 @@ def validate_ingress(ingress: Object) -> list[FieldError]:
 
 
 def revalidate_ingress(new: Object, old: Object) -> list[FieldError]:
-    """Validates an update. Ingresses from older releases may name two classes."""
+    """Validates an update. Only a create rejects an Ingress that names two classes."""
     return first_errors(_ingress(spec_of(new)))
 
 

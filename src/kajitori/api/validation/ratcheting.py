@@ -15,7 +15,7 @@ _TIGHTENED = re.compile(
 )
 """Fields whose rules became stricter. They may stay as they are."""
 _ADDED_RULES = re.compile(r"for a (linux|windows) pod|hostProcess|`Unmasked`|annotation and field|exists in both")
-"""The messages of rules that earlier releases lacked."""
+"""The messages of rules that a stored object may violate."""
 
 
 def without_ratcheted(errors: list[FieldError], stored: list[FieldError]) -> list[FieldError]:

@@ -164,7 +164,7 @@ def _annotated_source_ranges(service: Object, old: Object) -> Errors:
         return
     path = f"metadata.annotations[{ANNOTATION_SOURCE_RANGES}]"
     is_stored = text == _source_ranges_annotation(old)
-    # Earlier releases stored it on any type, and such a Service must still be able to lose its finalizers.
+    # A stored Service of another type may have it, and must still be able to lose its finalizers.
     was_tolerated = is_stored and old["spec"].get("type") != "LoadBalancer"
     if spec.get("type") != "LoadBalancer" and not was_tolerated:
         yield forbidden(path, "may only be used when `type` is 'LoadBalancer'")

@@ -115,7 +115,7 @@ class Reservations:
 
 
 def _stored(amount: Quantity) -> list[int | str]:
-    """JSON numbers have 64 bits here, which is 8.6Gi in billionths. Servers of earlier releases read only numbers."""
+    """JSON numbers have 64 bits here, which is 8.6Gi in billionths. A larger amount is stored as text."""
     return [amount.nanos if abs(amount.nanos) < 1 << 63 else str(amount.nanos), amount.family]
 
 

@@ -49,8 +49,7 @@ def built_in(versions: Iterable[GroupVersion]) -> dict[str, Object]:
 
 
 def retired(current: Mapping[str, Object]) -> list[Step]:
-    """The first releases registered an APIService for their own metrics, which blocked an installation of
-    metrics-server. It is deleted."""
+    """Delete a local APIService for the built-in metrics, which would block an installation of metrics-server."""
     return [
         Step(Action.DELETE, service)
         for service in current.values()

@@ -119,7 +119,7 @@ RETIRED = tuple(
     )
     for resource in (rbac.CLUSTER_ROLE_BINDING, rbac.CLUSTER_ROLE)
 )
-"""Roles and bindings of earlier versions that are deleted. They were granted to everybody, to an identity that does not
+"""Stored roles and bindings that are deleted. They grant permissions to everybody, to an identity that does not
 exist, and to all controllers together."""
 
 

@@ -54,7 +54,7 @@ class Erasures(NamedTuple):
         return orjson.dumps({**about, "listed": [tuple(each) for each in self.listed], "forgotten": self.forgotten})
 
     def gaps(self, after: int) -> Iterator[Gap]:
-        """The file does not store them, because earlier releases do not know their reason."""
+        """They follow from the list, so the file's table of gaps does not have them."""
         return (Gap("erased", 1, *each) for each in self.listed if each.until > after)
 
 

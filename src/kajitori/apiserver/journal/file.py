@@ -265,7 +265,7 @@ class _Victims:
 
 
 def _use_write_ahead_log(connection: apsw.Connection, log_bytes: int) -> None:
-    """Also converts a file with the larger pages of earlier releases, which can still read it afterwards."""
+    """Also gives a new or an existing file the wanted page size."""
     if connection.pragma("page_size") != _PAGE_BYTES:
         connection.pragma("journal_mode", "DELETE")  # a file with a write-ahead log keeps its page size
         connection.pragma("page_size", _PAGE_BYTES)

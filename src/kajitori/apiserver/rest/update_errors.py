@@ -38,7 +38,7 @@ def check_update(
     """
     errors = _errors(resource, new, old, subresource)
     if errors and resource.default is not None:
-        # An earlier version may have stored `old`: what the defaults change in it is no change by the client.
+        # `old` may lack today's defaults: what the defaults change in it is no change by the client.
         filled = deepcopy(old)
         resource.default(filled)
         if filled != old:
@@ -72,7 +72,7 @@ def _errors(resource: Resource, new: Object, old: Object, subresource: str) -> l
     object_errors = [] if changes_only_status else _own_errors(resource, new, old)
     change_errors: list[FieldError] = []
     if object_errors and resource.schema is None:
-        # An older release may have stored an object that is invalid now. Ignore the errors that it already had, so
+        # A stored object may violate today's rules. Ignore the errors that it already had, so
         # that its status can still be updated and its finalizers removed.
         if content_of(new) == content_of(old):
             existing_errors = _own_errors(resource, old, old)

@@ -31,7 +31,7 @@ from kajitori.kit.once import once
 
 GROUP, VERSION = "metrics.k8s.io", "v1beta1"
 _UNSTATED_WINDOW_S = 10.0
-"""That of simulated nodes. Kubelets of earlier releases do not state a window either."""
+"""That of simulated nodes, which state no window."""
 
 
 def _usage_column(resource_name: str) -> Column:

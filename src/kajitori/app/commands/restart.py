@@ -44,7 +44,7 @@ def restart(data_dir: Path, given: Mapping[str, Any]) -> None:
     check_settings(layout, wanted)
     if record.nodes:
         reject_wrong_network(record, wanted)
-        check_volumes(layout, record)
+        check_volumes(layout)
     reject_isolating_move(layout, record, wanted)
     check_host(layout, wanted)
     reject_skew(layout, record)

@@ -127,7 +127,7 @@ def _data_status(layout: Layout, record: ClusterRecord) -> str:
     try:
         reject_lost_state(layout, record)
         if record.nodes:
-            check_volumes(layout, record)
+            check_volumes(layout)
         return describe_unusable(layout) or _describe_waiting_claims(layout) or "ok"
     except (CommandError, OSError) as error:
         return str(error)

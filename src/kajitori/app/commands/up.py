@@ -13,7 +13,7 @@ from kajitori.app.commands.down import stop_supervisor
 from kajitori.app.commands.options import UpOptions
 from kajitori.app.commands.preflight import check_servers, check_settings, check_start, stored_record
 from kajitori.app.commands.start import start
-from kajitori.app.commands.volume_place import check_volumes, needs_volume_objects, place_volumes
+from kajitori.app.commands.volume_place import check_volumes, place_volumes
 from kajitori.app.settings.features import checked_version, features_of
 from kajitori.app.settings.machine_addresses import reject_unreachable_cluster
 from kajitori.app.settings.secure_defaults import drop_conflicting_defaults, secured, still_readable
@@ -26,6 +26,7 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locations import cluster_name, clusters_dir
 from kajitori.cluster.datadir.locks import hold_start, is_running
 from kajitori.cluster.datadir.lost_state import begin_first_start, has_served, reject_lost_files
+from kajitori.cluster.datadir.migration.files import migrate, migration_loads_sqlite
 from kajitori.cluster.datadir.network_options import checked_domain
 from kajitori.cluster.datadir.node_ip import describe_choice
 from kajitori.cluster.datadir.node_options import with_absolute_paths
@@ -110,11 +111,12 @@ def _up(layout: Layout, options: UpOptions, *, in_place: bool) -> None:
     if not options.accept_data_loss and data_dir.entries(layout) and data_dir.is_ours(layout):
         reject_lost_files(layout, read_record(layout))
     # A process that has loaded SQLite must not fork.
-    if before is not None and options.secure_defaults:
+    if before is not None and (options.secure_defaults or migration_loads_sqlite(layout, before)):
         in_place = False
+    if before is not None and not is_running(layout):
+        migrate(layout, before)
     if before is not None and record.nodes:
-        in_place = in_place and not needs_volume_objects(layout)
-        check_volumes(layout, record)
+        check_volumes(layout)
     with _reserving_ports(layout), ThreadPoolExecutor(1) as beside:  # the checks mostly wait for other programs
         record = _as_one_of_several(layout, record, options)
         admin_key = beside.submit(new_person_key).result if before is None else new_person_key

@@ -15,19 +15,9 @@ from kajitori.cluster.datadir.volume_use import advance_marks
 from kajitori.kit.console import warn
 
 
-def needs_volume_objects(layout: Layout) -> bool:
-    """Whether `check_volumes` must load the datastore, because an earlier release has left no list of the volumes."""
-    return bool(volume_directories(layout)) and not layout.volume_list.exists()
-
-
-def check_volumes(layout: Layout, record: ClusterRecord) -> None:
+def check_volumes(layout: Layout) -> None:
     """Raises CommandError if the data directory was moved or copied away from the paths of its volumes."""
-    if needs_volume_objects(layout):
-        from kajitori.cluster.backup.volume_data import read_inventory
-
-        reject_misplaced(read_inventory(layout, record))
-    else:
-        reject_misplaced(take_inventory(layout))
+    reject_misplaced(take_inventory(layout))
 
 
 def place_volumes(layout: Layout, before: ClusterRecord | None, record: ClusterRecord) -> ClusterRecord:

@@ -1,8 +1,8 @@
 """The default audit policy, and its upgrade in clusters that have an earlier default."""
 
-import hashlib
 import logging
 
+from kajitori.cluster.datadir.checksums import is_unedited, with_checksum
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.configuration.controllers import DECLARATIONS
 from kajitori.kit.files import replace_file
@@ -60,27 +60,7 @@ rules:
 - level: Metadata
 """
 
-_EARLIER_DEFAULTS = frozenset(
-    (
-        "88a57593d898b1a20e22193aa5b2e7ac5abb00cb2c25006a477ca8e75288932a",
-        "2a13300d45a8d09560794c8f164cb53c8b6a8c036cb0e12b5f81677910df7a5b",
-        "7ae14f76e04488f46df9a6655f3f3efb002351617ff18d6b03e91beeefda662e",
-    )
-)
-"""The SHA-256 of the defaults that had no checksum."""
-
-
-def with_checksum(policy: bytes) -> bytes:
-    """Add a first line by which later releases recognize that the policy is unedited."""
-    return f"# Checksum of the default: {hashlib.sha256(policy).hexdigest()}\n".encode() + policy
-
-
 AUDIT_POLICY = with_checksum(_POLICY.encode()).decode()
-
-
-def _is_unedited(content: bytes) -> bool:
-    _, _, policy = content.partition(b"\n")
-    return content == with_checksum(policy) or hashlib.sha256(content).hexdigest() in _EARLIER_DEFAULTS
 
 
 def upgrade_audit_policy(layout: Layout) -> None:
@@ -90,7 +70,7 @@ def upgrade_audit_policy(layout: Layout) -> None:
         content = path.read_bytes()
     except OSError:
         return  # reading the configuration reports it, if the file is in use
-    if content == AUDIT_POLICY.encode() or not _is_unedited(content):
+    if content == AUDIT_POLICY.encode() or not is_unedited(content):
         return
     try:
         replace_file(path.resolve(), AUDIT_POLICY.encode(), path.stat().st_mode & 0o777, durable=True)

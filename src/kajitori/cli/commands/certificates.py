@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 _JSON_TERMS = {"expired": "ended", "expires soon": "ends soon", "renewal is failing": "its renewal fails"}
 _JSON_TERMS |= {"self-signed": "itself"}
-"""The values that `-o json` had in the first release, which scripts compare with."""
+"""The values of `-o json`, which scripts compare with."""
 
 
 @click.group(

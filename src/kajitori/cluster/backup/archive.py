@@ -16,20 +16,19 @@ from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from itertools import groupby
 from pathlib import Path, PurePosixPath
-from typing import IO, cast
+from typing import IO
 
 from isal import igzip, isal_zlib
 
-from kajitori.api.objects.local_path import IMAGE_FILE, SIZE_FILE
-from kajitori.cluster.backup.archive_format import (
+from kajitori.cluster.datadir.archive_format import (
     PIECE_BYTES,
     REMOVED,
-    SINGLE_VOLUMES_MEMBER,
     VOLUMES_DIRECTORY,
     VOLUMES_FIELD,
     SavedVolume,
 )
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.migration.single_tar import SINGLE_TAR, SingleTar
 from kajitori.kit import tar
 from kajitori.kit.archives import scan_tar
 from kajitori.kit.disk_space import SpaceLimit
@@ -39,7 +38,7 @@ from kajitori.kubelet.volumes.copying.directory import remove_paths
 
 STANDARD_STREAM = Path("-")
 _DAMAGE: tuple[type[Exception], ...] = (tarfile.TarError, igzip.BadGzipFile, EOFError, isal_zlib.error)
-_OF_VOLUMES = (VOLUMES_DIRECTORY, SINGLE_VOLUMES_MEMBER)
+_OF_VOLUMES = (VOLUMES_DIRECTORY, SINGLE_TAR)
 _BOLT_MAGIC = (0xED0CDAED).to_bytes(4, "little")
 """It follows the first page header in a database of bbolt, the format of etcd's snapshots."""
 
@@ -51,8 +50,7 @@ class Archive:
         self.path = path
         self.volumes: dict[str, SavedVolume] = {}
         self._file, self._space = file, space
-        self._single_members: dict[str, str] = {}
-        """The name of each volume in `SINGLE_VOLUMES_MEMBER`, if the archive has that."""
+        self._single_tar = SingleTar()
 
     def unpack(self, saved: Layout) -> None:
         """Verify the archive, and extract a cluster's plain files and directories, readable by their owner alone."""
@@ -62,8 +60,8 @@ class Archive:
                 path = PurePosixPath(member.name)
                 if not path.parts or path.is_absolute() or ".." in path.parts or path.parts[0] not in parts:
                     raise CommandError(f"{self.path} is not a backup of a cluster: it contains {member.name}")
-                if member.name == SINGLE_VOLUMES_MEMBER:
-                    self._list_single_member(file.extractfile(member))
+                if member.name == SINGLE_TAR:
+                    self.volumes |= self._single_tar.list_volumes(file.extractfile(member) or io.BytesIO())
                 elif path.parts[0] not in _OF_VOLUMES:
                     self._unpack_member(file, member, saved.root / path)
         self.volumes |= self._read_saved_volumes(saved)
@@ -90,20 +88,6 @@ class Archive:
             raise CommandError(f"{self.path} is not a backup of a cluster: it has a volume named {wrong[0]!r}")
         return volumes
 
-    def _list_single_member(self, content: IO[bytes] | None) -> None:
-        sizes: dict[str, list[int]] = {}
-        image_files = set()
-        with scan_tar(content or io.BytesIO()) as file:
-            for member in file:
-                if parts := PurePosixPath(member.name).parts:
-                    self._single_members.setdefault(parts[0], "./" * member.name.startswith("./") + parts[0])
-                    sizes.setdefault(parts[0], []).append(_stored_bytes(member))
-                    if parts[1:] in ((IMAGE_FILE,), (SIZE_FILE,)):
-                        image_files.add(parts)
-        for name, found in sizes.items():
-            is_image = {(name, IMAGE_FILE), (name, SIZE_FILE)} <= image_files
-            self.volumes[name] = SavedVolume(sum(found), len(found), is_image)
-
     def require_room(self, names: Collection[str], directory: Path) -> None:
         """Raise NoSpace unless these volumes fit on the disk of a directory."""
         chosen = [self.volumes[name] for name in names]
@@ -121,8 +105,8 @@ class Archive:
     async def _extract(self, file: tarfile.TarFile, names: Collection[str], directory: Path) -> None:
         for path, members in groupby(file, lambda member: member.name.split("/")[:3]):
             pieces = _pieces_of(file, members)
-            if path == [SINGLE_VOLUMES_MEMBER]:
-                await tar.unpack_pieces(pieces, directory, [self._single_members[name] for name in names])
+            if path == [SINGLE_TAR]:
+                await self._single_tar.extract(pieces, names, directory)
             elif path[0] == VOLUMES_DIRECTORY and len(path) == 3 and path[1] in names:
                 volume = directory / path[1]
                 volume.mkdir(mode=0o700, exist_ok=True)
@@ -181,13 +165,6 @@ def _pieces_of(file: tarfile.TarFile, members: Iterable[tarfile.TarInfo]) -> Ite
         content = file.extractfile(member) if member.isfile() else None
         while content and (piece := content.read(PIECE_BYTES)):
             yield piece
-
-
-def _stored_bytes(member: tarfile.TarInfo) -> int:
-    """Return the size without holes, in whole blocks of a usual file system."""
-    data = cast("list[tuple[int, int]] | None", member.sparse)
-    size_bytes = member.size if data is None else sum(length for _, length in data)
-    return -(-size_bytes // 4096) * 4096
 
 
 @contextmanager

@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 from typing import IO
 
-from kajitori.cluster.backup.archive_format import CHANGES, FILES, PIECE_BYTES, REMOVED, VOLUMES_DIRECTORY
+from kajitori.cluster.datadir.archive_format import CHANGES, FILES, PIECE_BYTES, REMOVED, VOLUMES_DIRECTORY
 from kajitori.kit.gzip_writer import GzipWriter
 
 

@@ -7,7 +7,7 @@ import json
 from collections.abc import Collection, Mapping
 from pathlib import Path
 
-from kajitori.cluster.backup.archive_format import HISTORY_FIELD
+from kajitori.cluster.datadir.archive_format import HISTORY_FIELD
 from kajitori.cluster.datadir.claim_history import (
     decode_history,
     read_history,

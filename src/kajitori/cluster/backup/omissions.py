@@ -10,12 +10,12 @@ from kajitori.api.meta import Object, labels_of
 from kajitori.api.objects import local_path
 from kajitori.api.objects.machines import SIMULATED
 from kajitori.cluster.backup.claim_report import ClaimReport
-from kajitori.cluster.backup.volume_data import read_objects
 from kajitori.cluster.datadir.backups import MissingDisk, require_backup_disk
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.node_options import PATH_PATTERNS
 from kajitori.cluster.datadir.options import FLAG_FIELDS, ClusterOptions
 from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.cluster.datadir.stored_objects import read_objects
 from kajitori.cluster.datadir.volume_copies import describe_unusable
 from kajitori.cluster.datadir.volume_inventory import Volume, take_inventory
 from kajitori.kit.lists import list_first

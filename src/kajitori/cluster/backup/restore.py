@@ -52,6 +52,7 @@ from kajitori.cluster.datadir.known_servers import read_servers
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running, lock_data_dir
 from kajitori.cluster.datadir.lost_state import has_content, lost_keys, new_stamp
+from kajitori.cluster.datadir.migration.files import migrate
 from kajitori.cluster.datadir.node_ip import with_chosen_address
 from kajitori.cluster.datadir.options import Scope, in_scope
 from kajitori.cluster.datadir.record import (
@@ -347,6 +348,7 @@ def unpack_checked(layout: Layout, opened: Archive, reached: int) -> ClusterReco
         if fault := verify_records(saved.store):
             raise CommandError(f"the datastore in {archive} is damaged ({fault}): use another backup")
         skip_revisions(saved.store, RESTORED_SKIP, max(int(time.time() * REVISIONS_PER_S), reached + RESTORED_SKIP))
+    migrate(saved, record)
     return record
 
 

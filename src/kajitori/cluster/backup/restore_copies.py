@@ -11,12 +11,12 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from pathlib import Path
 
-from kajitori.cluster.backup.archive_format import CLAIMS_FIELD, MARK_FIELD
-from kajitori.cluster.backup.volume_data import stored_volumes
+from kajitori.cluster.datadir.archive_format import CLAIMS_FIELD, MARK_FIELD
 from kajitori.cluster.datadir.data_dir import volume_directories
 from kajitori.cluster.datadir.layout import VOLUME_MARK, VOLUMES_ON_DISK, Layout
 from kajitori.cluster.datadir.record import require_record
 from kajitori.cluster.datadir.restore_commit import Move
+from kajitori.cluster.datadir.stored_objects import stored_volumes
 from kajitori.cluster.datadir.volume_claims import decode_claims
 from kajitori.cluster.datadir.volume_copies import describe_copy
 from kajitori.cluster.datadir.volume_disk import is_linked_elsewhere, moved_to
@@ -51,7 +51,7 @@ class Invocation:
 
 
 def saved_claims(saved: Layout) -> dict[str, str]:
-    """Return the claim of each of the backup's volumes. In backups of earlier releases, only the objects name them."""
+    """Return the claim of each volume that the backup's record or its objects name."""
     objects = stored_volumes(saved.store, require_record(saved)) or ()
     of_objects = {Path(each.path).name: each.claim for each in objects if each.claim}
     return of_objects | decode_claims(json.loads(saved.record.read_bytes()).get(CLAIMS_FIELD))

@@ -11,12 +11,13 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.cluster.backup.restore_copies import present_in, saved_mark
-from kajitori.cluster.backup.volume_data import read_inventory, relocate_volumes, stored_volumes
+from kajitori.cluster.backup.volume_data import read_inventory, relocate_volumes
 from kajitori.cluster.backup.volume_move import move_volumes, reject_moved
 from kajitori.cluster.datadir.data_dir import volume_directories, volumes_in
 from kajitori.cluster.datadir.layout import VOLUMES_ON_DISK, Layout
 from kajitori.cluster.datadir.record import ClusterRecord, require_record
 from kajitori.cluster.datadir.restore_commit import remove_drafts
+from kajitori.cluster.datadir.stored_objects import stored_volumes
 from kajitori.cluster.datadir.volume_copies import describe_read_only, is_current_copy
 from kajitori.cluster.datadir.volume_disk import (
     check_directory,
@@ -83,7 +84,7 @@ def choose_disk(layout: Layout, saved: Layout, names: Collection[str], volume_di
 
 
 def _is_of_backup(place: Path, saved: Layout, names: Collection[str]) -> bool:
-    """Whether a disk has the volumes of the backup's machine. Earlier releases wrote no marks, but the name of a
+    """Whether a disk has the volumes of the backup's machine. Either may lack a mark, but the name of a
     volume has its claim's uid."""
     mark = saved_mark(saved)
     if mark is not None and read_mark(place) is not None:

@@ -19,12 +19,12 @@ from typing import BinaryIO
 import apsw
 
 from kajitori.cluster.backup.archive import verify_archive
-from kajitori.cluster.backup.archive_format import CLAIMS_FIELD, HISTORY_FIELD, MARK_FIELD, VOLUMES_FIELD
 from kajitori.cluster.backup.archive_writer import ArchiveWriter
 from kajitori.cluster.backup.coverage import report_saved
 from kajitori.cluster.backup.omissions import omitted_by_backup, read_contents
 from kajitori.cluster.backup.save_volumes import VolumePlan, plan_volumes, save_volumes
 from kajitori.cluster.backup.volume_data import read_inventory
+from kajitori.cluster.datadir.archive_format import CLAIMS_FIELD, HISTORY_FIELD, MARK_FIELD, VOLUMES_FIELD
 from kajitori.cluster.datadir.claim_history import encode_history, pruned, read_history
 from kajitori.cluster.datadir.datastore_check import reject_lost_state
 from kajitori.cluster.datadir.failure import ANOTHER_DATA_DIR, about_file

@@ -8,9 +8,9 @@ from functools import partial
 from pathlib import Path
 
 from kajitori.api.objects.local_path import IMAGE_FILE
-from kajitori.cluster.backup.archive_format import SavedVolume
 from kajitori.cluster.backup.archive_writer import ArchiveWriter, VolumeWriter
 from kajitori.cluster.backup.volume_data import read_inventory
+from kajitori.cluster.datadir.archive_format import SavedVolume
 from kajitori.cluster.datadir.claim_guard import select_lost
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import require_record

@@ -2,14 +2,14 @@
 
 import asyncio
 import os
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from pathlib import Path
 
 import orjson
 
 from kajitori.api.kinds.core import PERSISTENT_VOLUME
-from kajitori.api.meta import Object, annotations_of
+from kajitori.api.meta import annotations_of
 from kajitori.api.objects import local_path
 from kajitori.cluster.credentials.administrator import ask
 from kajitori.cluster.datadir.claim_history import read_history
@@ -17,18 +17,17 @@ from kajitori.cluster.datadir.claim_rule import History
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locks import is_running
 from kajitori.cluster.datadir.record import ClusterRecord
+from kajitori.cluster.datadir.stored_objects import KEY_PREFIX, read_objects, read_volumes, stored_volumes
 from kajitori.cluster.datadir.volume_claims import read_claims
 from kajitori.cluster.datadir.volume_disk import purged_volumes
-from kajitori.cluster.datadir.volume_inventory import Volume, VolumeObject, is_same_place, take_inventory
+from kajitori.cluster.datadir.volume_inventory import Volume, is_same_place, take_inventory
 from kajitori.cluster.datadir.volume_objects import is_own_volume, own_volumes, record_history
 from kajitori.kit.console import progress
 from kajitori.kit.errors import CommandError
-from kajitori.storage.copying import read_records
 from kajitori.storage.interface import Put, StorageError
 from kajitori.storage.sqlite import SqliteStorage
 
 RESPONSE_LIMIT_S = 5.0
-_PREFIX = "/registry/core/{}/"
 
 
 def read_inventory(layout: Layout, record: ClusterRecord, store: Path | None = None) -> list[Volume]:
@@ -43,32 +42,13 @@ def read_inventory(layout: Layout, record: ClusterRecord, store: Path | None = N
     return take_inventory(layout, objects)
 
 
-def stored_volumes(store: Path, record: ClusterRecord) -> list[VolumeObject] | None:
-    """Return this machine's volumes in a SQLite file; None if it is missing or encrypts them. Raises StorageError."""
-    volumes = _read_volumes(store)
-    return None if volumes is None else own_volumes(record, volumes)
-
-
 def update_history(layout: Layout, record: ClusterRecord) -> History:
     """Record the bindings of a stopped machine's objects, if they can be read, and return the history of its claims.
     Otherwise, the node does that when it starts. Raises OSError."""
     volumes = None
     with suppress(StorageError):
-        volumes = _read_volumes(layout.store)
+        volumes = read_volumes(layout.store)
     return read_history(layout.volumes) if volumes is None else record_history(layout, record, volumes)
-
-
-def _read_volumes(store: Path) -> list[Object] | None:
-    volumes = [volume for _, volume in read_objects(store, PERSISTENT_VOLUME.plural)]
-    return volumes if store.exists() and all("spec" in each for each in volumes) else None
-
-
-def read_objects(store: Path, plural: str) -> Iterator[tuple[str, Object]]:
-    """Yield the objects of a core kind with their names. An encrypted object is empty. Raises StorageError."""
-    prefix = _PREFIX.format(plural)
-    for record in read_records(store, prefix) if store.exists() else ():
-        document = orjson.loads(record.value) if record.value.startswith(b"{") else {"metadata": {}}
-        yield record.key.removeprefix(prefix), document
 
 
 def relocate_volumes(layout: Layout, record: ClusterRecord, store: Path, names: Collection[str]) -> None:
@@ -88,7 +68,7 @@ def relocate_volumes(layout: Layout, record: ClusterRecord, store: Path, names: 
             if source.name in names:
                 volume["metadata"]["annotations"][local_path.SOURCE_ANNOTATION] = str(layout.volumes / source.name)
         if orjson.dumps(volume) != before:
-            changes.append(Put(_PREFIX.format(PERSISTENT_VOLUME.plural) + name, orjson.dumps(volume)))
+            changes.append(Put(KEY_PREFIX.format(PERSISTENT_VOLUME.plural) + name, orjson.dumps(volume)))
     if changes:
         asyncio.run(_write(store, changes))
 

@@ -47,7 +47,7 @@ def unpack_volumes(layout: Layout, archive: Archive, names: Collection[str]) -> 
     found = []
     for restored in extract_to_draft(layout, archive, names):
         present = layout.volumes / restored.name
-        if restored.is_symlink():  # earlier versions saved such a volume without its files
+        if restored.is_symlink():  # see `migration.single_tar`
             warn(f"the backup has only a link for volume {restored.name}, so its data is not restored")
             if os.path.lexists(present):
                 continue

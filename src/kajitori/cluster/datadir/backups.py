@@ -42,7 +42,7 @@ def can_back_up(record: ClusterRecord) -> bool:
 
 
 def _first_directory(layout: Layout, record: ClusterRecord) -> Path:
-    """The directory of a server without a ledger, as in earlier releases."""
+    """The directory of a server without a ledger."""
     if not record.backup_dir:
         return layout.backups
     return Path(record.backup_dir, f"{socket.gethostname()}-{layout.root.name}-{layout.runtime.name}")
@@ -126,7 +126,7 @@ def list_backups(layout: Layout, record: ClusterRecord) -> list[Backup]:
 
 
 def list_unowned_backups(layout: Layout, record: ClusterRecord) -> list[Backup]:
-    """Those of earlier releases and clusters in this server's place. Nothing rotates them."""
+    """Those in this server's place that its ledger does not list. Nothing rotates them."""
     first = _first_directory(layout, record)
     directories = {layout.backups}
     if ledger := _current_ledger(layout, record):

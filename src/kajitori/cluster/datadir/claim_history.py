@@ -73,7 +73,7 @@ def with_bindings(history: History, bindings: Iterable[Binding], volume_uids: Ma
     """Return the history after a look at all of the machine's PersistentVolumes, whose uids are given by name.
 
     In `bindings`, `is_used` says that the volume is bound and has a directory. That counts only for a claim without
-    any history, whose pods an earlier release has started.
+    any history, whose pods may have run before the history began.
     """
     current = {each.key: each for each in bindings}
     updated = []

@@ -1,6 +1,6 @@
 """Finds losses inside the datastore, which `lost_state` cannot see from its files. Functions raise CommandError."""
 
-from contextlib import closing, suppress
+from contextlib import suppress
 
 import apsw
 
@@ -17,7 +17,7 @@ from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.kit.errors import CommandError
 from kajitori.storage.interface import Storage
 from kajitori.storage.revision_mark import read_mark
-from kajitori.storage.sqlite_file import open_reader, stored_revision
+from kajitori.storage.sqlite_file import stored_revision
 
 
 def reject_lost_state(layout: Layout, record: ClusterRecord | None) -> None:
@@ -46,7 +46,7 @@ def datastore_fault(layout: Layout, record: ClusterRecord) -> str:
 
 async def check_revision(layout: Layout, record: ClusterRecord, storage: Storage) -> None:
     """Rejects an open datastore that is behind the mark. Also raises StorageError."""
-    reached = read_mark(layout.revision_mark) or 0
+    reached = reached_revision(layout)
     page = await storage.scan("/", limit=1)  # unlike `revision`, this counts every write to etcd, as the mark may
     _reject_rollback(layout, record, page.revision, reached)
 
@@ -60,9 +60,5 @@ def _reject_rollback(layout: Layout, record: ClusterRecord, revision: int, reach
 
 
 def reached_revision(layout: Layout) -> int:
-    """The mark or, for an earlier release, the position of the journal; 0 without both."""
-    if (mark := read_mark(layout.revision_mark)) is not None:
-        return mark
-    with suppress(apsw.Error), closing(open_reader(layout.journal)) as journal:
-        return int(journal.execute("SELECT value FROM meta WHERE name = 'position'").get or 0)
-    return 0
+    """A revision that clients may have seen; 0 if none is known."""
+    return read_mark(layout.revision_mark) or 0

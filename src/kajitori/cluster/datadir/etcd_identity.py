@@ -26,13 +26,13 @@ class Identity:
     """What this server expects of etcd."""
 
     uid: str = ""
-    """Empty before the first start, and after that of an earlier release without a journal."""
+    """Empty before the first start."""
     reached: int = 0
     """A revision that clients may have seen; 0 before the first start."""
     is_loss_accepted: bool = False
     """Whether the next start continues with whatever etcd has."""
     journal_uid: str = ""
-    """The cluster that was served last. It differs from `uid` if an earlier release or a restore has run since."""
+    """The cluster that was served last. It differs from `uid` if a restore has run since."""
 
     def describe_problem(self, found_uid: str) -> str:
         """Return why an etcd must not be served; empty if it may be. `found_uid` is empty if it has no cluster."""
@@ -55,7 +55,7 @@ def read_identity(layout: Layout) -> Identity:
 
 
 def _uid_in_journal(layout: Layout) -> str:
-    """Earlier releases recorded the uid only there."""
+    """The cluster that was served last. It also replaces a file that is missing or damaged."""
     with suppress(apsw.Error), closing(open_reader(layout.journal)) as journal:
         return str(journal.execute("SELECT value FROM meta WHERE name = 'cluster'").get or "")
     return ""

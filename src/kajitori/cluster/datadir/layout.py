@@ -10,7 +10,7 @@ from kajitori.cluster.datadir.sandbox import SandboxLayout
 VOLUMES_ON_DISK = "kajitori-volumes"
 """The name of the directory in --volume-dir to which `volumes` is a link."""
 VOLUME_MARK = ".pvc-generation"
-"""The mark in each copy of the volumes. With this name, earlier releases move it, and delete it in a purge."""
+"""The mark in each copy of the volumes. With this prefix, it is moved and purged with them."""
 VOLUME_CLAIMS = f"{VOLUME_MARK}.claims"
 """Beside the mark: the claim of each volume. Names that contain the mark's are not taken for volumes."""
 CLAIM_HISTORY = f"{VOLUME_MARK}.history"
@@ -200,7 +200,7 @@ class Layout:
 
     @property
     def backups(self) -> Path:
-        """The default place of scheduled backups. With this name, earlier releases also delete it in a purge."""
+        """The default place of scheduled backups."""
         return self.root / "cluster.backups"
 
     @property
@@ -277,7 +277,7 @@ class Layout:
 
     @property
     def volume_list(self) -> Path:
-        """This machine's PersistentVolumes. In this place, earlier releases ignore it, and delete it in a purge."""
+        """This machine's PersistentVolumes."""
         return self.root / "nodes" / "volumes.json"
 
     @property
@@ -321,7 +321,7 @@ class Layout:
 
     @property
     def reserve(self) -> Path:
-        """The directory of the datastore's reserve. Backups leave it out, and earlier releases delete it in a purge."""
+        """The directory of the datastore's reserve. Backups leave it out."""
         return self.root / "parts"
 
     def lease_lock(self, key: str) -> Path:

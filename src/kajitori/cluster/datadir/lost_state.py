@@ -1,7 +1,7 @@
 """Distinguishes a data directory that has lost its datastore, keys or configuration from a new one.
 
 The first file of a new cluster is its revision mark, with 0. The API server raises it before it serves, and from then
-on nothing that is missing is created again. Directories of earlier releases have no mark, so their other files are the
+on nothing that is missing is created again. In a directory without the mark, the other files are the
 evidence. All functions raise CommandError or OSError.
 
 The checks that read the datastore are in `datastore_check`: `up` must not load SQLite, because it forks the components.

@@ -98,7 +98,7 @@ def _is_usable(address: str, servers: Sequence[str]) -> bool:
 
 
 def address_in_use(record: ClusterRecord) -> str:
-    """The first server of an earlier release stores none until it is restarted."""
+    """The stored address or, if the record has none yet, the one that a start would choose."""
     return record.address or choose_address(record)
 
 

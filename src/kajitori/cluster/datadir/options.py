@@ -28,7 +28,7 @@ class Scope(Flag):
     SERVER = auto()
     """Only servers take it. All other options are also options of `join`."""
     SHARED = auto()
-    """A server that joins copies it from the cluster. Servers of earlier releases reject unknown shared options."""
+    """A server that joins copies it from the cluster. One of the previous release rejects a new shared option."""
     MACHINE = auto()
     """It describes this machine, so `restore` keeps the present value."""
 

@@ -13,6 +13,7 @@ from kajitori.cluster.datadir.address_ranges import Ranges, ranges_of
 from kajitori.cluster.datadir.flags import Flags
 from kajitori.cluster.datadir.known_clusters import describe_absence, up_command
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.migration.record import PREVIOUS_DEFAULTS, migrate_record, prepare_rollback
 from kajitori.cluster.datadir.options import NODE_NETWORK, ClusterOptions
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
@@ -20,13 +21,6 @@ from kajitori.kit.files import replace_file
 FORMAT = 9
 """The format that this version writes, and the highest that it reads. Raise it only for a change that the previous
 release would misread."""
-
-FIRST_RELEASE = "1.36"
-"""The Kubernetes version of a cluster that names none."""
-
-_STORED_DEFAULTS = {"backup_volumes": False, "backup_size": 1024}
-"""These values were stored for owners who had chosen none. They count as a choice only if `_CHOSEN` names them."""
-_CHOSEN = "chosen"
 
 Moves = dict[str, list[list[str]]]
 """The steps of a restore (`restore_commit`)."""
@@ -90,7 +84,7 @@ class ClusterRecord(ClusterOptions):
     machine_ip: str = ""
     """The address of a joined machine, by which all others reach it."""
     first_server_ip: str = ""
-    """The same on the first server, which earlier versions recognize by an empty `machine_ip`. Read `address`."""
+    """The same on the first server, which the previous release recognizes by an empty `machine_ip`. Read `address`."""
     interface: str = dataclasses.field(default="", compare=False)
     """The interface on which the machine last had its address. It is no option, so it makes no records differ."""
     left_interface: str = dataclasses.field(default="", compare=False)
@@ -100,7 +94,7 @@ class ClusterRecord(ClusterOptions):
     control_plane: bool = True
     """Whether the API server and the controllers run on this machine. Readers use `role`."""
     had_backup_volumes: bool = dataclasses.field(default=False, compare=False)
-    """Whether the stored `backup_volumes` is true, which only its owner can have chosen."""
+    """Whether the stored `backup_volumes` is true, which only its owner can have chosen (`migration.record`)."""
 
     @property
     def role(self) -> Role:
@@ -248,15 +242,8 @@ def read_record(layout: Layout) -> ClusterRecord | None:
             f"formats 1 to {FORMAT}: use the version that wrote it, or another --data-dir"
         )
     fields = dataclasses.fields(ClusterRecord)
-    values = {field.name: document[field.name] for field in fields if field.name in document}
-    values["had_backup_volumes"] = values.get("backup_volumes") is True
-    for name, value in _STORED_DEFAULTS.items():
-        if values.get(name) == value and name not in document.get(_CHOSEN, ()):
-            del values[name]
-    values.setdefault("kubernetes_version", FIRST_RELEASE)
-    values.setdefault("backup_interval", 0)  # a cluster of an earlier release
-    values.setdefault("mirror_pods", False)
-    values.setdefault("accept_common_name", True)
+    migrated = migrate_record(document)
+    values = {field.name: migrated[field.name] for field in fields if field.name in migrated}
     for field in fields:
         if isinstance(field.default, tuple):
             values[field.name] = tuple(values.get(field.name) or ())
@@ -279,13 +266,8 @@ def _broken(layout: Layout, reason: str) -> BrokenRecord:
 def encode_record(record: ClusterRecord, restore: Moves | None = None) -> bytes:
     """The content of the record's file."""
     state = {"format": FORMAT} | ({} if restore is None else {"restore": restore})
-    # After a rollback, today's defaults would make scheduled backups fail: that release has a fixed budget.
-    backups = {
-        "backup_volumes": record.backup_volumes and record.had_backup_volumes,
-        "backup_size": record.backup_size or _STORED_DEFAULTS["backup_size"],
-        _CHOSEN: record.changed(_STORED_DEFAULTS),
-    }
-    return json.dumps(dataclasses.asdict(record) | backups | state, indent=2).encode()
+    fields = prepare_rollback(dataclasses.asdict(record), chosen=record.changed(PREVIOUS_DEFAULTS))
+    return json.dumps(fields | state, indent=2).encode()
 
 
 def write_record(layout: Layout, record: ClusterRecord, *, restore: Moves | None = None) -> None:

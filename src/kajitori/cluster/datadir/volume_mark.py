@@ -32,7 +32,7 @@ class Mark:
     is_in_use: bool = False
     """Whether pods may have written since."""
     has_history: bool = False
-    """Whether the history of claims beside the mark is complete. Earlier releases keep none, and omit this field."""
+    """Whether the history of claims beside the mark is complete."""
 
     def is_after(self, other: "Mark") -> bool:
         return self.previous_id == other.id or (self.branch == other.branch and self.generation > other.generation)

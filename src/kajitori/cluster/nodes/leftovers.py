@@ -1,7 +1,7 @@
 """Clears what clusters have left active on this host, before a cluster starts.
 
-A killed supervisor leaves its containers running, and `down` of an earlier release left the networks, mounts and
-cgroups of its pods. Their addresses and ports would collide with those of the next cluster.
+A killed supervisor leaves its containers running, with the networks, mounts and cgroups of their pods.
+Their addresses and ports would collide with those of the next cluster.
 """
 
 import asyncio

@@ -58,7 +58,7 @@ class Watchdog:
         while not self.killed_for:
             beats = heartbeat.beats
             await self.clock.sleep(CHECK_S)
-            # After a rollback, the child may be of a release that never beats.
+            # A child that is still starting has not beaten yet.
             if beats and heartbeat.beats == beats:
                 await self._follow_silence(heartbeat, beats)
 

@@ -3,8 +3,7 @@
 A server does not take the address from one with the same priority, so it does not move back after a failure.
 
 Each server takes part in two elections, and holds the address only if it wins both. The one by unicast works on a
-network that drops multicast. The one by multicast reaches the servers that this one does not know yet, and those of
-earlier releases, which have no other.
+network that drops multicast. The one by multicast reaches the servers that this one does not know yet.
 """
 
 from collections.abc import Collection

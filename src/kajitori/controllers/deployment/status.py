@@ -56,7 +56,7 @@ def counters(deployment: Object, rollout: Rollout) -> Object:
         "unavailableReplicas": max(0, total_replicas(every) - available),
     }
     status: Object = {key: min(count, REPLICAS_MAX) for key, count in counts.items() if count}
-    # A ReplicaSet that its controller has seen may lack the count if an older release counted it; then no sum is known.
+    # A ReplicaSet that its controller has seen lacks the count if the gate was off; then no sum is known.
     seen = [rs["status"] for rs in every if status_of(rs).get("observedGeneration")]
     if enabled("DeploymentReplicaSetTerminatingReplicas") and all("terminatingReplicas" in each for each in seen):
         status["terminatingReplicas"] = _sum(every, "terminatingReplicas")

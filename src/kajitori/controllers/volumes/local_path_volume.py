@@ -92,7 +92,7 @@ def _volume_source(storage_class: Object, node: Object, path: str) -> Object:
 def _directory_of(node: Object) -> str:
     """Return the directory for volumes that the node names in an annotation.
 
-    The result is empty if the path is relative or contains "..", or if the node names none, as in earlier releases.
+    The result is empty if the path is relative or contains "..", or if the node names none.
     """
     path = annotations_of(node).get(VOLUMES_DIR, "")
     return path if path.startswith("/") and ".." not in path.split("/") else ""

@@ -9,7 +9,7 @@ import platform
 from kajitori.kubelet.runtime.elf import pause_program
 
 PAUSE_ALIAS = "docker.io/kajitori/pause:1"
-"""The sandbox image's name in earlier builds, which pods may still use. No sandbox is started by this name."""
+"""The name by which pods can use the sandbox image. No sandbox is started by this name."""
 _REPOSITORY = "kajitori.invalid/pause"
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 

@@ -41,7 +41,7 @@ VOLUME_MAX = 16 << 20
 _SAVED_PER_S = 200_000
 """A volume is saved as a whole, so a large one is saved less often."""
 PACKED = "\x7fpacked database: "
-"""Begins a large file in ASCII that is saved by itself and at once. Earlier releases keep it, but do not see it."""
+"""Begins a large file in ASCII that is saved by itself and at once."""
 _STATIC_PODS = "etc/kubernetes/manifests/"
 _OF_REAL_NODES = (
     "/proc/",

@@ -49,7 +49,7 @@ class Lesson:
     """Whether its steps are solved in any order and without help, and scored after `minutes`."""
     has_folder: bool
     """Whether its files and the terminals are in a folder of its own. Without `folder`, they are in the home
-    directory, where the paths in the lessons of earlier releases lead."""
+    directory."""
     nodes: int
     etcd: int
     containers: bool

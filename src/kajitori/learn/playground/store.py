@@ -14,7 +14,7 @@ PODS_MAX, BYTES_MAX = 1000, 32 << 20
 """Beyond these, no object can be created, so that a mistyped `--replicas` does not leave a tab unusable."""
 _PODS = prefix_of(POD)
 _VOLUMES = "/playground/volumes/"
-"""Earlier releases take these for records that no kind has, and keep them."""
+"""The files of volumes are stored as records that no kind has."""
 _BYTES = "latin-1"
 """Turns any value into text and back."""
 

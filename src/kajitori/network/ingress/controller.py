@@ -25,7 +25,7 @@ from kajitori.network.envoy.control.events import NoticeEvents
 from kajitori.network.envoy.control.failing_requests import FailingRequests
 from kajitori.network.envoy.control.secrets import Secrets
 from kajitori.network.envoy.control.source import Source
-from kajitori.network.envoy.process.directory import fallback_certificate, prepare, remove_old_files
+from kajitori.network.envoy.process.directory import fallback_certificate, prepare
 from kajitori.network.envoy.process.envoy import Envoy, EnvoyConfig
 from kajitori.network.envoy.process.log_rotation import keep_log_small
 from kajitori.network.envoy.process.restarts import keep_alive
@@ -217,7 +217,6 @@ class IngressController:
 
     async def _start(self) -> None:
         await self.envoy.start()
-        remove_old_files(self._config.directory)
         listen = self._config.listen
         logger.info("Ingress is listening on ports %d and %d", listen.http_port, listen.https_port)
 

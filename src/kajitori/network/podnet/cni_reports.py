@@ -1,6 +1,6 @@
 """Reports another pod network on a node that has the built-in one: as events, and in an annotation for `why`.
 
-An earlier release used any CNI configuration. The pods that it started with one keep running until their owners replace
+Pods that were started with another network keep running until their owners replace
 them, because a new sandbox would end a pod that is not restarted.
 """
 

@@ -95,7 +95,7 @@ class MachineAddress:
             logger.info("other machines reach this one at %s", address)
 
     def _roles(self, node: Object) -> dict[str, str | None]:
-        # The Ingress of other nodes changes its address at once, which the rules of an earlier release would drop.
+        # The Ingress of other nodes changes its address at once, which rules without that address would drop.
         knows = self._policies_synced is not None and (self._policies_synced.is_set() or knows_ingress(node))
         serving = WITH_IDENTITY if knows else "true"
         return {SERVES_INGRESS: serving if self._serves_ingress else None, INGRESS_IDENTITY: "true" if knows else None}

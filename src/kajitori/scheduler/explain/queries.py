@@ -19,7 +19,7 @@ logger = logging.getLogger("kajitori.scheduler")
 
 _RECONNECT = Backoff(initial_s=0.2, max_s=5.0)
 _UNSUPPORTED_RETRY_S = 300.0
-"""Upstream's API server and earlier releases do not serve queries; the latter may be upgraded."""
+"""Upstream's API server does not serve queries, but another server may take its place."""
 
 
 class Queries:

@@ -22,11 +22,11 @@ from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.client.transport import TransportSettings
 from kajitori.cluster.datadir.addresses import address_of
 from kajitori.cluster.datadir.network_options import checked_domain
-from kajitori.cluster.datadir.record import FIRST_RELEASE
 from kajitori.kit.clock import Clock
 from kajitori.kit.errors import CommandError
 from kajitori.machines.survey import server_time_s
 from kajitori.network.family import IPFamily, family_of
+from kajitori.upstream.release import RELEASE
 
 CLUSTER_INFO = "/api/v1/namespaces/kube-public/configmaps/cluster-info"
 FACTS = "kajitori-cluster"
@@ -47,7 +47,7 @@ class ClusterFacts:
     node_network: str
     """The range of the first machine's nodes."""
     cluster_domain: str = CLUSTER_DOMAIN
-    kubernetes_version: str = FIRST_RELEASE
+    kubernetes_version: str = RELEASE
     mirror_pods: bool = False
 
     @property

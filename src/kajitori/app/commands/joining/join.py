@@ -29,6 +29,8 @@ from kajitori.cluster.datadir import data_dir
 from kajitori.cluster.datadir.backups import claim_new_directory
 from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.locks import is_running
+from kajitori.cluster.datadir.migration.files import migrate
 from kajitori.cluster.datadir.record import ClusterRecord, read_record, write_record
 from kajitori.cluster.datadir.volume_disk import with_linked_disk
 from kajitori.cluster.sandbox.registry import is_named
@@ -51,6 +53,8 @@ def join(options: JoinOptions) -> None:
         _start_again(layout, before, options)
         return
     _reject_other_cluster(layout, before, options)
+    if before is not None and not is_running(layout):
+        migrate(layout, before)
     if options.control_plane:
         from kajitori.app.commands.joining.server_join import join_as_server
 

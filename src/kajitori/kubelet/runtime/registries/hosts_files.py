@@ -26,9 +26,7 @@ def write_hosts_files(directory: Path, registries: Registries) -> None:
     files = hosts_files(registries)
     directory.mkdir(mode=0o700, exist_ok=True)
     for entry in directory.iterdir():
-        if entry.is_symlink():  # earlier releases linked to the host's entries, which must not be overwritten
-            entry.unlink()
-        elif entry.name not in files:
+        if entry.name not in files:
             shutil.rmtree(entry, ignore_errors=True)
     for name, text in files.items():
         if not (file := directory / name / "hosts.toml").exists() or file.read_bytes() != text.encode():

@@ -77,7 +77,7 @@ class _Server:
         if not self._variable("POSTGRES_PASSWORD") and method != "trust":
             raise Failure(_NO_PASSWORD)
         if set(self._machine.files.names(self._directory)) - {"postmaster.pid", "pg_hba.conf"}:
-            # Earlier releases have saved such volumes.
+            # A saved playground may have such a volume, and must still start.
             self._log(f'WARNING:  directory "{self._directory}" is not empty, which the real initdb would reject')
         self._machine.files.write(f"{self._directory}/pg_hba.conf", _rule(method))
 

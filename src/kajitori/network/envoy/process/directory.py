@@ -2,7 +2,6 @@
 
 import json
 import logging
-import shutil
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -14,7 +13,6 @@ from kajitori.network.envoy.resources.listeners import FALLBACK_CERTIFICATE
 logger = logging.getLogger(__name__)
 
 _FALLBACK_FILE = "fallback.json"
-_OF_EARLIER_VERSIONS = ("clusters.json", "listeners.json", "routes.json", "certificates", "endpoints", "routes")
 
 
 def prepare(directory: Path) -> None:
@@ -34,13 +32,3 @@ def fallback_certificate(directory: Path, make: Callable[[], tuple[bytes, bytes]
         except OSError as error:
             logger.warning("cannot save the fallback certificate, so it changes at the next start: %s", error)
     return certificate_resource(FALLBACK_CERTIFICATE, chain.encode(), key.encode())
-
-
-def remove_old_files(directory: Path) -> None:
-    """Earlier versions gave Envoy its resources in files, private keys among them."""
-    for name in _OF_EARLIER_VERSIONS:
-        path = directory / name
-        if path.is_dir():
-            shutil.rmtree(path, ignore_errors=True)
-        else:
-            path.unlink(missing_ok=True)

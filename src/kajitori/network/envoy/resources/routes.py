@@ -29,7 +29,7 @@ from kajitori.network.envoy.resources.table import Table
 Resource = dict[str, Any]
 
 ROUTES = "ingresses"
-"""Not `ingress`, which an Envoy of an earlier release follows until it is replaced: it cannot use parts."""
+"""The name of the route configuration. An Envoy that outlives an upgrade keeps following it."""
 NOT_FOUND = "404: no Ingress has a rule for this host and path\n"
 EVERYTHING = {"prefix": "/"}
 PLAIN_HTTP = {"name": "x-forwarded-proto", "string_match": {"exact": "http"}}

@@ -14,8 +14,6 @@ from dataclasses import dataclass
 
 VOLUMES_DIRECTORY = "saved-volumes"
 FILES, REMOVED, CHANGES = "files", "removed", "changes"
-SINGLE_VOLUMES_MEMBER = "volumes.tar"
-"""In the first format of backups, one tar archive has the directories of all volumes."""
 
 VOLUMES_FIELD = "saved_volumes"
 """Each `SavedVolume`, by its name."""
