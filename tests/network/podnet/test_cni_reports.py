@@ -1,55 +1,34 @@
 """What another pod network has left on a node is reported or removed, and nothing else is."""
 
-import json
-from functools import partial
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import Mock
 
 from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import annotations_of
-from kajitori.api.objects.other_networks import OTHER_NETWORK, OtherNetwork, other_network_of
+from kajitori.api.objects.other_networks import OTHER_NETWORK, ignored_files
 from kajitori.network.kernel.links import Link
-from kajitori.network.podnet import cni_reports, cni_results
+from kajitori.network.podnet import cni_reports
 from kajitori.network.podnet.cni import plan_abandoned_bridges
 from kajitori.network.podnet.vxlan import plan_rival_removal
-from tests.support.doubles import running, write_files
+from tests.support.doubles import running
 from tools.harness.fakes.cluster import ControlPlane
 
 
-def start_pod(root, name, network, pods="pods"):
-    result = {
-        "containerId": f"id-{name}",
-        "networkName": network,
-        "cniArgs": [["K8S_POD_UID", f"uid-{name}"], ["K8S_POD_NAMESPACE", "shop"], ["K8S_POD_NAME", name]],
-        "result": {"interfaces": [{"name": "veth"}, {"name": "eth0", "sandbox": str(root / name)}]},
-    }
-    write_files(root, {f"{network}-{name}-eth0": json.dumps(result), name: "", f"{pods}/uid-{name}/hosts": ""})
-
-
-async def test_files_and_pods_are_reported_once_and_until_they_are_gone(tmp_path, monkeypatch):
-    monkeypatch.setattr(cni_results, "RESULTS", [tmp_path])
-    monkeypatch.setattr(cni_reports, "forget_host_ports", forget := AsyncMock())
-    for pod in (("stray", "cbr0"), ("own", "kajitori"), ("delegated", "multus"), ("far", "cbr0", "other-node")):
-        start_pod(tmp_path, *pod)
-    write_files(tmp_path, {"ipam/kajitori/10.244.0.3": "id-delegated\r\neth0", "podman-1-eth0": "{}"})
-    find, warn = partial(cni_results.find_stray_pods, tmp_path / "ipam", tmp_path / "pods"), Mock()
+async def test_files_are_reported_once_and_until_they_are_gone(tmp_path):
+    warn = Mock()
     file = tmp_path / "10-flannel.conflist"
     async with ControlPlane() as plane:
-        reports = cni_reports.OtherNetworkReports("n", plane.client, plane.clock, find, warn)
+        reports = cni_reports.OtherNetworkReports("n", plane.client, plane.clock, warn)
         async with running(reports.run()):
             for _ in range(2):
                 reports.note_ignored([file])
                 await plane.clock.advance(2)
             await plane.client.create(NODE, {"metadata": {"name": "n"}})
             await plane.clock.advance(60)
-            reported = other_network_of(await plane.client.get(NODE, "n"))
-            assert reported == OtherNetwork([str(file)], {"uid-stray": "shop/stray"})
+            assert ignored_files(await plane.client.get(NODE, "n")) == [str(file)]
             reports.note_ignored([])
             await plane.clock.advance(2)
-            (tmp_path / "stray").unlink()
-            await plane.clock.advance(cni_reports.POLL_S)
             assert OTHER_NETWORK not in annotations_of(await plane.client.get(NODE, "n"))
-    assert [call.args[0] for call in warn.call_args_list] == ["CNIConfigIgnored", "PodsOnOtherNetwork"]
-    forget.assert_awaited_once_with("id-stray")
+    assert [call.args[0] for call in warn.call_args_list] == ["CNIConfigIgnored"]
 
 
 def link(kind, *addresses, bridge=""):

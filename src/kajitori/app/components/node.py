@@ -90,7 +90,6 @@ from kajitori.network.podnet.cni import PodNetwork
 from kajitori.network.podnet.cni_chain import CniChain
 from kajitori.network.podnet.cni_plugins import provide_plugins
 from kajitori.network.podnet.cni_reports import OtherNetworkReports
-from kajitori.network.podnet.cni_results import find_stray_pods
 from kajitori.network.podnet.ingress_address import IngressAddress
 from kajitori.network.podnet.link_repair import LinkReconciler
 from kajitori.network.podnet.machine_address import MachineAddress
@@ -398,8 +397,7 @@ class _Node:
         if not self._record.has_pod_network:
             is_mounted_by_user = directories.bin_dir not in plugin_directories(self._layout)
             return [] if is_mounted_by_user else [keep("the CNI plugins", copy_plugins)]
-        find_strays = partial(find_stray_pods, pod_network_config(*node).ipam_dir, kubelet_config(*node).pods_dir)
-        reports = OtherNetworkReports(self._name, client, self._clock, find_strays, self._warn)
+        reports = OtherNetworkReports(self._name, client, self._clock, self._warn)
         chain = CniChain(directories, self._clock, partial(self._warn, "InvalidCNIConfig"), reports.note_ignored)
         return [
             keep("the CNI configuration", chain.run),

@@ -1,8 +1,4 @@
-"""Reports another pod network on a node that has the built-in one: as events, and in an annotation for `why`.
-
-Pods that were started with another network keep running until their owners replace
-them, because a new sandbox would end a pod that is not restarted.
-"""
+"""Reports another pod network on a node that has the built-in one: as events, and in an annotation for `why`."""
 
 import logging
 from collections.abc import Callable, Sequence
@@ -11,41 +7,29 @@ from pathlib import Path
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import annotations_of
-from kajitori.api.objects.other_networks import OTHER_NETWORK, OtherNetwork
+from kajitori.api.objects.other_networks import OTHER_NETWORK, annotation_for
 from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
 from kajitori.kit.duty import Duty
 from kajitori.network.errors import NetworkError
-from kajitori.network.podnet.cni_results import StrayPod
-from kajitori.network.podnet.host_ports import forget_host_ports
 from kajitori.network.sync.changes import Changes
 
 logger = logging.getLogger(__name__)
 
-POLL_S = 10.0
 _FILES_MAX = 10
 _RETRY = Backoff(initial_s=1.0, max_s=60.0)
 
 
 class OtherNetworkReports:
-    def __init__(
-        self,
-        node: str,
-        client: Client,
-        clock: Clock,
-        find_strays: Callable[[], Sequence[StrayPod]],
-        warn: Callable[[str, str], None],
-    ) -> None:
+    def __init__(self, node: str, client: Client, clock: Clock, warn: Callable[[str, str], None]) -> None:
         """`warn` records an event for the Node, with a reason and a message."""
         self._node = node
         self._client = client
-        self._find_strays = find_strays
         self._warn = warn
         self._changes = Changes(clock, 1.0)
         self._duty = Duty(f"publishing the condition {OTHER_NETWORK}", logger, clock)
         self._files: list[str] = []
-        self._strays: Sequence[StrayPod] = ()
 
     def note_ignored(self, ignored: Sequence[Path]) -> None:
         """Take the CNI configurations that the node ignores now."""
@@ -62,25 +46,11 @@ class OtherNetworkReports:
             self._changes.mark()
 
     async def run(self) -> None:
-        """Runs until cancelled. It polls only while pods remain to be replaced."""
+        """Runs until cancelled."""
         await self._changes.follow(self._sync, _RETRY, self._duty)
 
     async def _sync(self) -> None:
-        strays = self._find_strays()
-        if new := [each for each in strays if each not in self._strays]:
-            # The runtime will not call that network's plugins again, so these rules would hide the successor's ports.
-            for pod in new:
-                await forget_host_ports(pod.container_id)
-            names = ", ".join(sorted(each.name for each in new))
-            self._warn(
-                "PodsOnOtherNetwork", f"replace these pods, whose addresses are from another pod network: {names}"
-            )
-        self._strays = strays
-        if strays:
-            self._changes.mark_in(POLL_S)
-        await self._annotate(OtherNetwork(self._files, {each.uid: each.name for each in strays}).to_annotation())
-
-    async def _annotate(self, text: str | None) -> None:
+        text = annotation_for(self._files)
         try:
             if annotations_of(await self._client.get(NODE, self._node)).get(OTHER_NETWORK) != text:
                 await self._client.patch(NODE, self._node, {"metadata": {"annotations": {OTHER_NETWORK: text}}})

@@ -82,32 +82,3 @@ def read_host_ports() -> Iterator[tuple[str, int]]:
             for mapping in json.loads(text)["capabilityArgs"]["portMappings"] if '"io.kajitori.' in text else ():
                 fields = {name.lower(): value for name, value in mapping.items()}  # Go reads names in any case
                 yield fields["protocol"].lower(), int(fields["hostport"])
-
-
-@dataclass(frozen=True, slots=True)
-class StrayPod:
-    """A pod whose address the built-in network has not reserved. `name` includes the namespace."""
-
-    uid: str
-    name: str
-    container_id: str
-
-
-def find_stray_pods(ipam_dir: Path, pods_dir: Path) -> list[StrayPod]:
-    """The pods of one node that another network has set up. `pods_dir` has a directory for each of the node's pods."""
-    found = set()
-    for path in (path for directory in RESULTS for path in directory.glob("*-eth0")):
-        with suppress(OSError, ValueError, KeyError, TypeError):  # also for a container that is no pod
-            document = json.loads(path.read_text())
-            pod = dict(document["cniArgs"])
-            sandboxes = [link["sandbox"] for link in document["result"].get("interfaces", ()) if link.get("sandbox")]
-            is_running = (pods_dir / pod["K8S_POD_UID"]).is_dir() and all(Path(each).exists() for each in sandboxes)
-            if is_running and document["networkName"] != CNI_NETWORK:
-                name = f"{pod['K8S_POD_NAMESPACE']}/{pod['K8S_POD_NAME']}"
-                found.add(StrayPod(pod["K8S_POD_UID"], name, document["containerId"]))
-    # A plugin that delegates has a network of its own name. host-local notes the sandbox in a file for each address.
-    reserved = set()
-    for path in (ipam_dir / CNI_NETWORK).glob("*"):
-        with suppress(OSError):
-            reserved.update(path.read_text(errors="replace").split())
-    return [pod for pod in found if pod.container_id not in reserved]

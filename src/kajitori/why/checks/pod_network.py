@@ -1,11 +1,11 @@
-"""A pod installs a pod network that its Kajitori node ignores, or has its address from such a network."""
+"""A pod installs a pod network that its Kajitori node ignores."""
 
 import re
 from pathlib import PurePosixPath
 
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, name_of, spec_of, uid_of
-from kajitori.api.objects.other_networks import other_network_of
+from kajitori.api.meta import Object, name_of, spec_of
+from kajitori.api.objects.other_networks import ignored_files
 from kajitori.api.objects.pods import node_name
 from kajitori.why.check import Text, check
 from kajitori.why.observations import Blocker, Observations
@@ -20,21 +20,13 @@ from kajitori.why.view import View
         "its node ignores {file}: no pod network needs installing, because Kajitori has one built in",
         "delete this add-on; to test a CNI plugin, create a cluster with `--disable cni`",
     ),
-    address=Text(
-        "PodsOnOtherNetwork",
-        "it has its address from another pod network, so another pod may have the same",
-        "delete the pod, and create it again if it has no controller",
-    ),
 )
 async def find(pod: Object, view: View) -> Observations:
     # Most users of a namespace may not read Nodes, which is no reason to doubt their pods.
     node = await view.find(core.NODE, node_name(pod))
     if node is None:
         return
-    other = other_network_of(node)
-    if uid_of(pod) in other.pods:
-        yield Blocker("address")
-    for file in other.files:
+    for file in ignored_files(node):
         if _is_installer_of(pod, file):
             yield Blocker("add_on", {"file": file})
 
