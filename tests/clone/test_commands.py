@@ -28,6 +28,7 @@ def _no_other_cluster(monkeypatch, tmp_path):
         (("up", f"--from={DUMP}", "--store=memory"), "a copy is kept in SQLite"),
         (("up", "--from=prod"), "there is no such file, and it is not a usable context"),
         (("up", "--from="), "name a context or a file"),
+        (("test", "--mount=/a:/a", "true"), "--mount needs --containers"),
         (("test", f"--from={DUMP}", "--containers", "true"), "cannot have real nodes"),
     ],
 )

@@ -82,7 +82,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    options = "nodes, apiserver, containers, images, kubernetes_version, feature_gates"
+    options = "nodes, apiserver, containers, images, mounts, kubernetes_version, feature_gates"
     config.addinivalue_line("markers", f"cluster({options}): the cluster of a test")
     config.addinivalue_line("markers", f"explore({', '.join(MARKER_OPTIONS)}): repeat a test once per fault point")
 

@@ -87,13 +87,16 @@ class ClusterPool:
         *,
         containers: bool = False,
         images: Sequence[str | Path] = (),
+        mounts: Sequence[str] = (),
         kubernetes_version: str | None = None,
         feature_gates: str = "",
     ) -> Iterator[Cluster]:
         """A new cluster, removed afterwards. `nodes` is a number, a list of node groups, or the path of a file with
         them. `apiserver` has flags such as `--enable-admission-plugins=NAME`. With `containers`, the nodes are real,
-        and have the `images` (see `ContainerCluster.load_image`). `kubernetes_version` and `feature_gates` are written
-        as for the options of those names."""
+        and have the `images` (see `ContainerCluster.load_image`) and the `mounts`, each as `HOST:NODE`.
+        `kubernetes_version` and `feature_gates` are written as for the options of those names."""
+        if mounts and not containers:
+            raise ValueError("mounts needs containers=True: simulated nodes have no files")
         if images and not containers:
             raise ValueError("images needs containers=True: simulated nodes run no images")
         if not isinstance(nodes, int | str | Path | list | tuple) or (isinstance(nodes, int) and nodes < 0):
@@ -108,6 +111,7 @@ class ClusterPool:
             require_linux("containers=True")
             from kajitori.testing.containers import cluster_with_containers
 
+            flags += tuple(f"--mount={each}" for each in ([mounts] if isinstance(mounts, str) else mounts))
             with cluster_with_containers(nodes, flags, [images] if isinstance(images, str | Path) else images) as real:
                 yield real
             return

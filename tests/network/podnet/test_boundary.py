@@ -153,6 +153,28 @@ async def test_the_firewall_judges_the_clients_address_link_and_destination(mach
         assert await machine.reached(allowed := {"host port", "announced address"}) == allowed
 
 
+async def test_the_first_datagram_for_an_allowed_port_arrives_and_gets_a_response(machine, namespace):
+    machine.sh(f"{CLOSED}; nft add rule inet own in udp dport 30053 accept")
+    machine.sh("nft add rule inet kajitori-proxy services udp dport 30053 dnat ip to 10.244.0.5:53")
+    machine.api.put(SERVICE, {"metadata": {"name": "dns"}, "spec": {"ports": [{"protocol": "UDP", "nodePort": 30053}]}})
+    async with machine.guarded():
+        await open_firewall(NETWORK, [])
+        with (
+            namespace.socket(kind=socket.SOCK_DGRAM, netns="pod") as server,
+            namespace.socket(kind=socket.SOCK_DGRAM, netns="lan") as client,
+        ):
+            server.bind(("10.244.0.5", 53))
+            client.connect(("192.0.2.1", 30053))
+            for each in (server, client):
+                each.settimeout(20)
+            client.send(b"a" * 4000)  # in fragments
+            client.send(b"b")
+            (first, sender), (second, _) = server.recvfrom(9999), server.recvfrom(9999)
+            assert (sorted([first, second]), sender[0]) == ([b"a" * 4000, b"b"], "192.0.2.5")
+            server.sendto(b"!", sender)
+            assert client.recv(1) == b"!"
+
+
 async def test_a_single_rule_closes_a_port(machine):
     machine.sh("iptables -A INPUT -p tcp --dport 30080 -j DROP")
     async with machine.guarded():

@@ -84,13 +84,14 @@ def _kajitori(layout: Layout, arguments: Sequence[str]) -> None:
 
 
 def run_with_containers(
-    command: Sequence[str], nodes: int | Path, apiserver: Sequence[str], images: Sequence[str]
+    command: Sequence[str], nodes: int | Path, apiserver: Sequence[str], images: Sequence[str], mounts: Sequence[str]
 ) -> int:
     """`kajitori test --containers`. Returns the command's exit code, as shells do. Raises CommandError."""
     from kajitori.app.test_cluster.server_flags import for_test_cluster
 
+    flags = (*for_test_cluster(apiserver), *(f"--mount={each}" for each in mounts))
     with (
-        container_cluster(nodes, for_test_cluster(apiserver), images) as layout,
+        container_cluster(nodes, flags, images) as layout,
         signal_relay(_PASSED_ON) as pass_on,
     ):
         path = os.pathsep.join(filter(None, (os.environ.get("PATH"), sysconfig.get_path("scripts"))))

@@ -61,6 +61,7 @@ _gates_option = click.option("--feature-gates", multiple=True, metavar="NAME=BOO
     metavar="FILE|TAG=DIR",
     help="With --containers, load an archive, or build an image.toml or a Dockerfile. Repeatable.",
 )
+@click.option("--mount", multiple=True, metavar="HOST:NODE", help="With --containers, mount a host path. Repeatable.")
 @exploration_options
 @click.argument("command", nargs=-1, required=True, type=click.UNPROCESSED)
 def test(
@@ -72,6 +73,7 @@ def test(
     etcd: int | None,
     containers: bool,
     image: tuple[str, ...],
+    mount: tuple[str, ...],
     command: tuple[str, ...],
     **exploration: Any,
 ) -> None:
@@ -83,6 +85,8 @@ def test(
     check_exploration(exploration)
     if image and not containers:
         raise click.UsageError("--image needs --containers")
+    if mount and not containers:
+        raise click.UsageError("--mount needs --containers")
     if containers and source is not None:
         raise click.UsageError("--from: a copy cannot have real nodes; omit --containers")
     if etcd and (containers or source is not None):
@@ -94,7 +98,7 @@ def test(
         require_linux("--containers")
         from kajitori.app.test_cluster.containers import run_with_containers
 
-        sys.exit(run_with_containers(command, nodes, apiserver_arg, image))
+        sys.exit(run_with_containers(command, nodes, apiserver_arg, image, mount))
     gc.disable()  # startup creates no garbage; the collector is enabled when the cluster is ready
     if exploration["operator"]:
         sys.exit(run_with_operator(command, nodes, apiserver_arg, exploration))
