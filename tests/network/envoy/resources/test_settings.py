@@ -76,7 +76,7 @@ def test_alias_does_not_take_over_an_existing_host() -> None:
 
 def test_catch_all_source_range_blocks_nobody() -> None:
     """cert-manager writes them for its own path. They must not change how the host's other paths are treated."""
-    assert read(whitelist_source_range="0.0.0.0/0,::/0") == (Settings(), [])
+    assert read(whitelist_source_range="0.0.0.0/0,::/0") == (Settings(https_redirect=True), [])
     assert read(whitelist_source_range="0.0.0.0/0")[0].allowed == ("0.0.0.0/0",)
     solver = ingress("solver", "/token", annotations={"whitelist-source-range": "0.0.0.0/0,::/0"})
     assert not any("%2" in str(route["match"]) for route in routes_of(compiled(ingress("web", "/"), solver)))
