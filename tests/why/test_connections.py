@@ -6,13 +6,13 @@ from collections import Counter
 import pytest
 
 from kajitori.api.meta import key_of
+from kajitori.kit.translations import translate
 from kajitori.network.policy.documents import read_policy
 from kajitori.network.policy.pods import pod_of
 from kajitori.network.policy.rules import PolicyRules
 from kajitori.why.connections import connection_hops, explain_connection
 from kajitori.why.explanation import WhyError
 from kajitori.why.policies import End
-from kajitori.why.translations import translate_hop
 from tests.support.network import policies as some
 from tests.support.why import grant, pod
 
@@ -52,7 +52,7 @@ def test_the_verdict_is_that_of_the_compiled_rules():
             passes = all(some.passes(each.rules, some.Connection(source.ip, target.ip, *port)) for each in nodes)
             hops = connection_hops(policies, source, target, port)
             assert all(hop.state == "ok" for hop in hops) == passes, (seed, hops)
-            assert [hop.message for hop in hops if translate_hop(hop.message, "ja").isascii()] == []
+            assert [hop.message for hop in hops if translate(hop.message, "ja").isascii()] == []
             outcomes.update(hop.reason for hop in hops)
     assert min(outcomes[reason] for reason in ("Allowed", "Isolated", "NotIsolated", "Local")) > 100
 

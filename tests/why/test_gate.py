@@ -20,7 +20,6 @@ from kajitori.why.masking import Mask
 from kajitori.why.objects import explain_object
 from kajitori.why.repairs import Command, create, create_service_account, delete, patch, put
 from kajitori.why.text import render
-from kajitori.why.translations import translate_sentence
 from kajitori.why.view import View
 from tests.support.why import grant
 from tests.why.catalogue.manifests import DATA, READER, WEB, app, behave, binding, claim, doc, ingress, service
@@ -194,10 +193,6 @@ def test_a_sibling_is_no_typing_error():
     siblings = "data-eu:data-us db-ro:db-rw db-r:db-ro db-1:db-2 v12:v21 east:west jane:janet prod:nprod db:db-a"
     assert all(is_typo(*each.split(":")) for each in typos.split())
     assert not any(is_typo(*each.split(":")) for each in siblings.split())
-
-
-def test_each_risk_has_a_japanese_text():
-    assert [each for each in Risk if translate_sentence(each, "ja") == each] == []
 
 
 OOM = behave("labels: {app: web}, runsFor: 1s, reason: OOMKilled")

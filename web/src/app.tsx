@@ -3,7 +3,7 @@
 import type { ComponentChildren, ComponentType } from "preact";
 import { useEffect, useErrorBoundary, useRef, useState } from "preact/hooks";
 import { about, kindOf, namespace, outage } from "./api/cluster";
-import { signedOut } from "./api/http";
+import { signedOut, textOf } from "./api/http";
 import { useReadableKinds } from "./api/permissions";
 import { useRows } from "./api/rows";
 import { useCall } from "./api/use-call";
@@ -192,7 +192,7 @@ function Preferences() {
 
 function Outage() {
   if (!outage.value) return null;
-  const { reason, code, message } = outage.value;
+  const { reason, code } = outage.value;
   let title = t("The API server is not responding.", "APIサーバーが応答していません。");
   if (reason === "Stopped") title = t("kajitori dashboard has stopped.", "kajitori dashboardが停止しています。");
   if (code === 401)
@@ -208,7 +208,7 @@ function Outage() {
         "最後に取得した状態を表示しています。自動的に再接続します。",
       )}
       <small>
-        <Message text={message} />
+        <Message text={textOf(outage.value)} />
       </small>
     </p>
   );

@@ -19,6 +19,7 @@ from kajitori.client.wire import WireResponse
 from kajitori.kit.clock import Clock
 from kajitori.kit.deadlines import Deadlines
 from kajitori.kit.shares import SharedSlots
+from kajitori.kit.translations import Message
 
 T = TypeVar("T")
 
@@ -135,7 +136,8 @@ class Transport:
             raise self._timeout_error(method, target) from None
 
     def _timeout_error(self, method: str, target: str) -> Disconnected:
-        return Disconnected(f"{self.address}: {method} {target}: no response within {self._settings.timeout_s:g} s")
+        problem = Message("no response within {limit} s", limit=f"{self._settings.timeout_s:g}")
+        return Disconnected(f"{self.address}: {method} {target}: " + problem)
 
     async def _request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> WireResponse:
         """Send a request when a slot is free."""

@@ -16,6 +16,7 @@ from typing import Any
 from kajitori.api.meta import Object
 from kajitori.api.values.go_durations import duration_ns
 from kajitori.kit.syntax_errors import literal
+from kajitori.kit.translations import Message
 
 log = logging.getLogger("kajitori.configuration")
 
@@ -91,7 +92,7 @@ class Section:
             raise BadConfiguration(f"{path}: the document is not a mapping: begin it with `kind:`")
         section = Section(path, "", document, lenient)
         for key in repeated:
-            section._strictly(BadConfiguration(f"{path}: {key}: keep one of them"))
+            section._strictly(BadConfiguration(f"{path}: {key}: " + Message("keep one of them")))
         if others := _further_kinds(data):
             log.warning("%s: only the first document is read; ignored: %s", path, ", ".join(others))
         return section
@@ -116,13 +117,14 @@ class Section:
         """Reject a document of another kind."""
         accepted = [f"{group}/{version}" for version in versions]
         if self.fields.get("kind") != kind:
-            raise self.error("kind", f"{self.fields.get('kind')!r}: must be {kind}")
+            raise self.error("kind", f"{self.fields.get('kind')!r}: " + Message("must be {value}", value=kind))
         if self.fields.get("apiVersion") not in accepted:
-            raise self.error("apiVersion", f"{self.fields.get('apiVersion')!r}: must be {' or '.join(accepted)}")
+            rule = Message("must be {value}", value=" or ".join(accepted))
+            raise self.error("apiVersion", f"{self.fields.get('apiVersion')!r}: " + rule)
         return self
 
     def error(self, field: str, text: str) -> BadConfiguration:
-        return BadConfiguration(f"{self.file}: {self.at(field)}: {text}")
+        return BadConfiguration(f"{self.file}: {self.at(field)}: " + text)
 
     def at(self, field: str) -> str:
         return f"{self.place}.{field}" if self.place and field else self.place or field
@@ -131,19 +133,24 @@ class Section:
         """Reject fields with other names than these."""
         for name in self.fields:
             if name not in names:
-                self._strictly(self.error(name, f"unknown field; known fields are {', '.join(names)}"))
+                self._strictly(
+                    self.error(name, Message("unknown field; known fields are {names}", names=", ".join(names)))
+                )
         return self
 
     def text(self, name: str, default: str = "", *, required: bool = False, one_of: Sequence[str] = ()) -> str:
         value = self.fields.get(name)
         if value is None or value == "":
             if required:
-                raise self.error(name, "required" + (f": one of {', '.join(one_of)}" if one_of else ""))
+                raise self.error(
+                    name,
+                    Message("required") + (Message(": one of {values}", values=", ".join(one_of)) if one_of else ""),
+                )
             return default
         if not isinstance(value, str):  # it may be a secret, so only its type is shown
-            raise self.error(name, f"is a {literal(value)}: must be a string, so put it in quotes")
+            raise self.error(name, Message("is a {value}: must be a string, so put it in quotes", value=literal(value)))
         if one_of and value not in one_of:
-            raise self.error(name, f"{value!r}: must be one of {', '.join(one_of)}")
+            raise self.error(name, f"{value!r}: " + Message("must be one of {one_of}", one_of=", ".join(one_of)))
         return value
 
     def binary(self, name: str, remedy: str = "copy the complete value again") -> bytes:
@@ -158,7 +165,7 @@ class Section:
         values = self._list(name)
         for value in values:
             if not isinstance(value, str):
-                raise self.error(name, f"{value!r}: must be a list of strings")
+                raise self.error(name, f"{value!r}: " + Message("must be a list of strings"))
         return tuple(values)
 
     def flag(self, name: str, default: bool = False) -> bool:
@@ -166,7 +173,7 @@ class Section:
         if value is None:
             return default
         if not isinstance(value, bool):
-            raise self.error(name, f"{value!r}: must be true or false")
+            raise self.error(name, f"{value!r}: " + Message("must be true or false"))
         return value
 
     def number(self, name: str, default: int) -> int:
@@ -174,7 +181,7 @@ class Section:
         if value is None:
             return default
         if not isinstance(value, int) or isinstance(value, bool):
-            raise self.error(name, f"{value!r}: must be a whole number")
+            raise self.error(name, f"{value!r}: " + Message("must be a whole number"))
         return value
 
     def seconds(self, name: str, default: float) -> float:
@@ -183,7 +190,7 @@ class Section:
             return default
         found = duration_s(value) if isinstance(value, str) else None
         if found is None:
-            raise self.error(name, f"{value!r}: must be a duration like 30s or 5m")
+            raise self.error(name, f"{value!r}: " + Message("must be a duration like 30s or 5m"))
         return found
 
     def section(self, name: str) -> "Section":
@@ -192,7 +199,7 @@ class Section:
         if value is None:
             value = {}
         if not isinstance(value, dict):
-            raise self.error(name, "must be a mapping")
+            raise self.error(name, Message("must be a mapping"))
         return Section(self.file, self.at(name), value, self.lenient, self.in_use)
 
     def has(self, name: str) -> bool:
@@ -203,7 +210,7 @@ class Section:
         for number, value in enumerate(self._list(name)):
             place = f"{self.at(name)}[{number}]"
             if not isinstance(value, dict):
-                raise BadConfiguration(f"{self.file}: {place}: must be a mapping")
+                raise BadConfiguration(f"{self.file}: {place}: " + Message("must be a mapping"))
             yield Section(self.file, place, value, self.lenient, self.in_use)
 
     def _list(self, name: str) -> list[Any]:
@@ -211,7 +218,7 @@ class Section:
         if value is None:
             return []
         if not isinstance(value, list):
-            raise self.error(name, "must be a list")
+            raise self.error(name, Message("must be a list"))
         return value
 
     def document(self) -> Object:

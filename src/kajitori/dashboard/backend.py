@@ -18,6 +18,7 @@ from kajitori.dashboard.course import Course
 from kajitori.dashboard.params import Params
 from kajitori.dashboard.usage import Usage
 from kajitori.history.reading import NoJournal
+from kajitori.kit.translations import Message
 from kajitori.why.explanation import WhyError
 
 _INVALID = (WhyError, YamlError, orjson.JSONDecodeError)
@@ -35,7 +36,9 @@ def problem_from(error: Exception) -> Object:
     if isinstance(error, StatusError | Disconnected):
         return problem_of(error)
     log.error("a request failed", exc_info=error)
-    return problem_of(InternalError(f"the dashboard cannot read the server's response: {error!r}"))
+    return problem_of(
+        InternalError(Message("the dashboard cannot read the server's response: {error}", error=repr(error)))
+    )
 
 
 class Backend:

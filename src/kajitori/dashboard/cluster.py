@@ -11,6 +11,7 @@ from kajitori.client.interface import Disconnected
 from kajitori.client.verbs import WireClient, error_of
 from kajitori.client.wire import WireResponse, read_all
 from kajitori.kit.clock import Clock
+from kajitori.kit.translations import Message, translate
 from kajitori.learn.shell.call import Connection, Containers
 
 USER_AGENT = "kajitori-dashboard"
@@ -19,8 +20,13 @@ USER_AGENT = "kajitori-dashboard"
 def problem_of(error: StatusError | Disconnected) -> Object:
     """The form in which the page gets every error."""
     if isinstance(error, Disconnected):
-        return {"code": 502, "reason": "Disconnected", "message": str(error)}
-    return {"code": error.status_code, "reason": error.status_reason, "message": error.message}
+        return new_problem(502, "Disconnected", str(error))
+    return new_problem(error.status_code, error.status_reason, error.message)
+
+
+def new_problem(code: int, reason: str, message: str) -> Object:
+    problem = {"code": code, "reason": reason, "message": message}
+    return problem | ({"ja": translate(message, "ja")} if isinstance(message, Message) else {})
 
 
 class Cluster:
@@ -53,7 +59,9 @@ class Cluster:
         try:
             document: Object = orjson.loads(response.body)
         except orjson.JSONDecodeError:
-            raise Disconnected(f"{self.address}: the response is not JSON: is this an API server?") from None
+            raise Disconnected(
+                Message("{address}: the response is not JSON: is this an API server?", address=self.address)
+            ) from None
         return document
 
     @asynccontextmanager

@@ -12,6 +12,7 @@ from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.params import Params, Target
 from kajitori.dashboard.permissions import is_allowed
 from kajitori.kit.clock import within
+from kajitori.kit.translations import Message
 from kajitori.learn.shell.components import is_apiserver_stopped, set_stopped
 
 PING_S = 5.0
@@ -24,7 +25,9 @@ async def ping(cluster: Cluster, _: Params) -> Object:
     try:
         return {"version": (await within(cluster.clock, PING_S, cluster.json("/version"))).get("gitVersion", "")}
     except TimeoutError:
-        raise Disconnected(f"{cluster.address}: no response within {PING_S:g} s") from None
+        raise Disconnected(
+            f"{cluster.address}: " + Message("no response within {limit} s", limit=f"{PING_S:g}")
+        ) from None
 
 
 async def identity(cluster: Cluster) -> Object:
@@ -67,7 +70,9 @@ async def _leads(cluster: Cluster, name: str) -> bool:
 async def control(cluster: Cluster, params: Params) -> None:
     """Stops or starts a component of the playground."""
     if not cluster.containers:
-        raise BadRequest("only the playground stops components from its page: run `kajitori component` on the machine")
+        raise BadRequest(
+            Message("only the playground stops components from its page: run `kajitori component` on the machine")
+        )
     if (action := params.text("action")) not in ("stop", "start"):
         raise BadRequest("action must be stop or start")
     await set_stopped(cluster.client, params.text("component"), params.segment("node"), is_stopped=action == "stop")

@@ -9,6 +9,7 @@ from kajitori.client.kubeconfig import KubeconfigError
 from kajitori.dashboard.backend import Backend
 from kajitori.dashboard.course import Course
 from kajitori.dashboard.remote import RemoteCluster
+from kajitori.kit.translations import Message
 
 
 class Context(Backend):
@@ -34,7 +35,13 @@ class Contexts:
         """Without a name, the first. Raises NotFound and Disconnected."""
         if name and name not in self._opened:
             if name not in self._others:
-                raise NotFound(f"the dashboard has no context {name!r}: choose from {', '.join(self.names)}")
+                raise NotFound(
+                    Message(
+                        "the dashboard has no context {name}: choose from {names}",
+                        name=repr(name),
+                        names=", ".join(self.names),
+                    )
+                )
             async with self._opening:
                 try:
                     if name not in self._opened:

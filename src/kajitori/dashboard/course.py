@@ -17,6 +17,7 @@ from kajitori.controllers.autoscaling.sources import CUSTOM
 from kajitori.dashboard.calls import Call
 from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.params import Params, Target
+from kajitori.kit.translations import Message, in_all_languages, translate
 from kajitori.learn.course import classroom
 from kajitori.learn.course.catalogue import (
     REAL_APPLICATION,
@@ -35,7 +36,6 @@ from kajitori.learn.playground.lessons import NODES, LessonTerminals, end_progra
 from kajitori.learn.traffic.balancer import Balancer
 from kajitori.learn.traffic.routing import destination
 from kajitori.sim.demand.load import LOAD, load_of
-from kajitori.why.translations import translate_reason
 
 if TYPE_CHECKING:
     from kajitori.learn.course.scoring import LearnerScore
@@ -66,12 +66,12 @@ class Course:
             "setLoad": _set_load,
         }
 
-    def replace_own(self, files: Iterable[tuple[Path, bytes]]) -> list[str]:
+    def replace_own(self, files: Iterable[tuple[Path, bytes]]) -> list[object]:
         """For a site, whose learners should still get the other lessons if one is invalid. Returns the errors."""
         problems: list[str] = []
         self._own = read_lessons(files, problems)
         self._dismiss_tutors()
-        return problems
+        return [in_all_languages(each) for each in problems]
 
     def _dismiss_tutors(self) -> None:
         for tutor in self._tutors.values():
@@ -82,7 +82,7 @@ class Course:
         name = params.text("lesson")
         if found := next((each for each in with_built_in(self._own) if each.name == name), None):
             return found
-        raise NotFound(f"there is no lesson {name!r}")
+        raise NotFound(Message("there is no lesson {name}", name=repr(name)))
 
     async def _lessons(self, cluster: Cluster, _params: Params) -> list[Object]:
         lessons = {each.name: each for each in with_built_in(self._own)}
@@ -118,7 +118,9 @@ class Course:
     async def _start(self, cluster: Cluster, params: Params) -> str:
         lesson = self._named(params)
         if lesson.containers and not cluster.containers:
-            raise BadRequest(f"the lesson {lesson.name} needs the playground: run `kajitori playground`")
+            raise BadRequest(
+                Message("the lesson {name} needs the playground: run `kajitori playground`", name=lesson.name)
+            )
         await self._reset(cluster)
         return await classroom.start(cluster.client, cluster.clock, lesson)
 
@@ -152,7 +154,8 @@ class Course:
         tutor.remembered = params.document("memory").get("value")
         result = await tutor.check(params.texts("inputs"), params.text("language"))
         return {
-            **{name: getattr(result, name) for name in ("met", "saw", "advice", "errors", "solution", "remembered")},
+            **{name: getattr(result, name) for name in ("met", "saw", "advice", "solution", "remembered")},
+            "errors": [in_all_languages(each) for each in result.errors],
             "done": result.is_done,
             "observed": result.observed or None,
             "record": tutor.record and tutor.record | place,
@@ -172,7 +175,9 @@ class Course:
 
     def _plugin(self) -> "LearnerScore":
         if self._scoring is None:
-            raise Forbidden("scoring functions run only in the playground: the dashboard executes no code of a lesson")
+            raise Forbidden(
+                Message("scoring functions run only in the playground: the dashboard executes no code of a lesson")
+            )
         return self._scoring
 
     async def _scoring_state(self, _cluster: Cluster, _params: Params) -> Object:
@@ -210,7 +215,7 @@ async def _traffic(balancer: Balancer, cluster: Cluster, params: Params) -> list
     counts = Counter(balancer.choose(found, count, client="panel", now_s=cluster.clock.monotonic()))
     return [
         {"pod": each.pod, "status": each.status, "fault": each.fault or "", "count": counts[each]}
-        | {"text": translate_reason(each.reason, params.text("language")) or each.body.strip().partition("\n")[0]}
+        | {"text": translate(each.reason, params.text("language")) or each.body.strip().partition("\n")[0]}
         for each in dict.fromkeys(found.responses)
     ]
 

@@ -8,6 +8,7 @@ from kajitori.api.redaction import redacted
 from kajitori.api.yaml_documents import editable_yaml, load_yaml_documents, repeated_keys
 from kajitori.dashboard.cluster import USER_AGENT, Cluster
 from kajitori.dashboard.params import Params, Target
+from kajitori.kit.translations import Message
 
 
 def yaml_of(obj: Object | None) -> str:
@@ -40,7 +41,11 @@ async def _put(cluster: Cluster, params: Params, dry_run: str) -> tuple[Object, 
     edits_status = edited.get("status") != original.get("status")
     if _declared(current) != _declared(original) or (edits_status and current.get("status") != original.get("status")):
         raise Conflict(
-            f"{target.plural} {target.name!r} has changed since the edit began: copy your text, and edit again"
+            Message(
+                "{plural} {name} has changed since the edit began: copy your text, and edit again",
+                plural=target.plural,
+                name=repr(target.name),
+            )
         )
     edited["metadata"]["resourceVersion"] = current["metadata"]["resourceVersion"]
     if "status" in current and not edits_status:
@@ -52,7 +57,7 @@ async def _put(cluster: Cluster, params: Params, dry_run: str) -> tuple[Object, 
 def _parsed(text: str) -> Object:
     documents = load_yaml_documents(text)
     if len(documents) != 1 or not isinstance(documents[0], dict) or not isinstance(documents[0].get("metadata"), dict):
-        raise BadRequest("the text must hold exactly one object, with its metadata")
+        raise BadRequest(Message("the text must hold exactly one object, with its metadata"))
     if repeated := repeated_keys(text.encode()):
         raise BadRequest("; ".join(repeated))
     return documents[0]

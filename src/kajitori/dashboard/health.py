@@ -58,7 +58,7 @@ def _pod(pod: Object) -> Health:
 
 
 def _workload(resource: Resource, obj: Object) -> Health:
-    if state_of(resource, obj)[0]:
+    if state_of(resource, obj).is_settled:
         return "done" if condition_is(obj, "Complete") or obj["spec"].get("replicas") == 0 else "ok"
     is_stuck = condition_is(obj, "Progressing", "False") or condition_is(obj, "ReplicaFailure")
     return "bad" if is_stuck or condition_is(obj, "Failed") else "waiting"

@@ -14,6 +14,7 @@ from kajitori.api.errors import BadRequest
 from kajitori.api.meta import Object
 from kajitori.dashboard.params import Params
 from kajitori.kit.clock import Clock
+from kajitori.kit.translations import in_all_languages
 from kajitori.learn.shell.filesystem import DIRECTORY, ENTRIES_MAX, FILE, LINK, Inode, Volume, decode, encode, printable
 
 FILES_MAX = 1000
@@ -105,7 +106,7 @@ class Home:
             "written": {path: each.document() for path, each in written.items()},
             "accepted": accepted,
             "unsaved": sorted(self.unsaved),
-            "problem": problem,
+            "problem": in_all_languages(problem),
         }
 
     async def save(self) -> str:

@@ -17,6 +17,7 @@ from kajitori.history import reading
 from kajitori.history.config_maps import config_map_users
 from kajitori.history.journey import journey as journey_of
 from kajitori.history.objects import is_status_update
+from kajitori.kit.translations import Message, in_all_languages
 from kajitori.why.kinds import CHILDREN
 from kajitori.why.reader import Reader
 
@@ -53,7 +54,7 @@ async def states(cluster: Cluster, params: Params) -> Object:
         cluster.client, *_selection(params), after=max(revision - 1, 0), before=revision + 1, detail="states"
     )
     if not found["items"]:
-        raise NotFound(f"revision {revision} is no longer in the journal")
+        raise NotFound(Message("revision {revision} is no longer in the journal", revision=revision))
     return {side: yaml_of(found["items"][0][side]) for side in ("before", "after")}
 
 
@@ -79,7 +80,14 @@ async def past_object(cluster: Cluster, params: Params) -> Object:
     for obj in found["items"]:
         if name_of(obj) == name:
             return {"text": yaml_of(obj)}
-    raise NotFound(f"the journal does not have {resource} {name!r} at revision {revision}")
+    raise NotFound(
+        Message(
+            "the journal does not have {resource} {name} at revision {revision}",
+            resource=resource,
+            name=repr(name),
+            revision=revision,
+        )
+    )
 
 
 async def config_map_uses(cluster: Cluster, params: Params) -> Object:
@@ -95,7 +103,13 @@ async def config_map_uses(cluster: Cluster, params: Params) -> Object:
     keys = sorted(key for key in users if key.name not in ("", "kube-root-ca.crt"))
     keys = [ObjectKey(namespace, chosen)] if chosen else keys
     if len(keys) > CONFIG_MAPS_MAX:
-        notes.append(f"only {CONFIG_MAPS_MAX} of {len(keys)} ConfigMaps were checked: open the others one by one")
+        notes.append(
+            Message(
+                "only {limit} of {count} ConfigMaps were checked: open the others one by one",
+                limit=CONFIG_MAPS_MAX,
+                count=len(keys),
+            )
+        )
     items: list[Object] = []
     for key in keys[:CONFIG_MAPS_MAX]:
         found = await config_map_users(cluster.client, key.namespace, key.name, users[key])
@@ -103,7 +117,8 @@ async def config_map_uses(cluster: Cluster, params: Params) -> Object:
             changed = [_describe_key(each) for each in use["keys"]]
             items.append(use | {"namespace": key.namespace, "configMap": key.name, "keys": changed})
         notes += found["notes"]
-    return {"items": sorted(items, key=lambda use: _ORDER.index(use["state"])), "notes": notes}
+    items.sort(key=lambda use: _ORDER.index(use["state"]))
+    return {"items": items, "notes": [in_all_languages(each) for each in notes]}
 
 
 def _describe_key(changed: Object) -> Object:

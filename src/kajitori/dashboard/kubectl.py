@@ -10,6 +10,7 @@ from pathlib import Path
 from kajitori.api.errors import BadRequest
 from kajitori.api.meta import Object
 from kajitori.client.kubeconfig import ClusterAccess, write_kubeconfig
+from kajitori.kit.translations import Message
 
 LINE_BYTES_MAX = 4 << 20
 COMMANDS: dict[tuple[str, ...], tuple[str, ...]] = {
@@ -35,12 +36,14 @@ def check(arguments: Sequence[str]) -> None:
     """Raises BadRequest."""
     words = next((words for words in COMMANDS if tuple(arguments[: len(words)]) == words), None)
     if words is None:
-        raise BadRequest(f"the dashboard does not run `kubectl {' '.join(arguments[:2])}`")
+        raise BadRequest(Message("the dashboard does not run `kubectl {arguments}`", arguments=" ".join(arguments[:2])))
     for argument in arguments[len(words) :]:
         flag = "".join(argument.partition("=")[:2])
         is_allowed = flag in ("--namespace=", *COMMANDS[words]) or argument in COMMANDS[words]
         if "\0" in argument or (argument.startswith("-") and not is_allowed):
-            raise BadRequest(f"the dashboard does not run `kubectl {words[0]}` with {flag!r}")
+            raise BadRequest(
+                Message("the dashboard does not run `kubectl {words}` with {flag}", words=words[0], flag=repr(flag))
+            )
 
 
 async def run(program: Path, access: ClusterAccess, arguments: Sequence[str], stdin: str) -> AsyncGenerator[Object]:

@@ -12,6 +12,7 @@ from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.feed import Feed
 from kajitori.dashboard.params import Params, Target
 from kajitori.dashboard.rows import HEALTH, TABLE, Columns, Row
+from kajitori.kit.translations import Message
 
 ROWS_MAX = 50_000
 PAGE = 500
@@ -67,7 +68,7 @@ class RowFeed(Feed):
                 self._target.path("", limit=PAGE, **self._query, **{"continue": token}), TABLE
             )
             if table.get("kind") != "Table":
-                raise NotAcceptable(f"the server does not list {self._target.plural} as a table")
+                raise NotAcceptable(Message("the server does not list {plural} as a table", plural=self._target.plural))
             if not token:
                 self._columns = Columns(table.get("columnDefinitions") or ())
                 self._report(columns=self._columns.document)
@@ -105,7 +106,13 @@ class RowFeed(Feed):
             self._drop(key)
             return key
         if key not in self._known and key not in self._unsent and max(len(self._known), len(self._unsent)) >= ROWS_MAX:
-            raise BadRequest(f"there are more than {ROWS_MAX} {self._target.plural}: choose a namespace")
+            raise BadRequest(
+                Message(
+                    "there are more than {limit} {plural}: choose a namespace",
+                    limit=ROWS_MAX,
+                    plural=self._target.plural,
+                )
+            )
         self._unsent[key] = row
         self._changed()
         return key

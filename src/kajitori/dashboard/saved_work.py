@@ -18,6 +18,7 @@ from kajitori.kit.clock import Clock
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
 from kajitori.kit.system.locks import locked_directory
+from kajitori.kit.translations import Message
 
 PROGRESS_BYTES_MAX = 1 << 20
 _ERRORS = (OSError, CommandError, ValueError, BadRequest)
@@ -78,7 +79,7 @@ class SavedHome(Home):
             try:
                 stored = await asyncio.to_thread(_update_file, self._file, change)
             except _ERRORS as error:
-                return f"cannot save the files in {self._file}: {error}"
+                return Message("cannot save the files in {file}: {error}", file=self._file, error=error)
             self._adopt(own, {path: Entry.read(each) for path, each in stored.items()})
             return ""
 
@@ -112,4 +113,4 @@ async def save_progress(directory: Path, params: Params) -> Object:
     try:
         return await asyncio.to_thread(_update_file, file, change)
     except _ERRORS as error:
-        raise InternalError(f"cannot save the progress in {file}: {error}") from error
+        raise InternalError(Message("cannot save the progress in {file}: {error}", file=file, error=error)) from error

@@ -7,6 +7,7 @@ from kajitori.api.meta import Object, labels_of, name_of, namespace_of
 from kajitori.dashboard import objects
 from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.params import Params, Target
+from kajitori.kit.translations import Message
 
 RESULTS_MAX, SEARCHED_MAX = 200, 50_000
 """The second is for each kind."""
@@ -20,7 +21,7 @@ async def search(cluster: Cluster, params: Params) -> Object:
     searched to their end."""
     words, namespace = params.text("text").lower().split(), params.segment("namespace")
     if not words:
-        raise BadRequest("a search needs a word")
+        raise BadRequest(Message("a search needs a word"))
     skipped, slots = list[str](), asyncio.Semaphore(_AT_ONCE)
 
     async def of_kind(kind: Object) -> list[Object]:

@@ -38,6 +38,7 @@ from kajitori.kit.clock import within
 from kajitori.kit.http_messages import ChunkedBody, Failure, Request, Response, read_request, send_response
 from kajitori.kit.http_parser import BadMessage
 from kajitori.kit.streams import until_either_ends
+from kajitori.kit.translations import Message
 from kajitori.kit.websocket import WebSocketError, handshake
 
 BODY_BYTES_MAX = 4 << 20
@@ -137,7 +138,7 @@ class Dashboard:
         if self._settings.read_only and (
             name in (*WRITES, *course.WRITES) or request.path in ("/kubectl", "/terminal")
         ):
-            raise Forbidden("the dashboard was started with --read-only")
+            raise Forbidden(Message("the dashboard was started with --read-only"))
         if request.method == "POST" and (own_call := self._own_calls.get(request.path)):
             return _json(await own_call(await self._params(request, reader)))
         context = await self._contexts.named(request.value("context"))

@@ -24,6 +24,7 @@ from kajitori.dashboard.log_feed import LogFeed
 from kajitori.dashboard.params import Params
 from kajitori.dashboard.row_feed import RowFeed
 from kajitori.dashboard.terminals import Terminal
+from kajitori.kit.translations import Message
 
 FEEDS_MAX, TERMINALS_MAX = 64, 8
 PAUSE_S = 0.05
@@ -86,7 +87,7 @@ class Session:
 
         if number not in self._terminals:
             if len(self._terminals) >= TERMINALS_MAX:
-                raise BadRequest(f"a tab has at most {TERMINALS_MAX} terminals")
+                raise BadRequest(Message("a tab has at most {limit} terminals", limit=TERMINALS_MAX))
             terminal = Terminal(self._cluster, self._home.volume, send, read_only=self._read_only)
             self._terminals[number] = terminal, asyncio.create_task(terminal.run())
         return self._terminals[number][0]
@@ -95,7 +96,7 @@ class Session:
         if name not in _FEEDS:
             raise BadRequest(f"there is no feed {name!r}")
         if len(self._feeds) >= FEEDS_MAX:
-            raise TooManyRequests(f"a tab can show at most {FEEDS_MAX} live lists at once")
+            raise TooManyRequests(Message("a tab can show at most {limit} live lists at once", limit=FEEDS_MAX))
         feed = _FEEDS[name](self._cluster, self._changed.set, params)
         self._feeds[key] = feed, asyncio.create_task(self._run_feed(key, feed))
 
@@ -104,7 +105,10 @@ class Session:
             await feed.run()
         except Exception as error:  # one odd response must not end the tab's other feeds
             log.exception("a feed failed")
-            self._fail(key, InternalError(f"the dashboard cannot read the server's response: {error!r}"))
+            self._fail(
+                key,
+                InternalError(Message("the dashboard cannot read the server's response: {error}", error=repr(error))),
+            )
 
     def _fail(self, key: str, error: StatusError) -> None:
         self._failed[key] = {"error": problem_of(error)}

@@ -15,6 +15,7 @@ from kajitori.dashboard.remote import RemoteCluster
 from kajitori.kit.clock import within
 from kajitori.kit.http_parser import BadMessage, read_response
 from kajitori.kit.streams import copy_both_ways
+from kajitori.kit.translations import Message, in_all_languages
 from kajitori.kit.websocket import NORMAL, WebSocket
 
 SHELL = ("sh", "-c", "export TERM=xterm-256color; command -v bash >/dev/null && exec bash || exec sh")
@@ -47,7 +48,7 @@ async def relay(cluster: RemoteCluster, path: str, reader: asyncio.StreamReader,
         finally:
             to_pod.close()
     except (StatusError, Disconnected, TimeoutError) as error:
-        status = orjson.dumps({"status": "Failure", "message": str(error)})
+        status = orjson.dumps({"status": "Failure", "message": in_all_languages(str(error))})
         writer.write(WebSocket.message(_STATUS_CHANNEL + status) + WebSocket.close(NORMAL))
         await writer.drain()
 
@@ -57,6 +58,6 @@ async def _accepted(reader: asyncio.StreamReader) -> None:
     try:
         response = await read_response(reader, _REJECTION_BYTES_MAX)
     except (OSError, BadMessage) as error:
-        raise Disconnected(f"the API server did not open the terminal: {error}") from error
+        raise Disconnected(Message("the API server did not open the terminal: {error}", error=error)) from error
     if response.status != 101:
         raise error_of(WireResponse(response.status, {}, bytes(response.body)))

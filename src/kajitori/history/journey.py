@@ -14,6 +14,7 @@ from kajitori.api.objects.pods import is_ready, is_terminal, node_name
 from kajitori.api.times import parse_timestamp
 from kajitori.client.interface import Client
 from kajitori.history.reading import changes
+from kajitori.kit.translations import Message
 
 QUIET_S, PENDING_S = 10.0, 600.0
 """A journey ends after a pause of the first length; while one of its pods starts or stops, of the second."""
@@ -27,7 +28,12 @@ async def journey(client: Client, namespace: str, revision: int) -> Object:
     """The steps that followed the write of this revision. Raises LookupError, and the errors of `changes`."""
     first = await changes(client, namespace, after=revision - 1, before=revision + 1, detail="states")
     if not first["items"]:
-        raise LookupError(f"the journal has no change of revision {revision} that you may read in this namespace")
+        raise LookupError(
+            Message(
+                "the journal has no change of revision {revision} that you may read in this namespace",
+                revision=revision,
+            )
+        )
     trail, after, examined, end = _Trail(first["items"][0]), revision, 0, ""
     gaps: list[Object] = []
     while not end:

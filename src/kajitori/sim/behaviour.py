@@ -22,6 +22,7 @@ from kajitori.api.meta import Object, annotations_of, labels_of, namespace_of
 from kajitori.api.values.quantity import milli, value
 from kajitori.api.yaml_documents import YamlError, load_yaml_documents, repeated_keys, yaml_problem
 from kajitori.configuration.section import BadConfiguration, Section, duration_s
+from kajitori.kit.translations import Message
 
 NAMESPACE, NAME, KEY = "kube-system", "simulated-pods", "rules.yaml"
 RUNS_FOR = "kajitori.dev/simulated-runs-for"
@@ -121,11 +122,11 @@ def read_rules(config_map: Object | None) -> tuple[Rule, ...]:
     except YamlError as error:
         raise BadConfiguration(f"{_PLACE}: invalid YAML: {yaml_problem(error)}") from error
     if repeated:
-        raise BadConfiguration(f"{_PLACE}: {repeated[0]}: keep one of them")
+        raise BadConfiguration(f"{_PLACE}: {repeated[0]}: " + Message("keep one of them"))
     if not documents:
         return ()
     if len(documents) > 1 or not isinstance(documents[0], dict):
-        raise BadConfiguration(f"{_PLACE}: must be a mapping with the list `pods`, in one document")
+        raise BadConfiguration(f"{_PLACE}: " + Message("must be a mapping with the list `pods`, in one document"))
     return tuple(map(rule_of, Section(_PLACE, "", documents[0]).only("pods").sections("pods")))
 
 
@@ -182,14 +183,16 @@ def _script(section: Section) -> Script:
 def _exit_code(section: Section, default: int) -> int:
     found = section.number("exitCode", default)
     if not 0 <= found <= 255:
-        raise section.error("exitCode", f"{found}: must be from 0 to 255")
+        raise section.error("exitCode", f"{found}: " + Message("must be from 0 to 255"))
     return found
 
 
 def _reason(section: Section, name: str) -> str:
     found = section.text(name)
     if found and not re.fullmatch(r"[A-Z][A-Za-z0-9]{0,127}", found):
-        raise section.error(name, f"{found!r}: must be one word in CamelCase, like ImagePullBackOff or OOMKilled")
+        raise section.error(
+            name, f"{found!r}: " + Message("must be one word in CamelCase, like ImagePullBackOff or OOMKilled")
+        )
     return found
 
 
@@ -200,5 +203,5 @@ def _quantity(section: Section, name: str, read: Callable[[Any], int]) -> int:
     except (TypeError, ValueError):
         amount = -1
     if amount < 0:
-        raise section.error(name, f"{found!r}: must be a quantity like 250m or 64Mi")
+        raise section.error(name, f"{found!r}: " + Message("must be a quantity like 250m or 64Mi"))
     return amount

@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 from kajitori.api.kinds import authentication
+from kajitori.kit.translations import Message
 from kajitori.why.checks.denied_request import denial
 from kajitori.why.checks.denied_request import find as denied_request
 from kajitori.why.decision import Scope, Subject, decide
@@ -29,10 +30,13 @@ async def explain_request(view: View, request: Request) -> Explanation:
         verdict = await review(request, view, is_own=is_own)
     except Unreadable as error:
         view.note(str(error))
-        found.state, found.summary = "unknown", f"is not known to be allowed to {request}"
+        found.state, found.summary = "unknown", Message("is not known to be allowed to {request}", request=request)
         return found
     found.ok = bool(verdict.get("allowed"))
-    found.state, found.summary = "healthy" if found.ok else "broken", f"may {'' if found.ok else 'not '}{request}"
+    if found.ok:
+        found.state, found.summary = "healthy", Message("may {request}", request=request)
+    else:
+        found.state, found.summary = "broken", Message("may not {request}", request=request)
     if verdict.get("reason"):
         view.note(verdict["reason"])
     if not found.ok:

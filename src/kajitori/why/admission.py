@@ -7,25 +7,40 @@ from kajitori.api.errors import Forbidden, StatusError
 from kajitori.api.meta import Object, name_of, status_of
 from kajitori.api.quota_usage import falls_under, usage_of
 from kajitori.api.values import quantity
+from kajitori.kit.translations import Message
 from kajitori.why.explanation import Category, Cause
 from kajitori.why.masking import hide_credentials
 
 _PODS = ("", "pods")
-_QUOTA_FIX = "lower the requests or replicas, delete other pods, or raise the quota (`kubectl describe resourcequota`)"
+_QUOTA_FIX = Message(
+    "lower the requests or replicas, delete other pods, or raise the quota (`kubectl describe resourcequota`)"
+)
 _BY_WORDS: tuple[tuple[str, Category, str], ...] = (
     ("exceeded quota", "quota", _QUOTA_FIX),
-    ("failed quota", "quota", "set the requests and limits that the quota counts, or add a LimitRange with defaults"),
-    ("insufficient quota", "quota", "create a ResourceQuota that covers this scope"),
-    ("violates PodSecurity", "admission", "set the listed fields, or relax the namespace's Pod Security level"),
-    ("failed calling webhook", "admission", "repair the webhook's server, or remove its configuration"),
-    ("admission webhook", "admission", "change the pod template to satisfy the webhook"),
-    ("AdmissionPolicy", "admission", "change the pod template to satisfy the policy"),
-    ("service account", "admission", "create the ServiceAccount, or correct serviceAccountName"),
-    ("PriorityClass", "admission", "create the PriorityClass, or correct priorityClassName"),
-    ("RuntimeClass", "admission", "create the RuntimeClass, or correct runtimeClassName"),
-    (" per Container", "admission", "keep the resources within the LimitRange (`kubectl describe limitrange`)"),
-    (" per Pod", "admission", "keep the resources within the LimitRange (`kubectl describe limitrange`)"),
-    ("being terminated", "admission", "use a namespace that is not being deleted"),
+    (
+        "failed quota",
+        "quota",
+        Message("set the requests and limits that the quota counts, or add a LimitRange with defaults"),
+    ),
+    ("insufficient quota", "quota", Message("create a ResourceQuota that covers this scope")),
+    (
+        "violates PodSecurity",
+        "admission",
+        Message("set the listed fields, or relax the namespace's Pod Security level"),
+    ),
+    ("failed calling webhook", "admission", Message("repair the webhook's server, or remove its configuration")),
+    ("admission webhook", "admission", Message("change the pod template to satisfy the webhook")),
+    ("AdmissionPolicy", "admission", Message("change the pod template to satisfy the policy")),
+    ("service account", "admission", Message("create the ServiceAccount, or correct serviceAccountName")),
+    ("PriorityClass", "admission", Message("create the PriorityClass, or correct priorityClassName")),
+    ("RuntimeClass", "admission", Message("create the RuntimeClass, or correct runtimeClassName")),
+    (
+        " per Container",
+        "admission",
+        Message("keep the resources within the LimitRange (`kubectl describe limitrange`)"),
+    ),
+    (" per Pod", "admission", Message("keep the resources within the LimitRange (`kubectl describe limitrange`)")),
+    ("being terminated", "admission", Message("use a namespace that is not being deleted")),
 )
 
 
@@ -34,7 +49,7 @@ def rejection_cause(reason: str, message: str) -> Cause:
     for words, category, fix in _BY_WORDS:
         if words in message:
             return Cause(category, reason, message, fix)
-    return Cause("admission", reason, message, "correct the manifest")
+    return Cause("admission", reason, message, Message("correct the manifest"))
 
 
 def is_unauthorized(error: StatusError) -> bool:
@@ -72,8 +87,10 @@ class QuotaBudget:
                 quantity.parse(hard).nanos - quantity.parse(used).nanos - self._charged.get((name_of(quota), name), 0)
             )
             if (allowed := max(left // usage[name], 0)) < replicas:
-                message = f"ResourceQuota {name_of(quota)} admits {allowed} more of these pods"
-                message += f" ({name}: {used} of {hard} used)"
+                message = Message(
+                    "ResourceQuota {quota} admits {count} more of these pods", quota=name_of(quota), count=allowed
+                )
+                message += Message(" ({resource}: {used} of {hard} used)", resource=name, used=used, hard=hard)
                 replicas, cause = allowed, Cause("quota", "ExceededQuota", message, _QUOTA_FIX)
         for quota, name, _ in limits:
             key = (name_of(quota), name)

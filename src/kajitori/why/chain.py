@@ -6,10 +6,10 @@ from typing import Literal
 
 from kajitori.api.meta import Object
 from kajitori.kit.terminal import printable
+from kajitori.kit.translations import Message, translate
 from kajitori.why.explanation import Cause
 from kajitori.why.masking import hide_credentials
-from kajitori.why.text import cause_lines, label_line, note_lines
-from kajitori.why.translations import translate_hop, translate_sentence
+from kajitori.why.text import FIX, cause_lines, label_line, note_lines
 
 State = Literal["ok", "broken", "unknown"]
 DOUBTFUL = "Doubtful"
@@ -63,12 +63,14 @@ class Chain:
     @property
     def summary(self) -> str:
         if self.state == "unknown" and self.hops[-1].reason == DOUBTFUL:
-            return f"reaches {self.hops[-1].subject}, which has a problem"
-        for state, words in (("broken", "fails at"), ("unknown", "could not be checked completely at")):
-            for hop in self.hops:
-                if hop.state == state:
-                    return f"{words} {hop.subject}"
-        return f"reaches {self.hops[-1].subject}"
+            return Message("reaches {hop}, which has a problem", hop=self.hops[-1].subject)
+        for hop in self.hops:
+            if hop.state == "broken":
+                return Message("fails at {hop}", hop=hop.subject)
+        for hop in self.hops:
+            if hop.state == "unknown":
+                return Message("could not be checked completely at {hop}", hop=hop.subject)
+        return Message("reaches {hop}", hop=self.hops[-1].subject)
 
     def document(self) -> Object:
         hops = [{name: each for name, each in asdict(hop).items() if name != "port"} for hop in self.hops]
@@ -79,12 +81,12 @@ class Chain:
         return "\n".join(map(printable, self._lines(language)))
 
     def _lines(self, language: str) -> Iterator[str]:
-        summary, causes = translate_hop(self.summary, language), [each.document() for each in self.causes]
-        yield from (f"{self.subject} {summary}." if summary == self.summary else f"{self.subject}: {summary}", "")
+        yield translate(Message("{request} {outcome}.", request=self.subject, outcome=self.summary), language)
+        yield ""
         for hop in self.hops:
-            yield f"  {hop.state:8}{hop.subject}: {translate_hop(hop.message, language, causes)}"
+            yield f"  {hop.state:8}{hop.subject}: {translate(hop.message, language)}"
             if hop.fix:
-                yield f"  {'':8}{label_line('Fix', translate_sentence(hop.fix, language), language)}"
+                yield f"  {'':8}{label_line(FIX, hop.fix, language)}"
         for cause in self.causes:
             yield from ("", *(f"  {line}" for line in cause_lines(cause, language)))
         if self.notes:

@@ -10,6 +10,7 @@ from kajitori.api.meta import Object, uid_of
 from kajitori.api.redaction import HIDDEN
 from kajitori.api.resource import Resource
 from kajitori.history.reading import NoJournal, changes
+from kajitori.kit.translations import Message
 from kajitori.why.explanation import Cause, Change, Explanation, Ref
 from kajitori.why.facts.credentials import mask_for
 from kajitori.why.facts.managers import manager_of
@@ -75,7 +76,7 @@ async def last_change(ref: Ref, view: View) -> tuple[Change, list[Command]] | No
 
     async def read() -> list[Object]:
         try:
-            view.spend("histories", _QUERIES_MAX)
+            view.spend(Message("histories"), _QUERIES_MAX)
             name = resource.qualified_name
             page = await changes(view.client, ref.namespace, name, ref.name, limit=_ENTRIES * 5, detail="states")
         except (NoJournal, StatusError, Unreadable):
@@ -86,7 +87,7 @@ async def last_change(ref: Ref, view: View) -> tuple[Change, list[Command]] | No
         before = entry.get("before") or {}
         fields = [each for each in entry.get("changes") or () if each["path"].startswith(_CONTENT)]
         fields = [] if entry.get("subresource") == "binding" else fields
-        is_news = fields and (resource not in WORKLOADS or (before and state_of(resource, before)[0]))
+        is_news = fields and (resource not in WORKLOADS or (before and state_of(resource, before).is_settled))
         if entry["type"] == "created":
             return None
         if entry["type"] == "deleted" or is_news:

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
+from kajitori.kit.translations import rewrite
 from kajitori.why.decision import Verdict
 from kajitori.why.explanation import Category, Cause, Evidence, Ref
 from kajitori.why.facts.credentials import mask_for
@@ -20,6 +21,7 @@ from kajitori.why.gate.review import Advice, Proposal, review_fix
 from kajitori.why.gate.risks import Risk
 from kajitori.why.masking import Mask
 from kajitori.why.observations import Observation, Observations
+from kajitori.why.translations import word_finding
 from kajitori.why.view import View
 
 _PACKAGE = "kajitori.why.checks"
@@ -27,7 +29,7 @@ _PARAMETER_MAX, _EVIDENCE_MAX = 2000, 8000
 
 
 class Text(NamedTuple):
-    """One case of a check. `message` and `fix` are format strings of a finding's parameters. A fix with a `risk`
+    """One case of a check. `message` and `fix` are templates with a finding's parameters. A fix with a `risk`
     never has a command. The case for an error that `is_unrecognized` is only a possible cause."""
 
     reason: str
@@ -60,12 +62,13 @@ class Check:
 
     async def describe(self, seen: Observation, obj: Object | None, view: View) -> str:
         """Return the message of an observation, with its credentials masked."""
-        return self.cases[seen.case].message.format_map(_mask_parameters(seen, await mask_for(obj, view)))
+        parameters = _mask_parameters(seen, await mask_for(obj, view))
+        return word_finding(f"{self.id}/{seen.case}", "message", self.cases[seen.case].message, parameters)
 
     async def report(self, verdict: Verdict, obj: Object | None, view: View) -> Cause:
         """Put a verdict into words. Masks what it quotes about an object, and passes its fix through the gate."""
         seen = verdict.observation
-        text = self.cases[seen.case]
+        text, case = self.cases[seen.case], f"{self.id}/{seen.case}"
         subject = (await view.owners(obj))[-1] if obj else None
         mask = await mask_for(obj, view)
         parameters = _mask_parameters(seen, mask)
@@ -77,8 +80,8 @@ class Check:
         return Cause(
             seen.category or text.category or self.category,
             seen.reason or text.reason,
-            text.message.format_map(parameters),
-            "" if verdict.follows else text.fix.format_map(parameters),
+            word_finding(case, "message", text.message, parameters),
+            "" if verdict.follows else word_finding(case, "fix", text.fix, parameters),
             self.id,
             seen.case,
             parameters,
@@ -94,7 +97,10 @@ class Check:
 
 
 def _mask_parameters(seen: Observation, mask: Mask) -> dict[str, str]:
-    return {name: mask.hide(str(each)).rstrip()[:_PARAMETER_MAX] for name, each in seen.parameters.items()}
+    def shorten(text: str) -> str:
+        return text.rstrip()[:_PARAMETER_MAX]
+
+    return {name: rewrite(mask.hide(str(each)), shorten) for name, each in seen.parameters.items()}
 
 
 def check(

@@ -8,6 +8,7 @@ from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, key_of, labels_of, namespace_of, status_of
 from kajitori.api.objects.pods import containers_of, is_terminal, node_name, phase
 from kajitori.client.interface import Client
+from kajitori.kit.translations import Message
 from kajitori.network.family import family_of
 from kajitori.network.policy.documents import PORT_MAX, Direction
 from kajitori.why.chain import Chain, Hop
@@ -54,7 +55,14 @@ async def explain_connection(
     ]
     for (ip, _), hops in zip(pairs[1:], verdicts[1:], strict=True):
         for hop in (hop for hop in hops if hop not in verdicts[0]):
-            reader.note(f"over {family_of(ip)}, the result differs: {hop.subject}: {hop.message}")
+            reader.note(
+                Message(
+                    "over {family}, the result differs: {subject}: {message}",
+                    family=family_of(ip),
+                    subject=hop.subject,
+                    message=hop.message,
+                )
+            )
     for hop in verdicts[0]:
         await _note_rejection(reader, hop, policies.get(hop.namespace) or ())
     return chain
@@ -65,7 +73,7 @@ async def defer_to_plugins(view: View, hops: list[Hop], namespaces: Sequence[str
     is_allowed = all(each.state != "broken" for each in hops)
     if not (others := await find_other_policies(view, *namespaces, with_mesh=is_allowed)):
         return hops
-    message = f"other policies also decide, and were not evaluated: {others}"
+    message = Message("other policies also decide, and were not evaluated: {others}", others=others)
     return [
         Hop(
             "NetworkPolicy",
@@ -74,7 +82,7 @@ async def defer_to_plugins(view: View, hops: list[Hop], namespaces: Sequence[str
             "unknown",
             "OtherPolicies",
             message,
-            "ask the network plugin for its verdict",
+            Message("ask the network plugin for its verdict"),
         )
     ]
 
@@ -84,7 +92,7 @@ def connection_hops(
 ) -> list[Hop]:
     """The verdicts for the source's egress and the target's ingress. `policies` has those of both namespaces."""
     if is_local(source, target):
-        message = "traffic between a pod and itself or its node is always allowed"
+        message = Message("traffic between a pod and itself or its node is always allowed")
         return [Hop("NetworkPolicy", namespace_of(target.document), "", "ok", "Local", message)]
     return [
         policy_hop(policies[namespace_of(source.document)], Direction.EGRESS, source, target, port),
@@ -111,7 +119,13 @@ async def _note_rejection(reader: Reader, hop: Hop, policies: Sequence[Object]) 
     for policy in policies:
         if hop.reason == "Allowed" and key_of(policy).name == hop.name:
             for event in [each for each in await reader.events(policy) if each.get("reason") == "PolicyRefused"][:1]:
-                reader.note(f"{hop.subject} has the event PolicyRefused: {event.get('message')}")
+                reader.note(
+                    Message(
+                        "{subject} has the event PolicyRefused: {message}",
+                        subject=hop.subject,
+                        message=event.get("message"),
+                    )
+                )
 
 
 def _number(pod: Object, port: str, protocol: str) -> int:
@@ -129,11 +143,24 @@ def _ips(pod: Object) -> list[str]:
 
 
 def _with_address(pod: Object, ip: str) -> Hop:
-    network = ", on the node's network" if pod["spec"].get("hostNetwork") else ""
-    return Hop("Pod", *key_of(pod), "ok", "Address", f"it has the IP {ip} on {node_name(pod)}{network}")
+    message = Message("it has the IP {ip} on {node}", ip=ip, node=node_name(pod))
+    if pod["spec"].get("hostNetwork"):
+        message = Message("it has the IP {ip} on {node}, on the node's network", ip=ip, node=node_name(pod))
+    return Hop("Pod", *key_of(pod), "ok", "Address", message)
 
 
 def _without_address(pod: Object) -> Hop:
     key = key_of(pod)
-    message = "the pods have no IP family in common" if _ips(pod) else f"it is {phase(pod)}, and has no IP"
-    return Hop("Pod", *key, "broken", "NoAddress", message, f"run `kajitori why pod/{key.name} -n {key.namespace}`")
+    message = (
+        Message("the pods have no IP family in common")
+        if _ips(pod)
+        else Message("it is {phase}, and has no IP", phase=phase(pod))
+    )
+    return Hop(
+        "Pod",
+        *key,
+        "broken",
+        "NoAddress",
+        message,
+        Message("run `kajitori why pod/{name} -n {namespace}`", name=key.name, namespace=key.namespace),
+    )

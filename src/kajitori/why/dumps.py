@@ -19,6 +19,7 @@ from kajitori.client.interface import Disconnected, ObjectList
 from kajitori.client.verbs import WireClient
 from kajitori.client.wire import WireResponse
 from kajitori.kit.clock import SystemClock, VirtualClock
+from kajitori.kit.translations import Message
 from kajitori.why.explanation import Ref, WhyError
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.logs import CUT_HEADER
@@ -28,7 +29,7 @@ from kajitori.why.reader import NotInDump, describe_denial
 from kajitori.why.view import Unreadable, View
 
 _LOG = re.compile(r"/api/v1/namespaces/([^/]+)/pods/([^/]+)/log")
-_LACKING = "the dump does not have them"
+_LACKING = Message("the dump does not have them")
 _NOT_FOUND = WireResponse(
     404, {}, b'{"kind":"Status","reason":"NotFound","code":404,"message":"it is not in the dump"}'
 )
@@ -63,7 +64,9 @@ class DumpView(View):
         super().__init__(_DumpClient(dump, self._kinds, now_s), VirtualClock(now_s), kubectl=())
         self.is_offline = True
         for name in dump.cut_files:
-            self.record_failure(f"{name} is truncated, because its list has no `kind: List`: write it again")
+            self.record_failure(
+                Message("{name} is truncated, because its list has no `kind: List`: write it again", name=name)
+            )
         workloads = list(filter(has_pod_spec, dump.objects))
         self.manifests = [Ref.of(each) for each in workloads if "status" not in each]
         if workloads and len(self.manifests) == len(workloads) and not dump.cut_files:
@@ -99,7 +102,7 @@ class DumpView(View):
 
     def _verify_absence(self, resource: Resource, namespace: str, nothing: T) -> T:
         if self._dump.has_selection((resource.group, resource.kind), namespace if resource.namespaced else ""):
-            raise Unreadable(f"further {describe_denial(resource, 'list', NotInDump(_LACKING))}")
+            raise Unreadable(Message("further {gap}", gap=describe_denial(resource, "list", NotInDump(_LACKING))))
         return nothing
 
     async def _discover(self) -> Discovery:

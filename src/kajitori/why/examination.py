@@ -6,8 +6,9 @@ from dataclasses import replace
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object
 from kajitori.api.objects.pods import node_name
+from kajitori.kit.translations import Message
 from kajitori.why.decision import Scope, Standing, Subject, Verdict, decide, is_established, origin_of
-from kajitori.why.explanation import STATES, Cause, Explanation
+from kajitori.why.explanation import STATES, Cause, Explanation, Ref
 from kajitori.why.facts.containers import has_restarted
 from kajitori.why.facts.differences import compare_with_siblings, compare_with_template, list_unusual_settings
 from kajitori.why.facts.network_log import note_failures
@@ -17,12 +18,8 @@ from kajitori.why.inspection import MALFORMED, Inspection, Record
 from kajitori.why.kinds import is_a, workload_kind
 from kajitori.why.observations import Blocker
 from kajitori.why.related import can_do_without
+from kajitori.why.translations import as_clause
 from kajitori.why.view import View
-
-_NOTES = {
-    Standing.HISTORY: "{owner}, earlier: {message}",
-    Standing.NOTE: "{owner}: {message} (not seen to break anything)",
-}
 
 
 class Examination:
@@ -58,11 +55,11 @@ class _Report:
         if record not in self._done:
             outer = view.notes, view.has_gaps
             view.notes, view.has_gaps = list(record.notes), record.has_gaps
-            found = Explanation(*ref[1:], summary="is malformed", notes=view.notes, state="unknown")
+            found = Explanation(*ref[1:], summary=Message("is malformed"), notes=view.notes, state="unknown")
             try:
                 found = found if record.is_malformed else await self._explain(record)
             except MALFORMED as error:
-                view.note(f"{ref} could not be interpreted: {error!r}")
+                view.note(Message("{ref} could not be interpreted: {error}", ref=ref, error=repr(error)))
             self._done[record] = found
             view.notes, view.has_gaps = outer
         return self._done[record]
@@ -80,7 +77,7 @@ class _Report:
             states.append("unknown")
         found.state = max([*states, "healthy" if is_settled else "progressing"], key=STATES.index)
         found.ok = found.state == "healthy"
-        found.summary = _summary(obj, found, summary_of(obj)[1], is_settled=is_settled, now_s=view.now_s)
+        found.summary = _summarize(obj, found, view.now_s)
         if is_a(obj, core.POD):
             found.node = node_name(obj)
             await note_failures(obj, found.causes, view)
@@ -97,10 +94,10 @@ class _Report:
                 cause = await check.report(await self._add_differences(verdict, record.obj), record.obj, view)
                 causes += [] if cause in causes else [replace(cause, origin=origin_of(verdict, subject))]
                 if verdict.hides_error and view.is_scan:
-                    view.note(f"{subject.workload or subject.ref}: {cause.message}")
-            elif verdict.standing in _NOTES:
+                    view.note(f"{subject.workload or subject.ref}: " + as_clause(cause.message))
+            elif verdict.standing in (Standing.HISTORY, Standing.NOTE):
                 message = await check.describe(verdict.observation, record.obj, view)
-                view.note(_NOTES[verdict.standing].format(owner=subject.workload or subject.ref, message=message))
+                view.note(_word_note(verdict.standing, subject.workload or subject.ref, message))
         return causes
 
     async def _add_differences(self, verdict: Verdict, obj: Object) -> Verdict:
@@ -134,16 +131,36 @@ def _has_finding(found: Explanation) -> bool:
     return any(each.state != "progressing" for each in found.root_causes())
 
 
-def _summary(obj: Object, found: Explanation, summary: str, *, is_settled: bool, now_s: float) -> str:
-    if found.ok or not is_settled:
-        return summary or "shows no problem"
-    if is_a(obj, core.POD) and has_restarted(obj, now_s):
-        return f"{summary} and ready, but has restarted recently"
-    below = [each.summary for each in found.walk() if each.kind == "Pod"]
-    if workload_kind(obj) and below and all(each.endswith("restarted recently") for each in below):
-        return f"{summary}, but containers have restarted recently"
-    doubt = "may have a problem" if _has_finding(found) else "could not be checked completely"
-    problem = {"broken": "has a problem", "unknown": doubt}.get(found.state, "is in progress")
-    if not summary or (summary.startswith(("is not", "has no", "is pending")) and found.state == "broken"):
-        return summary or problem
-    return f"{summary}, but {problem}"
+def _word_note(standing: Standing, owner: Ref, message: str) -> str:
+    if standing is Standing.HISTORY:
+        return Message("{owner}, earlier: {message}", owner=owner, message=as_clause(message))
+    return Message("{owner}: {message} (not seen to break anything)", owner=owner, message=as_clause(message))
+
+
+def _summarize(obj: Object, found: Explanation, now_s: float) -> str:
+    """Return what the object's status says, and what contradicts that."""
+    status = summary_of(obj)
+    if found.ok or not status.is_settled:
+        return status.text or Message("shows no problem")
+
+    if _has_only_restarted(obj, now_s):
+        return Message("{running} and ready, but has restarted recently", running=status.text)
+    pods = [each.objects for each in found.walk() if each.kind == "Pod"]
+    if workload_kind(obj) and pods and all(each and _has_only_restarted(each[0], now_s) for each in pods):
+        return status.text + Message(", but containers have restarted recently")
+
+    if found.state == "broken":
+        if status.is_negative:
+            return status.text
+        alone, added = Message("has a problem"), Message(", but has a problem")
+    elif found.state != "unknown":
+        alone, added = Message("is in progress"), Message(", but is in progress")
+    elif _has_finding(found):
+        alone, added = Message("may have a problem"), Message(", but may have a problem")
+    else:
+        alone, added = Message("could not be checked completely"), Message(", but could not be checked completely")
+    return status.text + added if status.text else alone
+
+
+def _has_only_restarted(obj: Object, now_s: float) -> bool:
+    return is_a(obj, core.POD) and summary_of(obj).is_settled and has_restarted(obj, now_s)

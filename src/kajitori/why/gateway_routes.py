@@ -9,6 +9,7 @@ from kajitori.api.gateway import kinds
 from kajitori.api.gateway.grants import ReferenceGrants
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, ObjectKey, condition_of, key_of, namespace_of, status_of
+from kajitori.kit.translations import Message
 from kajitori.network.envoy.resources.clusters import Backend
 from kajitori.network.gateway.hosts import common_hosts, covers, specificity
 from kajitori.network.gateway.listeners import admits
@@ -131,7 +132,7 @@ def _parent(listener_set: Object) -> ObjectKey:
 
 def _problem(holder: Object, kind: str) -> str:
     """The message of a condition that is not true; empty if it is."""
-    condition = condition_of(holder, kind) or {"message": "no controller has reported on it"}
+    condition = condition_of(holder, kind) or {"message": Message("no controller has reported on it")}
     return "" if condition.get("status") == "True" else condition.get("message") or condition.get("reason") or kind
 
 
@@ -140,10 +141,23 @@ def _gateway_hop(gateway: Object, at: Listening) -> Hop:
     statuses = [each for each in status_of(at.owner).get("listeners") or () if each["name"] == name]
     problems = [_problem({"status": each}, "Programmed") for each in statuses] + [_problem(gateway, "Programmed")]
     if problem := next(filter(None, problems), ""):
-        fix = f"see `kubectl describe gateway {key.name} -n {key.namespace}`"
-        return Hop("Gateway", *key, "broken", "NotProgrammed", f"the listener {name} is not programmed: {problem}", fix)
-    where = ", ".join(each["value"] for each in _addresses(gateway)) or "its address"
-    return Hop("Gateway", *key, "ok", "Listening", f"the listener {name} has port {at.listener['port']} of {where}")
+        fix = Message("see `kubectl describe gateway {name} -n {namespace}`", name=key.name, namespace=key.namespace)
+        return Hop(
+            "Gateway",
+            *key,
+            "broken",
+            "NotProgrammed",
+            Message("the listener {name} is not programmed: {problem}", name=name, problem=problem),
+            fix,
+        )
+    where = ", ".join(each["value"] for each in _addresses(gateway)) or Message("its address")
+    return Hop(
+        "Gateway",
+        *key,
+        "ok",
+        "Listening",
+        Message("the listener {name} has port {port} of {where}", name=name, port=at.listener["port"], where=where),
+    )
 
 
 def _unrouted(
@@ -153,10 +167,16 @@ def _unrouted(
         hosts = route["spec"].get("hostnames") or [""]
         is_meant = _names(route, at) and any(covers(host, request.host) for host in hosts)
         if is_meant and not _is_allowed(route, at, namespace_at):
-            message = f"the listener {at.listener['name']} does not allow HTTPRoutes of this namespace"
-            return Hop("HTTPRoute", *key_of(route), state, "NotAllowed", message, "change its allowedRoutes")
-    message = f"no attached route matches a GET of {request.host}{request.merged_path} without headers (404)"
-    return Hop("HTTPRoute", "", "", state, "NoRule", message, "check parentRefs, hostnames and matches")
+            message = Message(
+                "the listener {name} does not allow HTTPRoutes of this namespace", name=at.listener["name"]
+            )
+            return Hop("HTTPRoute", *key_of(route), state, "NotAllowed", message, Message("change its allowedRoutes"))
+    message = Message(
+        "no attached route matches a GET of {host}{merged_path} without headers (404)",
+        host=request.host,
+        merged_path=request.merged_path,
+    )
+    return Hop("HTTPRoute", "", "", state, "NoRule", message, Message("check parentRefs, hostnames and matches"))
 
 
 async def _route_hops(reader: Reader, route: Object, number: int, backends: list[Backend]) -> list[Hop]:
@@ -164,32 +184,62 @@ async def _route_hops(reader: Reader, route: Object, number: int, backends: list
     rule, key = route["spec"]["rules"][number], key_of(route)
 
     def hop(state: State, reason: str, outcome: str, fix: str = "") -> Hop:
-        return Hop("HTTPRoute", *key, state, reason, f"spec.rules[{number}] {outcome}", fix)
+        return Hop("HTTPRoute", *key, state, reason, Message("spec.rules[{number}] ", number=number) + outcome, fix)
 
     filters = {each["type"] for each in rule.get("filters") or ()}
     references = [each for each in rule.get("backendRefs") or () if each.get("weight", 1)][:_BACKENDS_MAX]
-    hops = [hop("broken", "NotAccepted", f"is not in effect: {problem}") for problem in _rejections(route)]
+    hops = [
+        hop("broken", "NotAccepted", Message("is not in effect: {problem}", problem=problem))
+        for problem in _rejections(route)
+    ]
     if unknown := filters & {"ExtensionRef", "ExternalAuth"}:
         hops.append(
-            hop("unknown", "Filter", f"has an {min(unknown)} filter; the built-in controller responds with 500")
+            hop(
+                "unknown",
+                "Filter",
+                Message("has an {kind} filter; the built-in controller responds with 500", kind=min(unknown)),
+            )
         )
     if "RequestRedirect" in filters:
-        return [*hops, hop("ok", "Redirect", "redirects the request")]
+        return [*hops, hop("ok", "Redirect", Message("redirects the request"))]
     if not references:
-        return [*hops, hop("broken", "NoBackend", "has no backend (500)", "add backendRefs with a weight above 0")]
+        return [
+            *hops,
+            hop(
+                "broken", "NoBackend", Message("has no backend (500)"), Message("add backendRefs with a weight above 0")
+            ),
+        ]
     for each in references:
         target = ObjectKey(each.get("namespace") or key.namespace, each["name"])
         share = f" (weight {each.get('weight', 1)})" if len(references) > 1 else ""
         grants = await reader.listed(kinds.REFERENCE_GRANT, target.namespace) if target[0] != key[0] else []
         if each.get("group") or each.get("kind", "Service") != "Service":
-            hops.append(hop("unknown", "NoBackend", f"leads to a {each.get('kind')}, not to a Service{share}"))
+            hops.append(
+                hop(
+                    "unknown",
+                    "NoBackend",
+                    Message("leads to a {kind}, not to a Service{share}", kind=each.get("kind"), share=share),
+                )
+            )
         elif not ReferenceGrants(grants or ()).allow(kinds.HTTP_ROUTE.kind, key.namespace, "Service", target):
-            outcome = f"needs a ReferenceGrant for Service {target}{share}"
-            fix = f"allow HTTPRoutes of {key.namespace} with a ReferenceGrant in {target.namespace}"
+            outcome = Message("needs a ReferenceGrant for Service {name}{share}", name=target, share=share)
+            fix = Message(
+                "allow HTTPRoutes of {namespace} with a ReferenceGrant in {other_namespace}",
+                namespace=key.namespace,
+                other_namespace=target.namespace,
+            )
             hops.append(hop("unknown" if grants is None else "broken", "RefNotPermitted", outcome, fix))
         else:
             backends.append(Backend(*target, str(each.get("port", ""))))
-            hops.append(hop("ok", "Matched", f"leads to Service {target.name}, port {each.get('port')}{share}"))
+            hops.append(
+                hop(
+                    "ok",
+                    "Matched",
+                    Message(
+                        "leads to Service {name}, port {port}", name=target.name, port=f"{each.get('port')}{share}"
+                    ),
+                )
+            )
     return hops
 
 

@@ -10,6 +10,7 @@ from kajitori.api.meta import Object, annotations_of, labels_of, name_of
 from kajitori.api.objects.components import INGRESS, NAMESPACE, component_labels
 from kajitori.api.objects.machines import SERVES_INGRESS
 from kajitori.api.objects.pods import node_name
+from kajitori.kit.translations import Message
 from kajitori.network.family import family_of
 from kajitori.network.ingress_identity import knows_ingress, source_of
 from kajitori.network.policy.documents import Direction
@@ -17,7 +18,7 @@ from kajitori.why.chain import Hop
 from kajitori.why.policies import End, policy_hop
 from kajitori.why.reader import Reader
 
-ADMIT_THE_PROXY = "admit the proxy with a namespaceSelector; the built-in one is in the namespace kube-system"
+ADMIT_THE_PROXY = Message("admit the proxy with a namespaceSelector; the built-in one is in the namespace kube-system")
 
 
 def ingress_pod(ip: str, node: str = "") -> Object:

@@ -5,11 +5,13 @@ from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
+from functools import reduce
 
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, annotations_of, key_of, name_of, spec_of, status_of
 from kajitori.api.objects.ingresses import NGINX_PREFIX, class_names, class_of
+from kajitori.kit.translations import Message
 from kajitori.network.envoy.resources.certificates import covers
 from kajitori.network.envoy.resources.clusters import Backend
 from kajitori.network.envoy.resources.routes import match_of
@@ -67,7 +69,9 @@ async def through_ingress(reader: Reader, request: HttpRequest, ingresses: Seque
     found = [(rule, name) for name, group in by_controller.items() if (rule := rule_for(request, group))]
     if undecided := _find_undecided(request, list(foreign.values()), [rule for rule, _ in found]):
         await _note_warnings(reader, undecided)
-        message = f"another controller serves it, and decides by its own rules where {request.path} leads"
+        message = Message(
+            "another controller serves it, and decides by its own rules where {path} leads", path=request.path
+        )
         return Entrance([Hop("Ingress", *key_of(undecided), "unknown", "OtherController", message)], is_specific=True)
     if not found:
         return None
@@ -76,17 +80,28 @@ async def through_ingress(reader: Reader, request: HttpRequest, ingresses: Seque
     await _note_warnings(reader, ingress)
     has_address = bool((status_of(ingress).get("loadBalancer") or {}).get("ingress"))
     if other is not None and classes is not None and other not in known and not has_address:
-        problem = f"its class {other} does not exist" if other else "it has no class"
-        fix = f"set spec.ingressClassName to one of: {', '.join(sorted(known))}" if known else "install a controller"
-        hop = Hop("Ingress", *rule.owner, "broken", "NoIngressClass", f"{problem}, so no controller serves it", fix)
+        problem = Message("it has no class, so no controller serves it")
+        if other:
+            problem = Message("its class {other} does not exist, so no controller serves it", other=other)
+        fix = (
+            Message("set spec.ingressClassName to one of: {known}", known=", ".join(sorted(known)))
+            if known
+            else Message("install a controller")
+        )
+        hop = Hop("Ingress", *rule.owner, "broken", "NoIngressClass", problem, fix)
         return Entrance([hop], is_specific=bool(rule.host))
     hops = []
     if other and not has_address:
-        problem = f"it has no address, so the controller of its class {other} may not serve it"
-        fix = "check that controller, and its Service with `kajitori why service/NAME -n NAMESPACE`"
+        problem = Message("it has no address, so the controller of its class {other} may not serve it", other=other)
+        fix = Message("check that controller, and its Service with `kajitori why service/NAME -n NAMESPACE`")
         hops.append(Hop("Ingress", *rule.owner, "unknown", "NoAddress", problem, fix))
     if other is not None:
-        reader.note(f"another controller serves Ingress {rule.owner}; its paths were matched as in ingress-nginx")
+        reader.note(
+            Message(
+                "another controller serves Ingress {owner}; its paths were matched as in ingress-nginx",
+                owner=rule.owner,
+            )
+        )
     certificates = await _certificate_hops(reader, request, ingress)
     hops += [replace(each, state="unknown") if rule.owner in foreign else each for each in certificates]
     hop = _hop(request, rule, is_ours=other is None)
@@ -98,7 +113,14 @@ async def through_ingress(reader: Reader, request: HttpRequest, ingresses: Seque
 
 async def _note_warnings(reader: Reader, ingress: Object) -> None:
     for event in [each for each in await reader.events(ingress) if each.get("type") == "Warning"][:_EVENTS_MAX]:
-        reader.note(f"Ingress {key_of(ingress)} has the event {event.get('reason')}: {event.get('message')}")
+        reader.note(
+            Message(
+                "Ingress {ingress} has the event {reason}: {message}",
+                ingress=key_of(ingress),
+                reason=event.get("reason"),
+                message=event.get("message"),
+            )
+        )
 
 
 def _read_wildcards(ingress: Object) -> Object:
@@ -137,9 +159,14 @@ async def _certificate_hops(reader: Reader, request: HttpRequest, ingress: Objec
     for name in filter(None, names[:1]):
         try:
             if await reader.get(core.SECRET, name, namespace) is None:
-                return [Hop("Secret", namespace, name, "unknown", "Forbidden", "you may not get the certificate")]
+                return [
+                    Hop("Secret", namespace, name, "unknown", "Forbidden", Message("you may not get the certificate"))
+                ]
         except NotFound:
-            message, fix = "it does not exist, so clients get a default certificate", "create it in this namespace"
+            message, fix = (
+                Message("it does not exist, so clients get a default certificate"),
+                Message("create it in this namespace"),
+            )
             return [Hop("Secret", namespace, name, "broken", "NoCertificate", message, fix)]
     return []
 
@@ -161,41 +188,65 @@ def _routing_only(ingress: Object) -> Object:
 
 def _hop(request: HttpRequest, rule: Rule, *, is_ours: bool) -> Hop:
     def hop(state: State, reason: str, outcome: str, fix: str = "") -> Hop:
-        what = "the default backend" if rule.fallback else f"the rule {rule.host or '*'}{rule.written}"
-        return Hop("Ingress", *rule.owner, state, reason, f"{what} {outcome}", fix)
+        what = Message("the rule {rule} ", rule=f"{rule.host or '*'}{rule.written}")
+        if rule.fallback:
+            what = Message("the default backend ")
+        return Hop("Ingress", *rule.owner, state, reason, what + outcome, fix)
 
     settings, backend = rule.settings, rule.backend
     if is_ours and request.canonical_path is None:
-        return hop("broken", "MalformedPath", "gets no such path: it is malformed", "escape % as %25")
+        return hop("broken", "MalformedPath", Message("gets no such path: it is malformed"), Message("escape % as %25"))
     if settings.closed:
-        return hop("broken", "Closed", f"responds with 503: {settings.closed}", "fix or remove the annotation")
+        return hop(
+            "broken",
+            "Closed",
+            Message("responds with 503: {reason}", reason=settings.closed),
+            Message("fix or remove the annotation"),
+        )
     if settings.redirects or (settings.app_root and request.path == "/"):
         target = settings.redirect_to or (settings.rewrite_target if settings.redirects else settings.app_root)
-        return hop("ok", "Redirect", f"redirects to {target}")
+        return hop("ok", "Redirect", Message("redirects to {target}", target=target))
     if backend is None:
-        return hop("broken" if is_ours else "unknown", "NoBackend", "has no Service as its backend", "name a Service")
-    return hop("ok", "Matched", f"leads to Service {backend.service}, port {backend.port}")
+        return hop(
+            "broken" if is_ours else "unknown",
+            "NoBackend",
+            Message("has no Service as its backend"),
+            Message("name a Service"),
+        )
+    return hop(
+        "ok", "Matched", Message("leads to Service {name}, port {port}", name=backend.service, port=backend.port)
+    )
+
+
+def _join_needs(first: str, second: str) -> str:
+    return Message("{first} and {second}", first=first, second=second)
 
 
 def _conditions(request: HttpRequest, rule: Rule) -> list[str]:
     """The settings that decide by something that a URL does not have."""
-    settings, notes = rule.settings, []
-    needs = {
-        "a password": settings.auth,
-        "external authentication": settings.external_auth,
-        "a client certificate": settings.client_auth,
-        "an allowed source IP": settings.allowed or settings.denied,
+    settings, notes = rule.settings, list[str]()
+    needs: dict[str, object] = {
+        Message("a password"): settings.auth,
+        Message("external authentication"): settings.external_auth,
+        Message("a client certificate"): settings.client_auth,
+        Message("an allowed source IP"): settings.allowed or settings.denied,
     }
     if needed := [words for words, setting in needs.items() if setting]:
-        notes.append(f"the Ingress also checks for {' and '.join(needed)}")
+        notes.append(Message("the Ingress also checks for {needs}", needs=reduce(_join_needs, needed)))
     if request.scheme == "http" and not settings.redirects and rule.needs_https(has_certificate=False):
-        notes.append("the Ingress first redirects HTTP to HTTPS")
+        notes.append(Message("the Ingress first redirects HTTP to HTTPS"))
     if (
         rule.written.strip("/")
         and rule.backend
         and not (rule.fallback or settings.rewrite_target or settings.redirects)
     ):
-        notes.append(f"the rule does not strip {rule.written}, so the pod receives the path {request.path}")
+        notes.append(
+            Message(
+                "the rule does not strip {written}, so the pod receives the path {path}",
+                written=rule.written,
+                path=request.path,
+            )
+        )
     if rule.canary is not None:
-        notes.append(f"the canary Ingress {rule.canary.owner} takes some of the requests")
+        notes.append(Message("the canary Ingress {owner} takes some of the requests", owner=rule.canary.owner))
     return notes

@@ -20,6 +20,7 @@ from kajitori.api.meta import (
 from kajitori.api.objects.components import is_component_pod
 from kajitori.api.objects.pods import node_name, phase
 from kajitori.api.well_known import LABEL_CONTROLLER_REVISION_HASH
+from kajitori.kit.translations import Message
 from kajitori.why.check import Check, checks_for
 from kajitori.why.decision import Subject
 from kajitori.why.explanation import Ref
@@ -72,7 +73,7 @@ class Inspection:
             try:
                 record = await self._inspect(obj)
             except MALFORMED as error:
-                view.note(f"{Ref.of(obj)} could not be interpreted: {error!r}")
+                view.note(Message("{name} could not be interpreted: {error}", name=Ref.of(obj), error=repr(error)))
                 record = Record(obj, Subject(Ref.of(obj)), is_malformed=True, is_notable=True)
             record.notes, record.has_gaps = view.notes, view.has_gaps
             self._done[uid] = record
@@ -83,7 +84,7 @@ class Inspection:
     async def _inspect(self, obj: Object) -> Record:
         view = self._view
         obj = await mark_restarts(obj, view) if is_a(obj, core.POD) else obj
-        subject = Subject(Ref.of(obj), is_settled=summary_of(obj)[0])
+        subject = Subject(Ref.of(obj), is_settled=summary_of(obj).is_settled)
         seen = await self._observe(obj)
         record = Record(obj, subject, [check for check, _ in seen])
         subject.observations = [observation for _, observation in seen]
@@ -109,10 +110,12 @@ class Inspection:
             except Unreadable as error:
                 view.note_gap(error)
             except NotImplementedError as error:
-                view.note(f"the check {check.id} did not run: {error}")
+                view.note(Message("the check {id} did not run: {error}", id=check.id, error=error))
                 view.has_gaps = True
             except MALFORMED as error:
-                view.note(f"the check {check.id} could not interpret the object: {error!r}")
+                view.note(
+                    Message("the check {id} could not interpret the object: {error}", id=check.id, error=repr(error))
+                )
                 view.has_gaps = True
         return found
 
@@ -156,7 +159,7 @@ class Inspection:
             if (uid := uid_of(each)) not in self._path:
                 groups[(await self._describe_state(each), uid in warned) if is_a(each, core.POD) else uid].append(each)
         if groups and len(self._path) >= _DEPTH_MAX:
-            raise Unreadable(f"dependencies were followed only through {_DEPTH_MAX} objects")
+            raise Unreadable(Message("dependencies were followed only through {limit} objects", limit=_DEPTH_MAX))
         found: list[tuple[Record, int]] = []
         room, left_out = _SCANNED_CHILDREN_MAX if view.is_scan else _CHILDREN_MAX, 0
         for group in sorted(groups.values(), key=len, reverse=True):
@@ -168,7 +171,7 @@ class Inspection:
             found.append((child, len(group) - 1 if is_a(child.obj, core.POD) else 0))
             room -= child.is_notable
         if left_out:
-            view.note(f"{left_out} more objects were not examined")
+            view.note(Message("{left_out} more objects were not examined", left_out=left_out))
         return found
 
     async def _describe_state(self, pod: Object) -> Hashable:

@@ -12,6 +12,7 @@ from kajitori.api.meta import Object, name_of
 from kajitori.api.objects.node_fit import daemon_spec
 from kajitori.api.resource import Resource
 from kajitori.client.interface import Client
+from kajitori.kit.translations import Message
 from kajitori.why.admission import QuotaBudget, is_unauthorized, rejection_cause
 from kajitori.why.explanation import Cause, Explanation, WhyError
 from kajitori.why.facts.scheduling import decision_causes
@@ -86,7 +87,7 @@ async def _admit(resource: Resource, obj: Object, bundled: Bundled, reader: Read
     except StatusError as error:
         if is_unauthorized(error) or (error.status_code >= 500 and "webhook" not in error.message):
             raise
-        result.summary = "would be rejected"
+        result.summary = Message("would be rejected")
         message = Mask().with_values_of(obj).hide(error.message)
         result.causes.append(rejection_cause(error.status_reason, message))
         return _Workload(result)
@@ -102,7 +103,12 @@ async def _namespace_for_admission(name: str, bundled: Bundled, reader: Reader) 
         try:
             await reader.get(core.NAMESPACE, name)
         except NotFound:
-            reader.note(f"the namespace {name} does not exist yet, so admission was checked in the namespace default")
+            reader.note(
+                Message(
+                    "the namespace {name} does not exist yet, so admission was checked in the namespace default",
+                    name=name,
+                )
+            )
             return "default"
     return name
 
@@ -111,7 +117,9 @@ async def _dry_run(resource: Resource, obj: Object, reader: Reader) -> None:
     try:
         await reader.post(resource, obj["metadata"]["namespace"], obj, _DRY_RUN)
     except AlreadyExists:
-        reader.note(f"the {resource.kind} already exists; these replicas are counted in addition to its pods")
+        reader.note(
+            Message("the {kind} already exists; these replicas are counted in addition to its pods", kind=resource.kind)
+        )
 
 
 def _template(resource: Resource, obj: Object) -> tuple[Object, int | None]:
@@ -139,7 +147,9 @@ def _without_missing(resource: Resource, obj: Object, pod: Object, bundled: Bund
         ]
         new = [each["name"] for each in volumes if "ephemeral" in each or _claim_key(each) in bundled]
         if new:
-            reader.note(f"volumes whose claims would be created later were not checked: {', '.join(new)}")
+            reader.note(
+                Message("volumes whose claims would be created later were not checked: {new}", new=", ".join(new))
+            )
             spec["volumes"] = [each for each in volumes if each["name"] not in new]
             spec["volumes"] += [{"name": name, "emptyDir": {}} for name in dict.fromkeys(new)]
         if ("ServiceAccount", spec.get("serviceAccountName") or spec.get("serviceAccount")) in bundled:
@@ -180,27 +190,36 @@ async def _place(client: Client, workloads: Sequence[_Workload], budgets: Mappin
             "nodeCount": placed["nodeCount"],
         }
         result.ok = fitting == wanted and placed["complete"]
-        verdict = "would fit" if result.ok else "would not fit" if not fitting else "would fit in part"
-        if not placed["complete"]:
-            verdict = "was checked in part"
-            result.notes.append("the trial reached its limit of pods or time; more replicas may fit")
-        result.summary = f"{verdict}: {fitting} of {wanted} pods"
+        verdict = Message("would fit in part") if fitting else Message("would not fit")
+        if result.ok:
+            verdict = Message("would fit")
+        elif not placed["complete"]:
+            verdict = Message("was checked in part")
+            result.notes.append(Message("the trial reached its limit of pods or time; more replicas may fit"))
+        result.summary = verdict + Message(": {fitting} of {wanted} pods", fitting=fitting, wanted=wanted)
         if decision := placed["firstUnschedulable"]:
             result.decision = decision
             result.causes += decision_causes(decision)
         elif workload.replicas is None and not wanted and placed["complete"]:
-            result.ok, result.summary = False, "would run on no node"
-            message = "no node matches the pod template's nodeSelector, node affinity and tolerations"
-            result.causes.append(Cause("scheduling", "NoEligibleNode", message, "label a node, or add tolerations"))
+            result.ok, result.summary = False, Message("would run on no node")
+            message = Message("no node matches the pod template's nodeSelector, node affinity and tolerations")
+            result.causes.append(
+                Cause("scheduling", "NoEligibleNode", message, Message("label a node, or add tolerations"))
+            )
 
 
 def _for_trial(workload: _Workload) -> Object:
     assert workload.pod is not None
     spec, notes = workload.pod["spec"], workload.explanation.notes
     if claims := [each["name"] for each in spec.get("resourceClaims") or ()]:
-        notes.append(f"devices were not checked, because claims are allocated only for real pods: {', '.join(claims)}")
+        notes.append(
+            Message(
+                "devices were not checked, because claims are allocated only for real pods: {claims}",
+                claims=", ".join(claims),
+            )
+        )
     if spec.get("schedulingGates"):
-        notes.append("the pods would stay pending until their scheduling gates are removed")
+        notes.append(Message("the pods would stay pending until their scheduling gates are removed"))
     if spec.get("schedulingGroup"):
-        notes.append("the pods were checked one by one; a gang starts only if minCount of its pods fit")
+        notes.append(Message("the pods were checked one by one; a gang starts only if minCount of its pods fit"))
     return {**workload.pod, "spec": {**spec, "resourceClaims": None}}

@@ -16,6 +16,7 @@ from urllib.parse import quote, quote_plus, unquote
 
 from kajitori.api.meta import Object
 from kajitori.api.redaction import CHANGED, HIDDEN
+from kajitori.kit.translations import rewrite
 
 _SHORTEST, _UNMISTAKABLE, _CUT_OFF = 4, 12, 16
 """Lengths of a known value: to be hidden as a word, also within a word, and also if only its beginning is quoted."""
@@ -92,6 +93,9 @@ class Mask:
         return Mask([*self._values, *find_credentials(obj)])
 
     def hide(self, text: str) -> str:
+        return rewrite(text, self._hide)
+
+    def _hide(self, text: str) -> str:
         for value in self._values:
             if value[:_CUT_OFF] in text:
                 text = _hide_value(value, text)
@@ -109,7 +113,7 @@ class Mask:
 
 def hide_credentials(text: str) -> str:
     """Hides what has the form of a credential."""
-    return _hide_spans(text, _find_in_text(text))
+    return rewrite(text, lambda piece: _hide_spans(piece, _find_in_text(piece)))
 
 
 def hide_change(entry: Object) -> Object:

@@ -9,11 +9,13 @@ from kajitori.api.resource import Resource
 from kajitori.client.interface import Client
 from kajitori.client.kinds import named
 from kajitori.kit.clock import Clock
+from kajitori.kit.translations import Message
 from kajitori.why.changes import add_changes, last_change
 from kajitori.why.examination import Examination
 from kajitori.why.explanation import STATES, Explanation, Ref, State, WhyError
 from kajitori.why.facts.names import elsewhere, listed, similar_object
 from kajitori.why.facts.scheduling import decision_of
+from kajitori.why.facts.status import summary_of
 from kajitori.why.kinds import WORKLOADS, is_a
 from kajitori.why.related import failing_clients, fronts
 from kajitori.why.scan import examine_all
@@ -55,13 +57,13 @@ async def explain_object(view: View, kind: str, name: str, namespace: str) -> Ex
         states: list[State] = [found.state, "unknown" if view.has_gaps else "healthy"]
         found.state = max(states + [each.state for each in found.children], key=STATES.index)
         found.ok = found.state == "healthy"
-        found.summary = found.summary if found.ok else "has objects that are not known to be healthy"
+        found.summary = found.summary if found.ok else Message("has objects that are not known to be healthy")
     await add_changes([found], view)
     found.notes += [each for each in view.failures if all(each not in one.notes for one in found.walk())]
     if view.failures and found.state in ("healthy", "progressing"):
         found.ok = False
         found.state = "unknown"
-        found.summary += ", but its state is unknown, because a read failed"
+        found.summary += Message(", but its state is unknown, because a read failed")
     return found
 
 
@@ -80,7 +82,8 @@ async def _add_fronts(found: Explanation, obj: Object, examination: Examination,
         found.children = [*faulty, *found.children]
         found.state = max([found.state, *(cause.state for each in faulty for cause in each.causes)], key=STATES.index)
         found.ok = False
-        found.summary = f"{found.summary.removesuffix(', but may have a problem')}, but there is a problem with {names}"
+        found.summary = summary_of(obj).text or found.summary
+        found.summary += Message(", but there is a problem with {names}", names=names)
 
 
 async def _find_faulty(objects: list[Object], services: set[str], examination: Examination) -> list[Explanation]:

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from kajitori.api.meta import Object, key_of, labels_of, name_of, namespace_of
 from kajitori.api.objects.pods import node_name
 from kajitori.api.selectors import EVERYTHING
+from kajitori.kit.translations import Message
 from kajitori.network.family import family_of
 from kajitori.network.policy.blocks import contains
 from kajitori.network.policy.documents import Direction, Peers, PeerSet, Port, read_policy
@@ -48,10 +49,23 @@ def policy_hop(
         return Hop("NetworkPolicy", namespace, name, state, reason, message, fix)
 
     if policies is None and own.pod is not None:
-        return hop("", "unknown", "Forbidden", f"you may not list the policies of the namespace {namespace}")
+        return hop(
+            "",
+            "unknown",
+            "Forbidden",
+            Message("you may not list the policies of the namespace {namespace}", namespace=namespace),
+        )
     server = (own if direction is Direction.INGRESS or other is None else other).pod
-    traffic = f"{port[0]} port {port[1]} {'from' if direction is Direction.INGRESS else 'to'} "
-    traffic += str(key_of(other.document)) if other else "every client"
+    fields = {
+        "protocol": port[0],
+        "port": port[1],
+        "peer": key_of(other.document) if other else Message("every client"),
+    }
+    if direction is Direction.INGRESS:
+        traffic = Message("{protocol} port {port} from {peer}", **fields)
+    else:
+        traffic = Message("{protocol} port {port} to {peer}", **fields)
+    way = Message("ingress") if direction is Direction.INGRESS else Message("egress")
     isolating = []
     doubtful = ""
     with_rules = ""
@@ -65,17 +79,32 @@ def policy_hop(
             if rule.ports and not any(_is_port(each, port, server) for each in rule.ports):
                 continue
             if verdict := _includes(rule.ends, other):
-                return hop(name_of(document), "ok", "Allowed", f"spec.{direction}[{number}] allows {traffic}")
+                message = Message("{rule} allows {traffic}", rule=f"spec.{direction}[{number}]", traffic=traffic)
+                return hop(name_of(document), "ok", "Allowed", message)
             doubtful = doubtful or (name_of(document) if verdict is None else "")
     if not isolating:
-        return hop("", "ok", "NotIsolated", f"no policy restricts the {direction} of {pod}")
+        return hop("", "ok", "NotIsolated", Message("no policy restricts the {way} of {pod}", way=way, pod=pod))
     if doubtful:
-        return hop(doubtful, "unknown", "Forbidden", "it depends on labels of a namespace that you may not get")
+        return hop(
+            doubtful, "unknown", "Forbidden", Message("it depends on labels of a namespace that you may not get")
+        )
     names = ", ".join(isolating[:_NAMES_MAX]) + (" and more" if len(isolating) > _NAMES_MAX else "")
-    message = f"{pod} is isolated for {direction} by {names}, and no rule allows {traffic}"
+    message = Message(
+        "{pod} is isolated for {way} by {names}, and no rule allows {traffic}",
+        pod=pod,
+        way=way,
+        names=names,
+        traffic=traffic,
+    )
     # A mistake is more likely in a rule than in a default denial.
     nearest = with_rules or isolating[0]
-    return hop(nearest, "broken", "Isolated", message, f"add an {direction} rule to a policy that selects {pod}")
+    return hop(
+        nearest,
+        "broken",
+        "Isolated",
+        message,
+        Message("add an {direction} rule to a policy that selects {pod}", direction=direction, pod=pod),
+    )
 
 
 def _is_port(allowed: Port, port: tuple[str, int], server: Pod | None) -> bool:

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 
 from kajitori.api.meta import Object
 from kajitori.kit.errors import CommandError
+from kajitori.kit.translations import Message
 from kajitori.why.access import explain_request
 from kajitori.why.arguments import BadArguments, checked_request, connection, kind_and_name
 from kajitori.why.chain import Chain
@@ -131,7 +132,9 @@ async def respond(
         result = await follow_url(view, question.words[0], namespace)
     elif question.has_files:
         result = await explain_manifests(view.client, manifests, namespace)
-        result[-1].notes.append("only admission and placement were checked; the installed command also checks the rest")
+        result[-1].notes.append(
+            Message("only admission and placement were checked; the installed command also checks the rest")
+        )
     elif question.words:
         result = await explain_object(view, *kind_and_name(question.words), namespace)
     else:

@@ -12,6 +12,7 @@ from kajitori.api.resource import Resource
 from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.client.interface import Client
 from kajitori.client.paging import list_all
+from kajitori.kit.translations import Message, decode_message
 from kajitori.why.masking import hide_credentials
 
 
@@ -57,7 +58,11 @@ class Reader:
         try:
             found = await Reader(self.client, []).listed(resource)
             if found is None:
-                self.note(f"{resource.plural} of other namespaces were not checked: you may not list them")
+                self.note(
+                    Message(
+                        "{plural} of other namespaces were not checked: you may not list them", plural=resource.plural
+                    )
+                )
                 found = await self.all(resource, namespace) if namespace else None
             return found or []
         except NotFound:
@@ -83,6 +88,11 @@ class Reader:
         response = await self.post(EXPLANATION, namespace, question)
         if "error" in response:
             raise StatusError(response["error"])
+        trials = (each["firstUnschedulable"] for each in response.get("workloads", ()))
+        for decision in filter(None, (response.get("now"), *trials)):
+            for miss in decision.get("nearMisses", ()):
+                for obstacle in miss["obstacles"]:
+                    obstacle |= {name: decode_message(each) for name, each in obstacle.pop("messages", {}).items()}
         return response
 
     async def post(self, resource: Resource, namespace: str, body: Object, query: str = "") -> Object:
@@ -100,14 +110,17 @@ class Reader:
 
 
 def describe_denial(resource: Resource, verb: str, error: Forbidden) -> str:
-    reason = error.message if isinstance(error, NotInDump) else f"this needs the permission to {verb} {resource.plural}"
-    return f"{resource.plural} were not checked: {reason}"
+    if isinstance(error, NotInDump):
+        return Message("{kinds} were not checked: {reason}", kinds=resource.plural, reason=error.message)
+    return Message(
+        "{kinds} were not checked: this needs the permission to {verb} {kinds}", kinds=resource.plural, verb=verb
+    )
 
 
 def without_scheduler(error: StatusError) -> str:
     """Why the scheduler's response is missing."""
     if isinstance(error, NotFound) and not (error.details or {}).get("name"):
-        return "this API server does not pass queries to the scheduler; it needs a current release of Kajitori"
+        return Message("this API server does not pass queries to the scheduler; it needs a current release of Kajitori")
     return error.message
 
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from kajitori.api.kinds import core, discovery, networking
 from kajitori.api.meta import Object, controller_of, controller_uid_of, name_of, uid_of
 from kajitori.api.objects.pods import is_ready, is_terminal
+from kajitori.kit.translations import Message
 from kajitori.why.changes import add_changes
 from kajitori.why.decision import key_of_finding, merge
 from kajitori.why.examination import Examination
@@ -58,12 +59,15 @@ class Scan:
 
     @property
     def summary(self) -> str:
-        where = self.subject or (f"the namespace {self.namespace}" if self.namespace else "the cluster")
-        if count := len(self.findings):
-            return f"{count} finding{'s' if count > 1 else ''} in {where}."
-        return (
-            f"No findings in {where}." if self.is_complete else f"The state of {where} is unknown: not all was checked."
-        )
+        where: str = Message("the namespace {name}", name=self.namespace) if self.namespace else Message("the cluster")
+        where = self.subject or where
+        if len(self.findings) == 1:
+            return Message("1 finding in {where}.", where=where)
+        if self.findings:
+            return Message("{count} findings in {where}.", count=len(self.findings), where=where)
+        if self.is_complete:
+            return Message("No findings in {where}.", where=where)
+        return Message("The state of {where} is unknown: not all was checked.", where=where)
 
     def document(self) -> Object:
         groups = {name: [each.document() for each in getattr(self, name)] for name in ("findings", "progressing")}
@@ -127,7 +131,7 @@ async def examine_all(view: View, namespace: str) -> list[Explanation]:
 
 async def _list_objects(view: View, namespace: str) -> list[Object]:
     for name, reason in (await view.undiscovered()).items():
-        view.record_failure(f"the kinds of {name} could not be read: {reason}")
+        view.record_failure(Message("the kinds of {name} could not be read: {reason}", name=name, reason=reason))
     listable = (each for each in await view.kinds() if "list" in each.verbs and each.kind not in _SKIPPED)
     kinds = {each.qualified_name: each for each in listable if each.namespaced or not namespace}
     supporting = {each.qualified_name: each for each in (core.NODE, discovery.ENDPOINT_SLICE)}
@@ -146,7 +150,9 @@ async def _list_objects(view: View, namespace: str) -> list[Object]:
             elif str(error) not in view.failures:
                 unlisted.append(resource.plural)
     if unlisted:
-        view.note(f"these kinds could not be listed, and were not checked: {listed(unlisted)}")
+        view.note(
+            Message("these kinds could not be listed, and were not checked: {unlisted}", unlisted=listed(unlisted))
+        )
     return objects
 
 

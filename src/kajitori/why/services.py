@@ -9,6 +9,7 @@ from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, name_of, n
 from kajitori.api.objects.pods import is_ready, is_terminal, phase
 from kajitori.api.selectors.fields import FieldRequirement
 from kajitori.api.well_known import LABEL_SERVICE_NAME
+from kajitori.kit.translations import Message
 from kajitori.network.envoy.resources.clusters import Backend, Upstream, find_upstream, ready_addresses
 from kajitori.network.policy.documents import Direction
 from kajitori.why.chain import Hop, State
@@ -49,14 +50,40 @@ async def service_hops(reader: Reader, backend: Backend, client: str | None) -> 
                 services[unread.key] = None
                 continue
             if services[unread.key] is None:
-                return [Hop("Service", *unread.key, "unknown", "Forbidden", "you may not get it")]
+                return [Hop("Service", *unread.key, "unknown", "Forbidden", Message("you may not get it"))]
     if isinstance(upstream, str):
         ports = [str(each["port"]) for each in spec_of(services[key] or {}).get("ports") or ()]
         if services[key] is None:
-            return [Hop("Service", *key, "broken", "NoService", "it does not exist", await _fix_absence(reader, key))]
-        return [Hop("Service", *key, "broken", "NoPort", upstream, f"use one of: {', '.join(ports)}" if ports else "")]
+            return [
+                Hop(
+                    "Service",
+                    *key,
+                    "broken",
+                    "NoService",
+                    Message("it does not exist"),
+                    await _fix_absence(reader, key),
+                )
+            ]
+        return [
+            Hop(
+                "Service",
+                *key,
+                "broken",
+                "NoPort",
+                upstream,
+                Message("use one of: {ports}", ports=", ".join(ports)) if ports else "",
+            )
+        ]
     if upstream.external:
-        return [Hop("Service", *key, "ok", "ExternalName", f"it leads to {upstream.external}, outside the cluster")]
+        return [
+            Hop(
+                "Service",
+                *key,
+                "ok",
+                "ExternalName",
+                Message("it leads to {external}, outside the cluster", external=upstream.external),
+            )
+        ]
     spec = (services[upstream.key] or {})["spec"]
     target = upstream.fixed_port or next(
         each.get("targetPort") or each["port"]
@@ -64,8 +91,17 @@ async def service_hops(reader: Reader, backend: Backend, client: str | None) -> 
         if (each.get("name") or "") == upstream.port_name
     )
     selector = ",".join(f"{name}={value}" for name, value in (spec.get("selector") or {}).items())
-    whose = f"the pods with {selector}" if selector else "its own EndpointSlices"
-    hop = Hop("Service", *upstream.key, "ok", "Port", f"port {upstream.number} leads to port {target} of {whose}")
+    message = Message(
+        "port {number} leads to port {target} of its own EndpointSlices", number=upstream.number, target=target
+    )
+    if selector:
+        message = Message(
+            "port {number} leads to port {target} of the pods with {selector}",
+            number=upstream.number,
+            target=target,
+            selector=selector,
+        )
+    hop = Hop("Service", *upstream.key, "ok", "Port", message)
     return [hop, *await _endpoint_hops(reader, upstream, selector, target, client)]
 
 
@@ -75,7 +111,7 @@ async def _endpoint_hops(
     namespace, name = upstream.key
     slices = await reader.listed(discovery.ENDPOINT_SLICE, namespace, f"{LABEL_SERVICE_NAME}={name}")
     if slices is None:
-        return [Hop("EndpointSlice", namespace, "", "unknown", "Forbidden", "you may not list them")]
+        return [Hop("EndpointSlice", namespace, "", "unknown", "Forbidden", Message("you may not list them"))]
     ready = dict(ready_addresses(upstream, slices))
     pods = await reader.listed(core.POD, namespace, selector) if selector else None
     pods = pods and [pod for pod in pods if not is_terminal(pod)]
@@ -86,15 +122,31 @@ async def _endpoint_hops(
 
     if not ready:
         if not selector:
-            return [hop("broken", "NoEndpoints", "there is no ready endpoint", "add a selector or an EndpointSlice")]
+            return [
+                hop(
+                    "broken",
+                    "NoEndpoints",
+                    Message("there is no ready endpoint"),
+                    Message("add a selector or an EndpointSlice"),
+                )
+            ]
         if pods == []:
-            return [hop("broken", "NoPods", f"no pod has the labels {selector}", "correct the Service's selector")]
+            return [
+                hop(
+                    "broken",
+                    "NoPods",
+                    Message("no pod has the labels {selector}", selector=selector),
+                    Message("correct the Service's selector"),
+                )
+            ]
         unready = [_unserved(pod, target) for pod in (pods or ())[:_PODS_MAX]]
-        return [hop("broken", "NoEndpoints", "there is no ready endpoint"), *unready]
+        return [hop("broken", "NoEndpoints", Message("there is no ready endpoint")), *unready]
     serving = [(pod, ready[ip]) for pod in pods or () for ip in _ips(pod)[:2] if ip in ready]
     serving = list({key_of(pod): (pod, port) for pod, port in serving}.values())
-    others = f"; pods that are not ready: {len(pods) - len(serving)}" if pods and len(pods) > len(serving) else ""
-    hops = [hop("ok", "Ready", f"ready endpoints: {len(ready)}{others}")]
+    counts = Message("ready endpoints: {count}", count=len(ready))
+    if pods and (others := len(pods) - len(serving)):
+        counts = Message("ready endpoints: {count}; pods that are not ready: {others}", count=len(ready), others=others)
+    hops = [hop("ok", "Ready", counts)]
     if serving:
         hops += await _policy_hops(reader, serving, client)
     return hops + [_served(reader, pod, port) for pod, port in serving[:_PODS_MAX]]
@@ -118,20 +170,51 @@ def _ports(pod: Object) -> list[Object]:
 def _unserved(pod: Object, target: int | str) -> Hop:
     key = key_of(pod)
     if isinstance(target, str) and all(port.get("name") != target for port in _ports(pod)):
-        return Hop("Pod", *key, "broken", "NoPort", f"it has no port named {target}", "correct the targetPort")
+        return Hop(
+            "Pod",
+            *key,
+            "broken",
+            "NoPort",
+            Message("it has no port named {target}", target=target),
+            Message("correct the targetPort"),
+        )
     if is_ready(pod) and not is_deleting(pod):
-        return Hop("Pod", *key, "unknown", "NotListed", "it is ready, but not yet an endpoint")
-    state = "being deleted" if is_deleting(pod) else f"{phase(pod) or 'Pending'} and not ready"
-    return Hop("Pod", *key, "broken", "NotReady", f"it is {state}", f"run `kajitori why pod/{key.name} -n {key[0]}`")
+        return Hop("Pod", *key, "unknown", "NotListed", Message("it is ready, but not yet an endpoint"))
+    state = (
+        Message("it is being deleted")
+        if is_deleting(pod)
+        else Message("it is {phase} and not ready", phase=phase(pod) or "Pending")
+    )
+    return Hop(
+        "Pod",
+        *key,
+        "broken",
+        "NotReady",
+        state,
+        Message("run `kajitori why pod/{name} -n {namespace}`", name=key.name, namespace=key.namespace),
+    )
 
 
 def _served(reader: Reader, pod: Object, port: int) -> Hop:
     declared = sorted({each["containerPort"] for each in _ports(pod)})
     if declared and port not in declared:
-        message = f"it is ready, but declares only port {', '.join(map(str, declared))}, not {port}"
-        return Hop("Pod", *key_of(pod), "unknown", "UndeclaredPort", message, "check the Service's targetPort", port)
-    reader.note("no request was sent, so the application itself was not checked")
-    return Hop("Pod", *key_of(pod), "ok", "Ready", f"it is ready, at port {port} of {_ips(pod)[0]}", port=port)
+        message = Message(
+            "it is ready, but declares only port {declared}, not {port}",
+            declared=", ".join(map(str, declared)),
+            port=port,
+        )
+        return Hop(
+            "Pod", *key_of(pod), "unknown", "UndeclaredPort", message, Message("check the Service's targetPort"), port
+        )
+    reader.note(Message("no request was sent, so the application itself was not checked"))
+    return Hop(
+        "Pod",
+        *key_of(pod),
+        "ok",
+        "Ready",
+        Message("it is ready, at port {port} of {pod}", port=port, pod=_ips(pod)[0]),
+        port=port,
+    )
 
 
 async def _policy_hops(reader: Reader, serving: Sequence[tuple[Object, int]], client: str | None) -> list[Hop]:
@@ -169,5 +252,7 @@ async def _fix_absence(reader: Reader, key: ObjectKey) -> str:
     named = str(FieldRequirement("metadata.name", key.name))
     namesakes = await Reader(reader.client, []).listed(core.SERVICE, fields=named)
     if others := [namespace_of(each) for each in namesakes or ()]:
-        return f"keep the Service and what refers to it in one namespace; it is in: {listed(others)}"
-    return "create it, or correct the name"
+        return Message(
+            "keep the Service and what refers to it in one namespace; it is in: {others}", others=listed(others)
+        )
+    return Message("create it, or correct the name")

@@ -5,6 +5,7 @@ from urllib.parse import urlsplit
 
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import key_of
+from kajitori.kit.translations import Message
 from kajitori.network.envoy.resources.clusters import Backend
 from kajitori.why.chain import DOUBTFUL, Chain, Hop, State
 from kajitori.why.changes import add_changes
@@ -55,16 +56,29 @@ async def follow_connection(
     ports = (each for each in service["spec"].get("ports") or () if each.get("protocol", "TCP") == protocol)
     entry = next((each for each in ports if port in (str(each["port"]), each.get("name"))), None)
     if entry is None and service["spec"].get("type") != "ExternalName":
-        fix = f"use one of: {listed(port_numbers(service))}"
+        fix = Message("use one of: {service}", service=listed(port_numbers(service)))
         chain.hops.append(
-            Hop("Service", *key_of(service), "broken", "NoPort", f"it has no {protocol} port {port}", fix)
+            Hop(
+                "Service",
+                *key_of(service),
+                "broken",
+                "NoPort",
+                Message("it has no {protocol} port {port}", protocol=protocol, port=port),
+                fix,
+            )
         )
     elif entry is None or not pods:
         chain.hops += await service_hops(Reader(view.client, chain.notes), Backend(*key_of(service), port), "")
     else:
         number = str(entry.get("targetPort", entry["port"]))
         direct = await explain_connection(view.client, source, key_of(pods[0]), number, protocol, view)
-        hop = Hop("Service", *key_of(service), "ok", "Port", f"port {port} leads to port {number} of its pods")
+        hop = Hop(
+            "Service",
+            *key_of(service),
+            "ok",
+            "Port",
+            Message("port {port} leads to port {number} of its pods", port=port, number=number),
+        )
         chain.hops, chain.notes = [direct.hops[0], hop, *direct.hops[1:]], direct.notes
     return await _with_causes(chain, view)
 
@@ -126,7 +140,14 @@ async def _find_application_errors(chain: Chain, causes: list[Cause], view: View
             own = [each for each in find_responses(log) if each["path"] == path]
             if own and own[-1]["status"] >= "400":
                 line = (await mask_for(pod, view)).hide(own[-1].string)
-                return [replace(hop, state="broken", reason="ErrorResponse", message=f"it has responded: {line}")]
+                return [
+                    replace(
+                        hop,
+                        state="broken",
+                        reason="ErrorResponse",
+                        message=Message("it has responded: {line}", line=line),
+                    )
+                ]
     sources = " ".join(one.source for each in causes if each.state != "progressing" for one in each.evidence)
     failing = [each for each in hops if f"log of {each.name}," in sources][:1]
-    return [replace(each, state="unknown", reason=DOUBTFUL, message="it logs an error") for each in failing]
+    return [replace(each, state="unknown", reason=DOUBTFUL, message=Message("it logs an error")) for each in failing]

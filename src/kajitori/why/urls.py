@@ -14,6 +14,7 @@ from kajitori.api.objects.ingresses import class_names, class_of
 from kajitori.api.objects.pods import phase
 from kajitori.api.services import load_balancer_addresses
 from kajitori.client.interface import Client
+from kajitori.kit.translations import Message
 from kajitori.machines.facts import facts_of
 from kajitori.network.envoy.resources.clusters import Backend, service_named
 from kajitori.why.chain import Chain, Hop, State
@@ -29,8 +30,8 @@ from kajitori.why.reader import Reader
 from kajitori.why.services import pod_hops, service_hops
 from kajitori.why.view import View
 
-_FROM_A_POD = "check a client with `kajitori why pod/CLIENT --to POD:PORT`"
-_INSIDE = "this address is for clients in the cluster, so the result holds for a pod"
+_FROM_A_POD = Message("check a client with `kajitori why pod/CLIENT --to POD:PORT`")
+_INSIDE = Message("this address is for clients in the cluster, so the result holds for a pod")
 _PATHS_MAX = 8
 _FIREWALLS_MAX = 3
 _ALTERNATIVES_MAX = 8
@@ -58,8 +59,12 @@ def _describe_firewalls(request: HttpRequest, nodes: Sequence[Object]) -> list[s
     machines = [(name_of(node), facts) for node in nodes if (facts := facts_of(node))]
     addressed = [(name, facts) for name, facts in machines if request.host in facts.addresses]
     return [
-        f"the firewall of {name} drops incoming connections by default: if other machines get no response, run "
-        f"`{allow_command(facts.firewall, request.port)}` there"
+        Message(
+            "the firewall of {name} drops incoming connections by default: if other machines get no "
+            "response, run `{firewall}` there",
+            name=name,
+            firewall=allow_command(facts.firewall, request.port),
+        )
         for name, facts in addressed or machines
         if facts.firewall
     ][:_FIREWALLS_MAX]
@@ -71,7 +76,7 @@ async def check_socket(hop: Hop, view: View) -> Hop:
     sockets = await sockets_of(pod, view) if pod else None
     if sockets is None or hop.port in sockets.reachable:
         return hop
-    message = f"it listens only on: {sockets.evidence.text}"
+    message = Message("it listens only on: {text}", text=sockets.evidence.text)
     return replace(hop, state="broken", reason="NotListening", message=message, fix="")
 
 
@@ -84,13 +89,20 @@ async def _follow_request(view: View, request: HttpRequest, namespace: str) -> C
         reader.note(_INSIDE)
         return chain
     if service := service_named(request.host):
-        message, fix = f"the cluster's domain is {domain}", f"use {service.name}.{service.namespace}.svc.{domain}"
+        message, fix = (
+            Message("the cluster's domain is {domain}", domain=domain),
+            Message(
+                "use {name}.{namespace}.svc.{domain}", name=service.name, namespace=service.namespace, domain=domain
+            ),
+        )
         chain.hops.append(Hop("Service", *service, "broken", "WrongDomain", message, fix))
         return chain
     hosts = HostAddresses(await view.some(core.NODE))
     if hosts.is_known and (from_host := await _follow_from_host(view, request, hosts, namespace)):
         if not request.is_ip and not request.is_local and _INSIDE not in from_host.notes:
-            from_host.notes.append(f"{request.host} was not looked up: it must resolve to the cluster's host")
+            from_host.notes.append(
+                Message("{host} was not looked up: it must resolve to the cluster's host", host=request.host)
+            )
         return replace(from_host, subject=request.url)
     return await _follow_routes(view, request, namespace)
 
@@ -136,15 +148,26 @@ async def _explain_closed(
     is_elsewhere = request.is_ip and not request.is_local and request.host not in own
     if is_elsewhere or (not hosts.forwards and await _is_for_other_controller(view, request)):
         return None
-    message = f"no Service, route or hostPort serves {request.scheme.upper()} at port {request.port} of {request.host}"
+    message = Message(
+        "no Service, route or hostPort serves {scheme} at port {port} of {host}",
+        scheme=request.scheme.upper(),
+        port=request.port,
+        host=request.host,
+    )
     if hosts.forwards and request.is_ip and not request.is_local:
-        message = f"the host cannot reach {request.host} in a named or rootless cluster"
+        message = Message("the host cannot reach {host} in a named or rootless cluster", host=request.host)
     url = await _find_alternative(view, request, exposures, hosts, namespace)
-    fix = f"use the URL {url}" if url else "see the addresses with `kubectl get services,ingresses -A`"
+    fix = (
+        Message("use the URL {url}", url=url)
+        if url
+        else Message("see the addresses with `kubectl get services,ingresses -A`")
+    )
     state: State = "broken" if view.has_listed(core.SERVICE, "") and view.has_listed(core.POD, "") else "unknown"
     if await _may_serve_unexposed(view, request, find_target(request, hosts)):
         state = "unknown"
-    notes = ["other programs on the host, such as kubectl port-forward, were not checked"] if request.is_local else []
+    notes: list[str] = []
+    if request.is_local:
+        notes.append(Message("other programs on the host, such as kubectl port-forward, were not checked"))
     return Chain(request.url, [Hop("Host", "", "", state, "NotExposed", message, fix)], notes)
 
 
@@ -218,12 +241,14 @@ async def _follow_exposure(view: View, request: HttpRequest, exposure: Exposure,
     if exposure.backend:
         chain.hops += await service_hops(reader, exposure.backend, _FROM_A_POD)
         if spec_of(owner).get("loadBalancerSourceRanges") and str(request.port) == exposure.backend.port:
-            message = "its loadBalancerSourceRanges admit only some clients"
+            message = Message("its loadBalancerSourceRanges admit only some clients")
             chain.hops.insert(0, Hop("Service", *key_of(owner), "unknown", "SourceRanges", message))
     elif exposure.pod_port:
         chain.hops += await pod_hops(reader, owner, exposure.pod_port, _FROM_A_POD)
     else:
-        chain.hops.append(Hop("Gateway", *key_of(owner), "unknown", "NotHTTP", "TCP and TLS routes are not followed"))
+        chain.hops.append(
+            Hop("Gateway", *key_of(owner), "unknown", "NotHTTP", Message("TCP and TLS routes are not followed"))
+        )
     return chain
 
 
@@ -254,7 +279,12 @@ async def _follow_routes(view: View, request: HttpRequest, namespace: str, at: E
     chosen: Entrance = max(routed or entrances, key=lambda each: each.is_specific)
     for other in routed:
         if other is not chosen and other.is_specific == chosen.is_specific:
-            reader.note(f"{other.hops[0].subject} also matches; the host's IP address decides which one is used")
+            reader.note(
+                Message(
+                    "{subject} also matches; the host's IP address decides which one is used",
+                    subject=other.hops[0].subject,
+                )
+            )
     chain.hops += chosen.hops
     for backend in dict.fromkeys(chosen.backends):
         chain.hops += await service_hops(reader, backend, None if chosen.is_built_in else ADMIT_THE_PROXY)
@@ -296,12 +326,21 @@ def _paths(request: HttpRequest, ingresses: Sequence[Object]) -> list[str]:
 def _no_rule(request: HttpRequest, paths: list[str], *, is_complete: bool, has_arrived: bool) -> Hop:
     if not has_arrived and not paths and request.is_ip:
         return Hop(
-            "Service", "", "", "unknown", "NoRule", f"no Service or route has {request.host}, port {request.port}"
+            "Service",
+            "",
+            "",
+            "unknown",
+            "NoRule",
+            Message("no Service or route has {host}, port {port}", host=request.host, port=request.port),
         )
     if paths:
-        message = f"no rule of {request.host} matches the path {request.path} (404)"
-        fix = f"add a rule, or use one of: {', '.join(paths[:_PATHS_MAX])}"
+        message = Message("no rule of {host} matches the path {path} (404)", host=request.host, path=request.path)
+        fix = Message("add a rule, or use one of: {paths}", paths=", ".join(paths[:_PATHS_MAX]))
     else:
-        message = f"no Ingress has a rule for {request.host}, and no Gateway listens for it on port {request.port}"
-        fix = "check the host name, or create an Ingress"
+        message = Message(
+            "no Ingress has a rule for {host}, and no Gateway listens for it on port {port}",
+            host=request.host,
+            port=request.port,
+        )
+        fix = Message("check the host name, or create an Ingress")
     return Hop("Ingress", "", "", "broken" if is_complete else "unknown", "NoRule", message, fix)

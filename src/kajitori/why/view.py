@@ -15,6 +15,7 @@ from kajitori.client.discovery import Discovery, discover
 from kajitori.client.interface import Client, Disconnected
 from kajitori.client.paging import list_all
 from kajitori.kit.clock import Clock, SystemClock
+from kajitori.kit.translations import Message
 from kajitori.why.exec_stream import Upgrade
 from kajitori.why.kinds import WORKLOADS
 from kajitori.why.masking import hide_credentials
@@ -109,8 +110,9 @@ class View:
         """Counts a costly read. Raises Unreadable beyond its allowance."""
         self._spent[what] += 1
         if self._spent[what] > most or self.clock.monotonic() - self._began_s > _SLOW_READS_S:
-            advice = "name an object" if not self.has_listed(core.POD, "") else "name an object or use -n"
-            raise Unreadable(f"not all {what} were read (at most {most}, within a minute): {advice}")
+            advice = Message("name an object or use -n") if self.has_listed(core.POD, "") else Message("name an object")
+            limit = Message("not all {what} were read (at most {most}, within a minute): ", what=what, most=most)
+            raise Unreadable(limit + advice)
 
     async def kinds(self) -> Sequence[Resource]:
         async def read() -> Sequence[Resource]:
@@ -266,7 +268,7 @@ class View:
             return error
         if isinstance(error, Forbidden):
             return Unreadable(describe_denial(resource, verb, error))
-        return self.record_failure(f"{resource.plural} could not be read: {error}")
+        return self.record_failure(Message("{plural} could not be read: {error}", plural=resource.plural, error=error))
 
 
 async def read_each(items: Iterable[T], read: Callable[[T], Awaitable[object]]) -> None:

@@ -1,7 +1,7 @@
 /** The kubectl commands that the user has confirmed. Each runs to its end, also after its dialog has closed. */
 import { type Signal, signal } from "@preact/signals";
 import { guardUnload } from "../lib/unsaved";
-import { type Command, call, problemOf, runKubectl } from "./http";
+import { type Command, call, describeError, runKubectl } from "./http";
 
 const LINES_MAX = 200;
 
@@ -45,7 +45,7 @@ async function run(action: Action, namespace?: string): Promise<void> {
     action.revision = newest?.revision ?? 0;
   }
   const succeeded = await runKubectl(command, print, abort.signal).catch((error) =>
-    print(abort.signal.aborted ? "^C" : problemOf(error).message),
+    print(abort.signal.aborted ? "^C" : describeError(error)),
   );
   running.value--;
   state.value = succeeded ? "succeeded" : "failed";

@@ -1,4 +1,5 @@
 /** The calls of `kajitori/dashboard/course.py` and `etcd.py`. */
+import type { Text } from "../lib/text";
 
 /** By language; the key "" is for all. */
 export type LessonText = Partial<Record<"en" | "ja" | "", string>>;
@@ -55,7 +56,7 @@ export interface StepResult {
   /** What has held during the step. The next call takes it back. */
   record: object | null;
   done: boolean;
-  errors: string[];
+  errors: Text[];
   solution: string;
   remembered: unknown;
   run: string;
@@ -103,7 +104,7 @@ export interface CourseCalls {
   lessons: [Nothing, LessonSummary[]];
   /** Only the playground has it. It returns the errors of invalid lessons. */
   /** Each character of `contents` is one byte. */
-  siteLessons: [{ names: string[]; contents: string[] }, string[]];
+  siteLessons: [{ names: string[]; contents: string[] }, Text[]];
   lesson: [{ lesson: string }, Lesson];
   startLesson: [{ lesson: string }, string];
   endLesson: [Nothing, unknown];
@@ -118,7 +119,7 @@ export interface CourseCalls {
     { load: number; ready: number; latencyMs: number | null; pods: { name: string; cpu: number; request: number }[] },
   ];
   setLoad: [OfService & { load: number }, unknown];
-  scoring: [Nothing, { source: string; error: string; decisions: { pod: string; scores: Record<string, number> }[] }];
+  scoring: [Nothing, { source: string; error: Text; decisions: { pod: string; scores: Record<string, number> }[] }];
   installScoring: [{ lesson: string; source: string }, unknown];
   etcd: [Nothing, Raft | null];
   controlEtcd: [{ name: string; verb: "start" | "stop" }, unknown];

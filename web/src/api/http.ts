@@ -1,6 +1,8 @@
 /** The page's requests. By default they go to the dashboard's server, with the token that the one-time code gave. */
+
 import { signal } from "@preact/signals";
 import { CONTEXT } from "../lib/router";
+import { type Text, TranslatedError, translate } from "../lib/text";
 import { type Problem, Rejected, type Transport } from "./transport";
 import type { Calls } from "./types";
 
@@ -9,7 +11,19 @@ export type { Problem };
 /** Anything but a response means that `kajitori dashboard` itself cannot be reached. */
 export function problemOf(error: unknown): Problem {
   if (error instanceof Rejected) return error.problem;
-  return { code: 0, reason: "Stopped", message: (error instanceof Error && error.message) || String(error) };
+  const message = (error instanceof Error && error.message) || String(error);
+  return { code: 0, reason: "Stopped", message, ja: error instanceof TranslatedError ? error.ja : undefined };
+}
+
+export function textOf({ message, ja }: Problem): Text {
+  return ja ? { en: message, ja } : message;
+}
+
+/** The message of any error, in the page's present language. */
+export const describeError = (error: unknown) => translate(textOf(problemOf(error)));
+
+export function newProblem(code: number, text: Text): Problem {
+  return { code, reason: "", ...(typeof text === "string" ? { message: text } : { message: text.en, ja: text.ja }) };
 }
 
 export function isOutage(problem: Problem): boolean {

@@ -4,6 +4,8 @@ export interface Problem {
   code: number;
   reason: string;
   message: string;
+  /** The message in Japanese, if it is Kajitori's own. */
+  ja?: string;
 }
 
 export class Rejected extends Error {

@@ -1,5 +1,6 @@
 /** The documents that the dashboard's server sends. */
 
+import type { Text } from "../lib/text";
 import type { CourseCalls } from "./course-types";
 import type { PageRequest, PageResponse } from "./page-types";
 
@@ -114,7 +115,7 @@ export interface Decision {
   feasible: number;
   rejections: { plugin: string; nodes: number; reasons: Record<string, number> }[];
   ranking: { node: string; total: number; scores: Record<string, number> }[];
-  nearMisses?: { node: string; obstacles: { problem: string }[] }[];
+  nearMisses?: { node: string; obstacles: { problem: string; ja: { problem: string } }[] }[];
 }
 
 export type WhyState = "healthy" | "progressing" | "unknown" | "broken";
@@ -152,7 +153,7 @@ export interface Cause extends FindingTexts {
   check: string;
   case: string;
   parameters: Record<string, string>;
-  evidence: { source: string; text: string }[];
+  evidence: { source: string; text: string; ja: { source: string } }[];
   command: string;
   state: WhyState;
   root: Subject | null;
@@ -337,7 +338,7 @@ export interface SyncedFiles {
   written: Record<string, FileEntry>;
   accepted: string[];
   unsaved: string[];
-  problem: string;
+  problem: Text;
 }
 
 type Nothing = Record<string, never>;
@@ -386,5 +387,5 @@ export interface Calls extends CourseCalls {
   journey: [{ namespace: string; revision: number }, Journey];
   moment: [{ namespace: string; revision: number }, Moment];
   pastObject: [{ namespace: string; revision: number; resource: string; name: string }, { text: string }];
-  configMapUses: [{ namespace: string; name: string }, { items: ConfigMapUse[]; notes: string[] }];
+  configMapUses: [{ namespace: string; name: string }, { items: ConfigMapUse[]; notes: Text[] }];
 }

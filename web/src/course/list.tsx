@@ -2,13 +2,12 @@
 
 import { canWrite, kindOf } from "../api/cluster";
 import type { LessonSummary } from "../api/course-types";
-import { call } from "../api/http";
+import { call, newProblem } from "../api/http";
 import { useRows } from "../api/rows";
 import { useAction } from "../api/use-action";
 import { groupBy } from "../lib/collections";
 import { href, navigate, param } from "../lib/router";
-import { t } from "../lib/text";
-import { translateLessonError } from "../lib/translations";
+import { type Text, t, translate } from "../lib/text";
 import { confirmed } from "../ui/confirmation";
 import { Icon } from "../ui/icon";
 import { ProblemNote } from "../ui/status";
@@ -21,7 +20,7 @@ const LABEL = "kajitori.dev/lesson";
 
 const duration = (minutes: number) => (minutes ? t(`${minutes} min`, `${minutes}分`) : "");
 
-export function List({ items, problems }: { items: LessonSummary[]; problems: string[] }) {
+export function List({ items, problems }: { items: LessonSummary[]; problems: Text[] }) {
   const { rows } = useRows({ kind: kindOf("namespaces"), labels: LABEL });
   const running = rows.filter((row) => !row.cells.includes("Terminating")).map((row) => row.name);
   const cleaning = useAction();
@@ -51,7 +50,7 @@ export function List({ items, problems }: { items: LessonSummary[]; problems: st
       <ExportReminder />
       {savingProblem.value && <ProblemNote problem={savingProblem.value} />}
       {problems.map((message) => (
-        <ProblemNote key={message} problem={{ code: 400, reason: "", message: translateLessonError(message) }} />
+        <ProblemNote key={translate(message)} problem={newProblem(400, message)} />
       ))}
       {[...groupBy(items, (each) => inLanguage(each.chapter))].map(([chapter, lessons]) => (
         <section key={chapter} class="chapter">

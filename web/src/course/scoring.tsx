@@ -1,6 +1,7 @@
 /** The learner's scoring function, which the playground's scheduler calls. */
+
 import { useCallback } from "preact/hooks";
-import { call } from "../api/http";
+import { call, newProblem } from "../api/http";
 import { useAction } from "../api/use-action";
 import { useCall } from "../api/use-call";
 import { t } from "../lib/text";
@@ -22,7 +23,7 @@ export function Scoring({ lesson, start }: { lesson: string; start: string }) {
   const { data } = useCall("scoring", {}, { everyMs: 1000, refresh: installing.isBusy });
   const decisions = data?.decisions ?? [];
   const nodes = [...new Set(decisions.flatMap((each) => Object.keys(each.scores)))].sort();
-  const problem = installing.problem ?? (data?.error ? { code: 400, reason: "", message: data.error } : null);
+  const problem = installing.problem ?? (data?.error ? newProblem(400, data.error) : null);
   return (
     <section class="widget scoring">
       <Code label={t("Scoring function in Python", "Pythonのスコア関数")} text={source} onChange={edit} plain />

@@ -2,16 +2,17 @@
 
 import { useEffect, useState } from "preact/hooks";
 import type { LessonText } from "../api/course-types";
-import { call, problemOf } from "../api/http";
+import { call, problemOf, textOf } from "../api/http";
 import { fetchFromSite, IS_PLAYGROUND, readIndex, Unreachable } from "../lib/site";
 import { stored } from "../lib/storage";
+import { type Text, TranslatedError } from "../lib/text";
 import { isListOf, isRecord, isText } from "../lib/validation";
 import { isLessonName, isStep } from "./progress";
 
 const FILES_MAX = 100;
 /** The worker has the exact limit, which applies to the decoded text. */
 const BYTES_MAX = 1 << 20;
-let loading: Promise<string[]> | undefined;
+let loading: Promise<Text[]> | undefined;
 
 export interface Heading {
   name: string;
@@ -34,20 +35,29 @@ export function rememberHeading({ name, title, stepCount }: Heading): void {
 /** Whether the last load has failed for a reason that may pass. */
 export const isSiteUnreachable = () => IS_PLAYGROUND && loading === undefined;
 
-function describeFailure(error: unknown): string {
+function describeFailure(error: unknown): Text {
   if (error instanceof Unreachable) loading = undefined;
-  return problemOf(error).message;
+  return textOf(problemOf(error));
 }
 
 async function read(name: string): Promise<Uint8Array> {
   const content = new Uint8Array(await (await fetchFromSite(`lessons/${name}`, "lessons/index.txt")).arrayBuffer());
-  if (content.length > BYTES_MAX) throw new Error(`lessons/${name}: is too large for a lesson: split it`);
+  if (content.length > BYTES_MAX)
+    throw new TranslatedError(
+      `lessons/${name}: is too large for a lesson: split it`,
+      `lessons/${name}: レッスンとしては大きすぎます。分割してください`,
+    );
   return content;
 }
 
-async function load(): Promise<string[]> {
+async function load(): Promise<Text[]> {
   const listed = await readIndex("lessons/index.txt");
-  const problems = listed.length > FILES_MAX ? [`lessons/index.txt: only the first ${FILES_MAX} lessons are read`] : [];
+  const problems: Text[] = [];
+  if (listed.length > FILES_MAX)
+    problems.push({
+      en: `lessons/index.txt: only the first ${FILES_MAX} lessons are read`,
+      ja: `lessons/index.txt: 読み込むのは、最初の${FILES_MAX}個のレッスンだけです`,
+    });
   const results = await Promise.allSettled(listed.slice(0, FILES_MAX).map(read));
   const files = { names: [] as string[], contents: [] as string[] };
   results.forEach((result, place) => {
@@ -61,14 +71,14 @@ async function load(): Promise<string[]> {
 }
 
 /** Loads them once, or again after a failure of the network. Returns the errors of those that cannot be used. */
-export function loadSiteLessons(): Promise<string[]> {
+export function loadSiteLessons(): Promise<Text[]> {
   loading ??= IS_PLAYGROUND ? load().catch((error) => [describeFailure(error)]) : Promise.resolve([]);
   return loading;
 }
 
 /** The same errors; null while they load. */
-export function useSiteLessons(): string[] | null {
-  const [problems, setProblems] = useState<string[] | null>(null);
+export function useSiteLessons(): Text[] | null {
+  const [problems, setProblems] = useState<Text[] | null>(null);
   useEffect(() => void loadSiteLessons().then(setProblems), []);
   return problems;
 }

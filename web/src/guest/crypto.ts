@@ -9,7 +9,7 @@ const HASHES = new Map<string, CHash>(Object.entries({ md5, sha1, sha256, sha384
 
 function hashNamed(name: string): CHash {
   const found = HASHES.get(name.toLowerCase().replace("-", ""));
-  if (!found) throw unavailable(`the hash ${name}`);
+  if (!found) throw unavailable("the hash {name}", name);
   return found;
 }
 

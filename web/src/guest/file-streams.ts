@@ -35,7 +35,7 @@ export class WriteStream extends Writable {
     readonly path: files.Path,
     { flags = "w" }: { flags?: string } = {},
   ) {
-    if (!/^[aw]/.test(flags)) throw unavailable(`the flag ${flags}`);
+    if (!/^[aw]/.test(flags)) throw unavailable("the flag {name}", flags);
     super({
       construct: (done) => later(() => files.writeBytes(path, Buffer.alloc(0), flags), done),
       write: (chunk, _encoding, done) => later(() => files.writeBytes(path, chunk, "a"), done),

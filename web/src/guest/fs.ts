@@ -52,7 +52,7 @@ class Stats {
 
 const writer = (usual: string) => (path: Path, data: string | Uint8Array, options?: Options) => {
   const { encoding, flag = usual, mode } = settingsOf(options);
-  if (!/^[aw]/.test(flag)) throw unavailable(`the flag ${flag}`);
+  if (!/^[aw]/.test(flag)) throw unavailable("the flag {name}", flag);
   files.writeBytes(path, Buffer.from(data as string, encoding), flag, mode);
 };
 

@@ -33,7 +33,7 @@ function fileAt(path: string): string | undefined {
 function locate(name: string, parent: string): string {
   if (isBuiltIn(name)) {
     const bare = name.replace(/^node:/, "");
-    if (!isAvailable(bare)) throw unavailable(`the module ${bare}`);
+    if (!isAvailable(bare)) throw unavailable("the module {name}", bare);
     return `node:${bare}`;
   }
   const isPath = /^(\/|\.\.?(\/|$))/.test(name);
@@ -45,7 +45,7 @@ function locate(name: string, parent: string): string {
     const found = fileAt(`${folder}/${name}`);
     if (found) return found;
   }
-  const why = isPath || facts.packages.includes(name) ? "" : `: ${unavailable(`the package ${name}`).message}`;
+  const why = isPath || facts.packages.includes(name) ? "" : `: ${unavailable("the package {name}", name).message}`;
   throw codedError("MODULE_NOT_FOUND", `Cannot find module '${name}'${why}`);
 }
 
@@ -68,7 +68,7 @@ function run(module: Module): void {
   const { filename, exports } = module;
   const source = readText(filename);
   if (/\.[cm]?ts$/.test(filename)) throw unavailable("TypeScript");
-  if (isEsModule(filename, source)) throw unavailable("require() of an ES module", "ERR_REQUIRE_ESM");
+  if (isEsModule(filename, source)) throw unavailable("require() of an ES module", "", "ERR_REQUIRE_ESM");
   cache[filename] = module;
   try {
     if (filename.endsWith(".json")) module.exports = JSON.parse(source);

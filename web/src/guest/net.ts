@@ -19,7 +19,8 @@ function endpointIn([first, second]: unknown[]): { port: number; host: string } 
   const given = first && typeof first === "object" ? first : { port: first, host: second };
   const { port, host, path } = given as Record<string, unknown>;
   const number = typeof port === "function" ? 0 : Number(port ?? 0);
-  if (path || (typeof port === "string" && Number.isNaN(number))) throw unavailable(`the Unix socket ${path ?? port}`);
+  if (path || (typeof port === "string" && Number.isNaN(number)))
+    throw unavailable("the Unix socket {name}", String(path ?? port));
   if (!(number >= 0 && number < 65536))
     throw codedError("ERR_SOCKET_BAD_PORT", `Port should be >= 0 and < 65536. Received ${port}.`);
   return { port: number, host: typeof host === "string" ? host : "" };

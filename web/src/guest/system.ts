@@ -43,10 +43,13 @@ export function codedError(code: string, message: string, fields: object = {}): 
   return Object.assign(new Error(message), { code }, fields);
 }
 
-/** Also reports it, because the program may catch the error. */
-export function unavailable(what: string, code = "ERR_NOT_AVAILABLE"): Error {
-  act("gap", what);
-  return codedError(code, `${what} is not available in the playground`);
+/**
+ * Also reports it, because the program may catch the error. `what` is the id of a message in `kajitori/kit/translations`,
+ * and `name` its only field.
+ */
+export function unavailable(what: string, name = "", code = "ERR_NOT_AVAILABLE"): Error {
+  act("gap", what, name);
+  return codedError(code, `${what.replace("{name}", () => name)} is not available in the playground`);
 }
 
 export function encode(data: string | Uint8Array, encoding?: BufferEncoding): string {

@@ -1,4 +1,5 @@
 /** Where the page runs: served by `kajitori dashboard`, or as the static site of the playground. */
+import { TranslatedError } from "./text";
 
 export const IS_PLAYGROUND = "playground" in document.documentElement.dataset;
 
@@ -10,16 +11,24 @@ export const ICON = new URL("icon.svg", import.meta.url).href;
 export const siteUrl = (path: string) => BASE + path.split("/").map(encodeURIComponent).join("/");
 
 /** The network or the server has failed, so a later attempt may succeed. */
-export class Unreachable extends Error {}
+export class Unreachable extends TranslatedError {}
 
 /** A teacher's file, which `index` lists. */
 export async function fetchFromSite(path: string, index: string): Promise<Blob> {
   const unreachable = () => {
-    throw new Unreachable(`${path}: cannot be loaded: check the network`);
+    throw new Unreachable(
+      `${path}: cannot be loaded: check the network`,
+      `${path}: 読み込めません。ネットワークを確認してください`,
+    );
   };
   const response = await fetch(siteUrl(path), { cache: "no-cache" }).catch(unreachable);
   if (response.status >= 500) unreachable();
-  if (!response.ok) throw new Error(`${path}: HTTP ${response.status}: check its name in ${index}`);
+  const failure = `${path}: HTTP ${response.status}`;
+  if (!response.ok)
+    throw new TranslatedError(
+      `${failure}: check its name in ${index}`,
+      `${failure}: ${index}に書いた名前を確認してください`,
+    );
   return response.blob().catch(unreachable);
 }
 

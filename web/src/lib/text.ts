@@ -7,6 +7,26 @@ export function t(english: string, japanese: string): string {
   return language.value === "ja" ? japanese : english;
 }
 
+/** A text that stays in the page's state, or comes from `in_all_languages` of `kajitori/kit/translations`. */
+export type Text = string | { en: string; ja: string };
+
+export function translate(text: Text): string {
+  return typeof text === "string" ? text : t(text.en, text.ja);
+}
+
+/** The `lang` of a text that may have stayed in English. */
+export const languageOf = (text: string) => (/[\u3040-\u30ff]/.test(text) ? "ja" : "en");
+
+/** One of the page's own errors. */
+export class TranslatedError extends Error {
+  constructor(
+    english: string,
+    readonly ja: string,
+  ) {
+    super(english);
+  }
+}
+
 const ENGLISH = new Intl.NumberFormat("en");
 
 export function count(value: number): string {

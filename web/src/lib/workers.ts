@@ -1,6 +1,8 @@
 /** Starts the scripts of the build that run in Web Workers. */
+
 import { download } from "./archives";
 import { IS_PLAYGROUND } from "./site";
+import { t } from "./text";
 
 declare const trustedTypes:
   | { createPolicy(name: string, rules: object): { createScriptURL(url: string): string } }
@@ -67,7 +69,12 @@ export class Interpreter {
 
   private fail(): undefined {
     this.worker = undefined;
-    const args = [126, "", "sh: the interpreter did not load: check the network, and try again\n"];
+    const reason = t(
+      "the interpreter did not load: check the network, and try again",
+      "シェルを読み込めませんでした。ネットワークを確認して、もう一度試してください",
+    );
+    // A stream has one character for each byte.
+    const args = [126, "", String.fromCharCode(...new TextEncoder().encode(`sh: ${reason}\n`))];
     for (const id of this.awaited) this.reply(JSON.stringify({ id, call: "exit", args }));
     this.awaited.clear();
   }

@@ -45,11 +45,11 @@ export function Finding({ cause }: { cause: Cause }) {
           <WithCode text={cause.message} />
         </p>
       )}
-      {cause.evidence.map(({ source, text }) => (
-        <figure key={source + text} class="evidence" lang="en">
-          <figcaption class="muted">{source}</figcaption>
-          <Scroller class="output" label={source}>
-            <pre>{text}</pre>
+      {cause.evidence.map(({ source, text, ja }) => (
+        <figure key={source + text} class="evidence">
+          <figcaption class="muted">{t(source, ja.source)}</figcaption>
+          <Scroller class="output" label={t(source, ja.source)}>
+            <pre lang="en">{text}</pre>
           </Scroller>
         </figure>
       ))}

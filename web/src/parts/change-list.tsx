@@ -1,4 +1,5 @@
 /** The journal as a timeline: who changed what, and what it was before. */
+
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { Change, ChangeQuery } from "../api/types";
@@ -7,9 +8,10 @@ import { here, param, setParams } from "../lib/router";
 import { clockTime, t } from "../lib/text";
 import { Code } from "../ui/code";
 import { Checkbox, Dialog } from "../ui/controls";
-import { Empty, Notes } from "../ui/layout";
+import { Empty } from "../ui/layout";
 import { Await } from "../ui/status";
 import { Actor, Difference, describe, journeyUrl, subjectOf } from "./change";
+import { Gaps } from "./gaps";
 
 const PAGE = 40;
 
@@ -87,7 +89,7 @@ function Timeline({ query }: { query: Selection & { actor: string; withoutStatus
               </a>
             )}
           </div>
-          <Notes notes={gaps.map((gap) => gap.message)} />
+          <Gaps gaps={gaps} />
           {opened && <States change={opened} onClose={() => open(null)} />}
         </>
       )}

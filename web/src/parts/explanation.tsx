@@ -77,7 +77,10 @@ function Scheduling({ decision, isOpen }: { decision: Decision; isOpen: boolean 
       {nearMisses.length > 0 && (
         <Table
           head={[t("Nearest misses", "条件に近いノード"), t("Obstacles", "満たしていない条件")]}
-          rows={nearMisses.map((miss) => [miss.node, miss.obstacles.map((each) => each.problem).join("; ")])}
+          rows={nearMisses.map((miss) => [
+            miss.node,
+            miss.obstacles.map((each) => t(each.problem, each.ja.problem)).join("; "),
+          ])}
         />
       )}
       {plugins.length > 0 && (

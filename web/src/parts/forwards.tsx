@@ -1,7 +1,7 @@
 /** The `kubectl port-forward` commands of this tab. Each runs until it is stopped or the tab is closed. */
 
 import { signal } from "@preact/signals";
-import { problemOf, runKubectl } from "../api/http";
+import { describeError, runKubectl } from "../api/http";
 import { t } from "../lib/text";
 import { IconButton } from "../ui/controls";
 import { Message } from "../ui/message";
@@ -41,7 +41,7 @@ export async function startForward(label: string, words: string[]): Promise<void
   };
   forwards.value = [...forwards.value.filter((each) => !each.error), { abort, label }];
   await runKubectl({ arguments: words }, read, abort.signal).catch(
-    (error) => abort.signal.aborted || read(problemOf(error).message),
+    (error) => abort.signal.aborted || read(describeError(error)),
   );
   clearTimeout(timer);
   update({ error: last.join("\n") || t("kubectl has exited", "kubectlが終了しました") });

@@ -1,9 +1,11 @@
 /** Starts the worker, and carries the page's requests to it. */
+
 import { computed, effect, signal } from "@preact/signals";
 import { type LiveHandlers, Rejected, type Transport } from "../api/transport";
 import { language } from "../lib/preferences";
 import { BASE } from "../lib/site";
 import { forgetStored } from "../lib/storage";
+import { t } from "../lib/text";
 import { Interpreter, newWorker } from "../lib/workers";
 import { Database } from "./database";
 import { Engines } from "./engines";
@@ -50,7 +52,9 @@ export function startWorker(): void {
   engines = new Engines(manifest, (id, text) => send({ op: "worker", id, text }));
   worker = newWorker("worker.js");
   worker.onmessage = ({ data }: MessageEvent<FromWorker[]>) => data.forEach(receive);
-  worker.onerror = (event) => receive({ failed: event.message ?? `${manifest.static}/worker.js did not load` });
+  const script = `${manifest.static}/worker.js`;
+  worker.onerror = (event) =>
+    receive({ failed: event.message ?? t(`${script} did not load`, `${script}を読み込めませんでした`) });
   send({ op: "start", manifest, database: DATABASE, images: new URL("images.yaml", location.href).href });
   effect(() => {
     if (state.value.ready) send({ op: "language", text: language.value });

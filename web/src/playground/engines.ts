@@ -1,7 +1,9 @@
 /** Downloads the engines of `node` and `postgres` when a pod first needs one, and starts a worker for each process. */
+
 import { signal } from "@preact/signals";
 import type { Assets } from "../engines/serve";
 import { download, filesOf } from "../lib/archives";
+import { t } from "../lib/text";
 import { newWorker } from "../lib/workers";
 import type { EngineName, Manifest } from "./messages";
 
@@ -24,7 +26,14 @@ export class Engines {
       if (!this.loading.has(name)) this.loading.set(name, this.load(name));
       this.loading.get(name)?.then(
         () => this.reply(id, "{}"),
-        (error) => this.fail(id, `its engine did not load (${error.message}): check the network, or reload the page`),
+        (error) =>
+          this.fail(
+            id,
+            t(
+              `its engine did not load (${error.message}): check the network, or reload the page`,
+              `エンジンを読み込めませんでした（${error.message}）。ネットワークを確認するか、ページを再読み込みしてください`,
+            ),
+          ),
       );
     } else if (text) {
       (this.workers.get(id) ?? this.start(id, name)).postMessage(text);
@@ -68,7 +77,15 @@ export class Engines {
   private start(id: number, name: EngineName): Worker {
     const worker = newWorker(`${this.manifest.engines}/${name}.js`);
     worker.onmessage = ({ data }) => this.reply(id, data);
-    worker.onerror = (event) => this.fail(id, event.message ?? "its worker did not load: check the network");
+    worker.onerror = (event) =>
+      this.fail(
+        id,
+        event.message ??
+          t(
+            "its worker did not load: check the network",
+            "ワーカーを読み込めませんでした。ネットワークを確認してください",
+          ),
+      );
     worker.postMessage(this.assets.get(name));
     this.workers.set(id, worker);
     return worker;

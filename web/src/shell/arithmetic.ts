@@ -2,6 +2,7 @@
  * The library computes with JavaScript's numbers, which are exact up to 53 bits, and have 32 for bitwise operators.
  * This adds range checks to an expression, so that it gives the result of bash or an error.
  */
+import { t } from "./language";
 import type { Part } from "./tree";
 
 export type Arithmetic = Extract<Part, { type: "ArithmeticExpansion" }>["expression"];
@@ -12,24 +13,36 @@ type Operator = Binary["operator"];
 interface Range {
   min: number;
   max: number;
-  error: string;
+  error: () => string;
 }
 
 /** The parser turns any larger literal into the largest safe integer. */
 const EXACT: Range = {
   min: 1 - Number.MAX_SAFE_INTEGER,
   max: Number.MAX_SAFE_INTEGER - 1,
-  error: "integers of more than 53 bits are not available here: compute in a larger unit, or reduce with % earlier",
+  error: () =>
+    t(
+      "integers of more than 53 bits are not available here: compute in a larger unit, or reduce with % earlier",
+      "53ビットを超える整数は、ここでは使えません。大きな単位で計算するか、先に%で小さくしてください",
+    ),
 };
 const BITS: Range = {
   min: -(2 ** 31),
   max: 2 ** 31 - 1,
-  error: "& | ^ >> with more than 31 bits are not available here: write a / 2**n for a >> n, and a % 256 for a & 255",
+  error: () =>
+    t(
+      "& | ^ >> with more than 31 bits are not available here: write a / 2**n for a >> n, and a % 256 for a & 255",
+      "31ビットを超える & | ^ >> は、ここでは使えません。a >> n は a / 2**n、a & 255 は a % 256 と書いてください",
+    ),
 };
 const SHIFT: Range = {
   min: 0,
   max: 31,
-  error: ">> by more than 31 bits is not available here: write a / 2**n for a >> n",
+  error: () =>
+    t(
+      ">> by more than 31 bits is not available here: write a / 2**n for a >> n",
+      "31ビットを超える >> は、ここでは使えません。a >> n は a / 2**n と書いてください",
+    ),
 };
 /** Holds a value while its range is checked, so that its expression is evaluated once. */
 const SCRATCH = "_CHECKED";
@@ -59,7 +72,7 @@ function orFail(condition: Expression, consequent: Expression, message: string):
 function within({ min, max, error }: Range, value: Expression): Expression {
   const stored: Expression = { type: "ArithAssignment", operator: "=", variable: SCRATCH, value };
   const isInRange = binary(binary(stored, ">=", number(min)), "&&", binary(variable(SCRATCH), "<=", number(max)));
-  return orFail(isInRange, variable(SCRATCH), error);
+  return orFail(isInRange, variable(SCRATCH), error());
 }
 
 function checkBinary(node: Binary): Expression {
@@ -115,7 +128,10 @@ function checkAssignment(node: Extract<Expression, { type: "ArithAssignment" }>)
   }
   if (!["", "+", "-", "*"].includes(operator)) {
     throw new Error(
-      `${node.operator} on an element is not available here: write NAME[KEY] = NAME[KEY] ${operator} ...`,
+      t(
+        `${node.operator} on an element is not available here: write NAME[KEY] = NAME[KEY] ${operator} ...`,
+        `${node.operator} は、ここでは配列の要素に使えません。NAME[KEY] = NAME[KEY] ${operator} ... と書いてください`,
+      ),
     );
   }
   return { ...node, value: check(node.value) };
@@ -131,12 +147,15 @@ function checkExpanded(name: string): Expression {
   // The library's own value of a variable ignores a leading zero.
   const isOctal = binary(binary(value, "==", asDecimal), "&&", binary(asLiteral, "<", asDecimal));
   const isEmpty = binary(binary(value, "==", number(0)), "&&", binary(asDecimal, "==", number(0)));
-  const fix = `omit the $ if it holds an expression, or write 10#$${name} if it has a leading zero`;
+  const problem = t(
+    `$${name} without a plain number is not available here: omit the $ if it holds an expression, or write 10#$${name} if it has a leading zero`,
+    `$${name} の値が数でないため、ここでは使えません。式なら$を省き、0で始まる数なら 10#$${name} と書いてください`,
+  );
   return {
     type: "ArithTernary",
     condition: binary(isDecimalOrHex, "||", isOctal),
     consequent: asLiteral,
-    alternate: orFail(isEmpty, number(0), `$${name} without a plain number is not available here: ${fix}`),
+    alternate: orFail(isEmpty, number(0), problem),
   };
 }
 
@@ -153,6 +172,11 @@ export function withRangeChecks(node: Arithmetic): Arithmetic {
 /** For arithmetic that the library gets as text. */
 export function rejectBitwiseOperators(text: string): void {
   if (/<<|>>|[&|^~]/.test(text.replace(/&&|\|\||\$\([^()]*\)/g, ""))) {
-    throw new Error(`the bitwise operator in "${text}" is not available here: compute it in its own $((...))`);
+    throw new Error(
+      t(
+        `the bitwise operator in "${text}" is not available here: compute it in its own $((...))`,
+        `"${text}" のビット演算は、ここでは使えません。別の $((...)) で計算してください`,
+      ),
+    );
   }
 }

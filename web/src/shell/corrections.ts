@@ -1,5 +1,7 @@
 /** Where the library would silently compute something else than bash, this rewrites the syntax tree, or rejects it. */
+
 import { type Arithmetic, rejectBitwiseOperators, withRangeChecks } from "./arithmetic";
+import { t } from "./language";
 import { literal, type Part, type Simple, type Statement, type Word } from "./tree";
 
 type Assignment = Simple["assignments"][number];
@@ -40,7 +42,12 @@ function correct(node: Node): Node {
     case "Word":
       // An item of braces has the same type, and no parts.
       if (node.parts && countWords(node) > BRACE_WORDS_MAX) {
-        throw new Error(`braces with more than ${BRACE_WORDS_MAX} words exceed the limit here: use seq`);
+        throw new Error(
+          t(
+            `braces with more than ${BRACE_WORDS_MAX} words exceed the limit here: use seq`,
+            `${BRACE_WORDS_MAX}語を超えるブレース展開は、ここでは使えません。seqを使ってください`,
+          ),
+        );
       }
   }
   return node;
@@ -48,7 +55,12 @@ function correct(node: Node): Node {
 
 function echo(expansion: string): string {
   if (INCREMENT.test(expansion)) {
-    throw new Error(`${expansion} in a subscript is not available here: change the index in its own command`);
+    throw new Error(
+      t(
+        `${expansion} in a subscript is not available here: change the index in its own command`,
+        `${expansion} は、ここでは添字に使えません。添字は別のコマンドで変更してください`,
+      ),
+    );
   }
   return `echo "${expansion}"`;
 }
@@ -58,7 +70,12 @@ function correctSubscript(node: Parameter): Parameter {
   const [, name, subscript] = /^(\w+)\[(.*)\]$/s.exec(node.parameter) ?? [];
   if (subscript === undefined) return node;
   if (node.operation && INCREMENT.test(`${subscript}]`)) {
-    throw new Error(`${node.parameter} with an operator is not available here: change the index in its own command`);
+    throw new Error(
+      t(
+        `${node.parameter} with an operator is not available here: change the index in its own command`,
+        `${node.parameter} は、ここでは演算子と同時に使えません。添字は別のコマンドで変更してください`,
+      ),
+    );
   }
   const hasOtherExpansion = /\$\(\(|\$\{(?!\w+\})/.test(subscript);
   return hasOtherExpansion ? { ...node, parameter: `${name}[$(${echo(subscript.replace(/^"(.*)"$/s, "$1"))})]` } : node;
@@ -74,14 +91,24 @@ function checkKeys({ name, array }: Assignment): void {
     );
   };
   if (array?.some(hasExpandedKey)) {
-    throw new Error("an expansion in a key of NAME=([KEY]=...) is not available here: use NAME[KEY]=...");
+    throw new Error(
+      t(
+        "an expansion in a key of NAME=([KEY]=...) is not available here: use NAME[KEY]=...",
+        "名前=([キー]=...) のキーでの展開は、ここでは使えません。名前[キー]=... と書いてください",
+      ),
+    );
   }
   rejectCommandInKey(name);
 }
 
 function rejectCommandInKey(element: string): void {
   if (COMMAND_SUBSTITUTION.test(element)) {
-    throw new Error(`the command in ${element} is not available here: put its output into a variable first`);
+    throw new Error(
+      t(
+        `the command in ${element} is not available here: put its output into a variable first`,
+        `${element} の中のコマンドは、ここでは使えません。先に出力を変数に入れてください`,
+      ),
+    );
   }
 }
 
@@ -109,7 +136,10 @@ function checkDeclarations({ pipelines, sourceText = "" }: Statement): void {
     );
   if (declaresList && /=\(.*(\$\(|`|\$\{(?![\w@*]+(\[[^\]]*\])?\}))/s.test(sourceText)) {
     throw new Error(
-      "this expansion is not available here within declare or local: assign NAME=(...) in its own command",
+      t(
+        "this expansion is not available here within declare or local: assign NAME=(...) in its own command",
+        "declareやlocalの中のこの展開は、ここでは使えません。名前=(...) を別のコマンドで代入してください",
+      ),
     );
   }
 }

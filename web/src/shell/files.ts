@@ -1,5 +1,7 @@
 /** The library's file system. Python has the files. */
+
 import type { FileContent, FsStat, IFileSystem } from "just-bash/browser";
+import { t } from "./language";
 import type { SystemCall } from "./protocol";
 
 /** Reading these takes one line of standard input, or all of it. */
@@ -76,7 +78,8 @@ export function remoteFiles(call: SystemCall, programs: string[]): IFileSystem {
     mv: (source, target) => call("move", source, target),
     chmod: (path, mode) => call("set_mode", path, mode),
     symlink: (target, path) => call("make_link", path, target),
-    link: () => Promise.reject(new Error("hard links are not simulated")),
+    link: () =>
+      Promise.reject(new Error(t("hard links are not simulated", "ハードリンクはシミュレートされていません"))),
     readlink: (path) => call("read_link", path),
     realpath: (path) => stat(path).then(() => call<string>("resolve", path)),
     utimes: (path, _, modified) => call("set_time", path, modified.getTime() / 1000),

@@ -1,6 +1,8 @@
 /** The worker that interprets shell scripts with just-bash. It reaches nothing but the sender of its messages. */
+
 import { Bash, type ExecResult } from "just-bash/browser";
 import { OUT, remoteFiles, toBytes } from "./files";
+import { setLanguage } from "./language";
 import type { FromShell, Job, SystemCall, ToShell } from "./protocol";
 import { Script } from "./script";
 
@@ -23,6 +25,7 @@ function runTool({ tool: [name = "", ...args] = [], state, stdin }: Job, call: S
 }
 
 async function run(id: number, job: Job): Promise<void> {
+  setLanguage(job.language);
   let previous: Promise<unknown> = Promise.resolve();
   const send = (message: FromShell) =>
     new Promise((resolve, reject) => {

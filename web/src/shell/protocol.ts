@@ -17,6 +17,7 @@ export interface Job {
   state: State;
   pid: number;
   uid: number;
+  language: string;
   /** A script as text, or as statements in JSON. */
   source?: string;
   tree?: string;

@@ -5,9 +5,27 @@
  * shell (starting a program, a pipeline, a subshell, `&`, a redirection) is replaced by the command HOOK, whose first
  * argument is the number of a `Site`. Control flow, expansions and builtins stay with the library.
  */
+
 import { ERR, LINE, OUT, REST } from "./files";
-import type { Command, Group, Part, Pipeline, Redirection, Simple, Statement, Word } from "./tree";
-import { group, literal, quoted, redirection, simple, statement, substitution, word } from "./tree";
+import { t } from "./language";
+import {
+  type Command,
+  type Group,
+  group,
+  literal,
+  type Part,
+  type Pipeline,
+  quoted,
+  type Redirection,
+  redirection,
+  type Simple,
+  type Statement,
+  simple,
+  statement,
+  substitution,
+  type Word,
+  word,
+} from "./tree";
 
 export const HOOK = ".hook";
 /** The variable behind `$!`. */
@@ -218,7 +236,13 @@ export class Rewriter {
   private part(part: Part): Part | undefined {
     if (part.type === "ParameterExpansion" && part.parameter === "!") return { ...part, parameter: LAST_JOB };
     if (part.type === "ProcessSubstitution") {
-      if (part.direction !== "input") throw new Error(">(...) is not available here: write to a file, and read that");
+      if (part.direction !== "input")
+        throw new Error(
+          t(
+            ">(...) is not available here: write to a file, and read that",
+            ">(...) は、ここでは使えません。ファイルに書き出してから読み込んでください",
+          ),
+        );
       return substitution(this.fork("file", [part.body.statements]));
     }
     if (part.type !== "CommandSubstitution") return undefined;

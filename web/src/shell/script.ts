@@ -1,7 +1,9 @@
 /** Runs one script, and turns its hooks into system calls. */
+
 import { Bash, type CommandName, defineCommand, type ExecResult, type ResolvedCommandContext } from "just-bash/browser";
 import { withCorrections } from "./corrections";
 import { remoteFiles, toBytes } from "./files";
+import { t } from "./language";
 import { withoutBashSyntax } from "./posix";
 import type { Job, State, SystemCall } from "./protocol";
 import { BUILTINS, HOOK, isText, LAST_JOB, PROGRAMS, Rewriter, type Site, takesArrays } from "./rewrite";
@@ -192,8 +194,15 @@ export class Script {
   private async load(site: SiteOf<"load">, words: string[], { fs, cwd }: Context): Promise<void> {
     const { rewriter } = this;
     try {
-      if (rewriter.sites.length > SITES_MAX) throw new Error("too many commands from eval and source");
-      if (site.isFile && words.length !== 1) throw new Error("source takes one file and no arguments here");
+      if (rewriter.sites.length > SITES_MAX)
+        throw new Error(t("too many commands from eval and source", "evalとsourceで実行するコマンドが多すぎます"));
+      if (site.isFile && words.length !== 1)
+        throw new Error(
+          t(
+            "source takes one file and no arguments here",
+            "sourceに渡せるのはファイル1つだけです。引数は、ここでは使えません",
+          ),
+        );
       const source = site.isFile ? await fs.readFile(fs.resolvePath(cwd, words.join(""))) : words.join(" ");
       const own = rewriter.statements(this.parse(source), site.scope);
       site.into.body = own.length > 0 ? [rewriter.aside({ kind: "status" }), ...own] : [];

@@ -3,7 +3,7 @@
 import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
 import { href, segments } from "../lib/router";
-import { t } from "../lib/text";
+import { type Text, t, translate } from "../lib/text";
 import { Icon, type IconName } from "./icon";
 import { Message } from "./message";
 
@@ -145,11 +145,11 @@ export function FactList({ facts }: { facts: [name: string, value: string][] }) 
   );
 }
 
-export function Notes({ notes }: { notes: string[] }) {
+export function Notes({ notes }: { notes: Text[] }) {
   if (notes.length === 0) return null;
   return (
     <ul class="notes">
-      {[...new Set(notes)].map((note) => (
+      {[...new Set(notes.map(translate))].map((note) => (
         <li key={note}>
           <Message text={note} />
         </li>

@@ -1,11 +1,10 @@
 /** An error or a note from the cluster, in the page's language if it is Kajitori's own. */
-import { languageOf, translate } from "../lib/translations";
+import { languageOf, type Text, translate } from "../lib/text";
 
-export function Message({ text }: { text: string }) {
-  const shown = translate(text);
+export function Message({ text }: { text: Text }) {
   return (
-    <span lang={languageOf(shown)}>
-      <WithCode text={shown} />
+    <span lang={languageOf(translate(text))}>
+      <WithCode text={translate(text)} />
     </span>
   );
 }

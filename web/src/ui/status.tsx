@@ -2,7 +2,7 @@
 
 import type { ComponentChildren, ComponentType } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { isOutage, type Problem, problemOf } from "../api/http";
+import { isOutage, type Problem, problemOf, textOf } from "../api/http";
 import type { Loaded } from "../api/use-call";
 import { t } from "../lib/text";
 import { Empty } from "./layout";
@@ -32,7 +32,7 @@ export function ProblemNote({ problem }: { problem: Problem }) {
   return (
     <p class="problem" role="alert">
       <strong>{title ?? t("The request failed", "リクエストに失敗しました")}</strong>
-      <Message text={problem.message} />
+      <Message text={textOf(problem)} />
     </p>
   );
 }

@@ -6,7 +6,7 @@ import { completed, progress, provisionalSteps, scoringDraft, shown, solved, sol
 import { type Heading, headings, isSiteUnreachable, loadSiteLessons } from "../course/site-lessons";
 import { href } from "../lib/router";
 import { isStorageFull, type Stored, stored } from "../lib/storage";
-import { t } from "../lib/text";
+import { t, translate } from "../lib/text";
 import { isRecord, isText } from "../lib/validation";
 import { openDatabase, reloadFromDatabase } from "../playground/connection";
 import type { Changes, Snapshot } from "../playground/database";
@@ -82,7 +82,7 @@ export async function exportWork(): Promise<Blob> {
   await loadSiteLessons();
   const lessons = await listLessons();
   await syncFiles();
-  const missing = syncProblem.value || describeOversized();
+  const missing = translate(syncProblem.value) || describeOversized();
   if (missing) throw new Error(missing);
   const cluster = await call("savedCluster", {});
   const results = lessons.map((lesson) => {

@@ -1,11 +1,11 @@
 /** The state of the browser pane. Nothing is saved, so a page that misbehaves is gone after a reload. */
 
 import { signal } from "@preact/signals";
-import { call, problemOf } from "../api/http";
+import { call, describeError } from "../api/http";
 import type { FromFrame, PageRequest, PageResponse } from "../api/page-types";
 import { isExamRunning } from "../lib/exam";
 import { language } from "../lib/preferences";
-import { t } from "../lib/text";
+import { TranslatedError, t } from "../lib/text";
 import { installAllowlist } from "../lib/workers";
 import { confirmed } from "../ui/confirmation";
 import { showPane } from ".";
@@ -46,11 +46,12 @@ const failure = (url: string, reason: string): PageResponse => ({
 async function send({ url, method, headers, body }: PageRequest, origin: string): Promise<PageResponse> {
   try {
     const params = { url, method, headers, body, origin, language: language.value };
-    if (JSON.stringify(params).length > REQUEST_CHARACTERS_MAX) throw new Error("a request may have 4 MiB");
+    if (JSON.stringify(params).length > REQUEST_CHARACTERS_MAX)
+      throw new TranslatedError("a request may have 4 MiB", "リクエストの大きさは4 MiBまでです");
     const response = await call("browse", params);
     return isExamRunning.value ? { ...response, reason: "" } : response;
   } catch (error) {
-    return failure(String(url), problemOf(error).message);
+    return failure(String(url), describeError(error));
   }
 }
 

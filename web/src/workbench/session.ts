@@ -8,8 +8,7 @@ import { isExamRunning } from "../lib/exam";
 import { language } from "../lib/preferences";
 import { setParams } from "../lib/router";
 import { stored } from "../lib/storage";
-import { t } from "../lib/text";
-import { translate } from "../lib/translations";
+import { t, translate } from "../lib/text";
 import { Interpreter } from "../lib/workers";
 import { commandsEnded } from ".";
 import { requests } from "./requests";
@@ -233,9 +232,9 @@ export class Session {
   }
 
   private show({ stdout, stderr, note, namespace }: Message): void {
-    if (note) this.print("stderr", translate(note));
+    if (note) this.print("stderr", note);
     if (stdout) this.print("stdout", stdout);
-    if (stderr) this.print("stderr", translate(stderr));
+    if (stderr) this.print("stderr", stderr);
     if (namespace) setParams({ namespace });
   }
 

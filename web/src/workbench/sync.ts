@@ -1,11 +1,12 @@
 /** Keeps the page's files equal to the terminals' home directory; see `kajitori/dashboard/home.py`. */
+
 import { batch, effect, signal } from "@preact/signals";
-import { call, problemOf } from "../api/http";
+import { call, problemOf, textOf } from "../api/http";
 import { onFilesChanged } from "../api/live";
 import type { FileEntry, SyncedFiles } from "../api/types";
 import { IS_PLAYGROUND } from "../lib/site";
 import { mergeTexts } from "../lib/splices";
-import { count, t } from "../lib/text";
+import { count, type Text, t } from "../lib/text";
 import { guardUnload } from "../lib/unsaved";
 import {
   CHARACTERS_MAX,
@@ -30,7 +31,7 @@ const ROUNDS_MAX = 3;
 /** Files that a program has written beyond the bounds. The page has at most an older version of them. */
 export const oversized = signal<string[]>([]);
 /** Why the files are not saved; empty if they are. */
-export const syncProblem = signal("");
+export const syncProblem = signal<Text>("");
 
 /** The state of the home directory at `revision`. */
 let agreed: Entries = new Map();
@@ -139,7 +140,7 @@ async function exchangeUntilAccepted(): Promise<void> {
   try {
     for (let round = 0; round < ROUNDS_MAX && !isComplete; round++) isComplete = await exchange();
   } catch (error) {
-    syncProblem.value = problemOf(error).message;
+    syncProblem.value = textOf(problemOf(error));
     keepInBrowser();
   }
   if (!isComplete || syncProblem.peek()) retry = setTimeout(syncFiles, RETRY_MS);

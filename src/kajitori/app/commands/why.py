@@ -26,6 +26,7 @@ from kajitori.cluster.host.stopped import start_command
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.console import warn
 from kajitori.kit.errors import CommandError
+from kajitori.kit.translations import Message
 from kajitori.why.dumps import DumpView
 from kajitori.why.explanation import WhyError
 from kajitori.why.facts.names import listed
@@ -64,7 +65,7 @@ def _check_local_cluster(layout: Layout) -> None:
         for name, stall in read_stalls(layout, require_record(layout)).items():
             warn(f"{name} is stalled: {stall}; see `kajitori logs {name}`")
     if problem := asyncio.run(describe_stopped_api(layout)):
-        raise ReadFailed(f"the state is unknown, because {problem}")
+        raise ReadFailed(Message("the state is unknown, because {problem}", problem=problem))
 
 
 def find_local_cluster(options: WhyOptions) -> Layout | None:
@@ -86,8 +87,9 @@ async def describe_stopped_api(layout: Layout) -> str:
     """Return which stopped component keeps the API server from responding, with its fix; empty if none does."""
     if not (stopped := await find_stopped_api(layout, SystemClock())):
         return ""
-    state = "the API server is stopped" if stopped == "apiserver" else "etcd is stopped"
-    return f"{state}: run `{start_command(layout, stopped)}`"
+    if stopped == "apiserver":
+        return Message("the API server is stopped: run `{command}`", command=start_command(layout, stopped))
+    return Message("etcd is stopped: run `{command}`", command=start_command(layout, stopped))
 
 
 def ask_dump(path: Path, question: Question) -> Response:
@@ -107,9 +109,13 @@ def ask_dump(path: Path, question: Question) -> Response:
         raise CommandError(hide_credentials(str(error))) from error
     if not isinstance(response.result, list):
         counts = f"objects: {len(dump.objects)}, logs: {len(dump.logs)}, skipped: {len(dump.skipped)}"
-        response.result.notes.insert(0, f"the dump was examined as of {timestamp(view.now_s)} ({counts})")
+        response.result.notes.insert(
+            0, Message("the dump was examined as of {now_s} ({counts})", now_s=timestamp(view.now_s), counts=counts)
+        )
         if view.manifests:
-            response.result.notes.insert(1, f"workloads without a status were not checked: {listed(view.manifests)}")
+            response.result.notes.insert(
+                1, Message("workloads without a status were not checked: {manifests}", manifests=listed(view.manifests))
+            )
     return response
 
 
@@ -124,13 +130,15 @@ def reporting_failed_reads(failures: Sequence[str] = ()) -> Iterator[None]:
     try:
         yield
     except Unauthorized as error:
-        raise ReadFailed("the state is unknown: the server rejected the credentials: renew them") from error
+        raise ReadFailed(Message("the state is unknown: the server rejected the credentials: renew them")) from error
     except Disconnected as error:
-        raise ReadFailed(f"the state is unknown: {error}: check that the cluster is running and reachable") from error
+        raise ReadFailed(
+            Message("the state is unknown: {error}: check that the cluster is running and reachable", error=error)
+        ) from error
     except (StatusError, WhyError) as error:
         is_failure = isinstance(error, StatusError) and (error.status_code >= 500 or error.status_code in (410, 429))
         if is_failure or failures:
-            raise ReadFailed(f"the state is unknown: {hide_credentials(str(error))}") from error
+            raise ReadFailed(Message("the state is unknown: {error}", error=hide_credentials(str(error)))) from error
         raise
 
 

@@ -22,6 +22,7 @@ from kajitori.clone.source import CloneError, Source
 from kajitori.controllers.names import Choice
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.errors import CommandError
+from kajitori.kit.translations import Message
 from kajitori.sim.groups import shapes_of
 from kajitori.sim.virtual_cluster import virtual_cluster
 from kajitori.storage.memory import MemoryStorage
@@ -36,7 +37,7 @@ from kajitori.why.scan import Scan
 _NODES = [{"count": 1, "cpu": 10_000, "memory": "100Ti", "pods": 5000}]
 _SUFFIXES = (".yaml", ".yml", ".json")
 _HEARTBEAT_S = 600.0
-_EMPTY = "an empty cluster was simulated, so placement, classes, quotas and existing objects were not checked"
+_EMPTY = Message("an empty cluster was simulated, so placement, classes, quotas and existing objects were not checked")
 
 
 def check_manifests(origin: WhyOptions | Path | None, question: Question, files: Sequence[Path]) -> Response:
@@ -72,7 +73,7 @@ async def _ask(
         try:
             fits = await explain_manifests(client, objects, namespace)
         except WhyError as error:
-            notes.append(f"the fit beside the pods of other namespaces was not checked: {error}")
+            notes.append(Message("the fit beside the pods of other namespaces was not checked: {error}", error=error))
         try:
             source = await read_cluster(client, "the cluster", {namespace_of(each) or namespace for each in objects})
         except CloneError as error:
@@ -93,7 +94,12 @@ async def _simulate(manifests: Sequence[Manifest], namespace: str, source: Sourc
             scan = await rehearse(manifests, namespace, stage, question.select, question.ignore)
     finally:
         logging.disable(logging.NOTSET)
-    scan.notes.insert(0, f"a copy of {source.name} was simulated, without webhooks and operators" if source else _EMPTY)
+    scan.notes.insert(
+        0,
+        Message("a copy of {name} was simulated, without webhooks and operators", name=source.name)
+        if source
+        else _EMPTY,
+    )
     return scan
 
 

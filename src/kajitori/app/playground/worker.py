@@ -34,6 +34,7 @@ from kajitori.dashboard.session import Session
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.interpreter import YOUNG_MAX
 from kajitori.kit.system.hosted_loop import HostedLoop
+from kajitori.kit.translations import Message
 from kajitori.learn.containers.engines import Engines
 from kajitori.learn.containers.images import Registry
 from kajitori.learn.playground.cluster import Playground, running
@@ -119,7 +120,7 @@ class Worker:
             elif message["op"] == "smallDevice":
                 self._engines.is_small_device = True
             elif message["op"] == "language":
-                self._nodes.notices.language = message["text"]
+                self._nodes.notices.language = self._storage.language = message["text"]
             elif message["op"] != "abort":
                 self._start(message)
             elif request := self._requests.get(message["id"]):
@@ -127,7 +128,9 @@ class Worker:
 
     def _start(self, message: Object) -> None:
         if len(self._requests) >= REQUESTS_MAX:
-            busy = TooManyRequests(f"the playground serves at most {REQUESTS_MAX} requests at once: try again")
+            busy = TooManyRequests(
+                Message("the playground serves at most {limit} requests at once: try again", limit=REQUESTS_MAX)
+            )
             self._outbox.append({"id": message["id"], "problem": problem_of(busy)})
             return
         request = self._requests[message["id"]] = asyncio.create_task(self._respond(message))

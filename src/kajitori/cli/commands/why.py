@@ -132,13 +132,13 @@ def print_response(
     **filters: tuple[str, ...],
 ) -> None:
     from kajitori.app.commands.why import ask_cluster, ask_dump, has_kubeconfig
+    from kajitori.kit.translations import translate
     from kajitori.why.arguments import BadArguments
     from kajitori.why.filters import Criteria
     from kajitori.why.junit import render_junit
     from kajitori.why.questions import Question, ReadFailed
     from kajitori.why.scan import Scan
     from kajitori.why.text import wrap_sentences
-    from kajitori.why.translations import translate_sentence
 
     options = replace(options, may_exec=not no_exec, overrides=read_overrides())
     try:
@@ -172,7 +172,7 @@ def print_response(
     except BadArguments as error:
         raise click.UsageError(str(error)) from None
     except ReadFailed as error:
-        raise ReadFailed(translate_sentence(str(error), language)) from error
+        raise ReadFailed(translate(str(error), language)) from error
     is_invalid = bool(response.rehearsal and response.rehearsal.invalid)
     level = fail_on or ("unknown" if is_scan else "progressing" if exit_code or is_invalid else "never")
     if output == "json":

@@ -17,4 +17,4 @@ def at_line(path: Path, line: int) -> Iterator[None]:
     try:
         yield
     except Rejected as error:
-        raise CommandError(f"{path}:{line}: {error}") from None
+        raise CommandError(f"{path}:{line}: " + str(error)) from None

@@ -4,6 +4,7 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import ExitStack, asynccontextmanager
 
 from kajitori.api.meta import Object
+from kajitori.kit.translations import Message
 from kajitori.learn.containers.engines import EngineFailure, Worker
 from kajitori.learn.containers.machine import ContainerMachine
 
@@ -16,6 +17,10 @@ class EngineProcess:
         self._machine, self._worker, self._allocation = machine, worker, allocation
         self.memory_max = max(1 << 20, min(MEMORY_BYTES_MAX, machine.free_bytes))
 
+    @property
+    def language(self) -> str:
+        return self._machine.language()
+
     async def exchange(self, message: Object, on_reply: Callable[[Object], None] = lambda reply: None) -> Object:
         """Raises Failure."""
 
@@ -24,7 +29,9 @@ class EngineProcess:
             self._machine.pace.spend(reply.get("cpuMs", 0) / 1000)
             if reply.get("isOutOfMemory"):
                 if self.memory_max == MEMORY_BYTES_MAX:
-                    self._machine.report_gap(f"a process with more than {MEMORY_BYTES_MAX >> 20} MiB of memory")
+                    self._machine.report_gap(
+                        Message("a process with more than {limit} MiB of memory", limit=MEMORY_BYTES_MAX >> 20)
+                    )
                 raise self._machine.kill_for_memory()
             if "memory" in reply:
                 self._allocation.close()

@@ -9,6 +9,7 @@ from contextlib import asynccontextmanager
 
 from kajitori.api.meta import Object
 from kajitori.kit.clock import Clock, within
+from kajitori.kit.translations import Message
 from kajitori.learn.shell.streams import Failure
 
 NAMES = ("node", "postgres")
@@ -39,7 +40,7 @@ class Engines:
     @asynccontextmanager
     async def _connect(self, name: str) -> AsyncIterator["Worker"]:
         if (send := self._send) is None:
-            raise EngineFailure(f"{name} runs only in the playground's page")
+            raise EngineFailure(Message("{name} runs only in the playground's page", name=name))
         number = next(self._numbers)
         self._replies[number] = asyncio.Queue()
         try:
@@ -61,8 +62,11 @@ class Engines:
         """Raises EngineFailure."""
         most = ({"node": 8, "postgres": 1} if self.is_small_device else {"node": 24, "postgres": 3})[name]
         if self._running[name] >= most:
-            place = "this device has less than 4 GB of memory, so the playground" if self.is_small_device else "a tab"
-            raise EngineFailure(f"{name}: {place} runs at most {most} of these processes at once: stop another one")
+            place = Message("a tab")
+            if self.is_small_device:
+                place = Message("this device has less than 4 GB of memory, so the playground")
+            limit = Message("{place} runs at most {most} of these processes at once", place=place, most=most)
+            raise EngineFailure(f"{name}: " + limit + Message(": stop another one"))
         self._running[name] += 1
         try:
             async with self._connect(name) as worker:
@@ -87,8 +91,8 @@ class Worker:
         try:
             return await within(self._clock, BUSY_S, self._receive(on_reply))
         except TimeoutError:
-            reason = f"the playground ends a process that computes for {BUSY_S} s without a pause"
-            raise EngineFailure(f"{self._name}: {reason}: look for an endless loop", 137) from None
+            reason = Message("the playground ends a process that computes for {limit} s without a pause", limit=BUSY_S)
+            raise EngineFailure(f"{self._name}: " + reason + Message(": look for an endless loop"), 137) from None
 
     async def _receive(self, on_reply: Callable[[Object], None]) -> Object:
         while True:
@@ -96,8 +100,8 @@ class Worker:
             if "failed" in reply:
                 reason = reply["failed"][:500].encode(errors="replace").decode()
                 lacks_memory = any(word in reason.lower() for word in ("allocat", "out of memory"))
-                advice = "; this device has too little free memory: close other tabs, or run fewer pods"
-                raise EngineFailure(f"{self._name}: {reason}{advice * lacks_memory}")
+                advice = Message("; this device has too little free memory: close other tabs, or run fewer pods")
+                raise EngineFailure(f"{self._name}: {reason}" + (advice if lacks_memory else ""))
             on_reply(reply)
             if not reply.get("partial"):
                 return reply

@@ -9,6 +9,7 @@ from kajitori.api.objects import local_path
 from kajitori.api.objects.ingresses import NGINX_PREFIX
 from kajitori.api.resource import Resource
 from kajitori.api.well_known import LABEL_HOSTNAME, NO_PROVISIONER
+from kajitori.kit.translations import Message
 
 _DNS_SETTINGS = ("coredns", "coredns-custom", "kube-dns")
 _SIMULATED = {NGINX_PREFIX + name for name in ("rewrite-target", "use-regex")}
@@ -16,9 +17,9 @@ _SIMULATED = {NGINX_PREFIX + name for name in ("rewrite-target", "use-regex")}
 
 def _of_config_map(config_map: Object) -> Iterator[str]:
     if namespace_of(config_map) == "kube-system" and name_of(config_map) in _DNS_SETTINGS:
-        yield f"the DNS settings of {name_of(config_map)}"
+        yield Message("the DNS settings of {config_map}", config_map=name_of(config_map))
     elif namespace_of(config_map) == "ingress-nginx" and name_of(config_map) != "kube-root-ca.crt":
-        yield "the settings of ingress-nginx"
+        yield Message("the settings of ingress-nginx")
 
 
 def _of_ingress(ingress: Object) -> Iterator[str]:
@@ -27,17 +28,17 @@ def _of_ingress(ingress: Object) -> Iterator[str]:
         if ("ingress.kubernetes.io/" in name or name.startswith("nginx.org/")) and not (name in _SIMULATED or is_off):
             yield name
     if ingress["spec"].get("tls"):
-        yield "spec.tls (certificates, the redirect to HTTPS)"
+        yield Message("spec.tls (certificates, the redirect to HTTPS)")
 
 
 def _of_claim(claim: Object) -> Iterator[str]:
     if (name := claim["spec"].get("storageClassName")) in ("hostpath", "csi-hostpath-sc"):
-        yield f"the provisioner of the StorageClass {name} (use {local_path.CLASS})"
+        yield Message("the provisioner of the StorageClass {name} (use {limit})", name=name, limit=local_path.CLASS)
 
 
 def _of_storage_class(storage_class: Object) -> Iterator[str]:
     if (name := storage_class["provisioner"]) not in (local_path.PROVISIONER, NO_PROVISIONER):
-        yield f"the provisioner {name} (use {local_path.PROVISIONER})"
+        yield Message("the provisioner {name} (use {limit})", name=name, limit=local_path.PROVISIONER)
 
 
 GAPS: dict[Resource, Callable[[Object], Iterator[str]]] = {

@@ -8,6 +8,7 @@ from enum import StrEnum
 
 from kajitori.api.meta import Object
 from kajitori.api.values.images import full_repository, parse_image
+from kajitori.kit.translations import Message
 from kajitori.learn.containers.images import PLACEHOLDER, Image, Registry
 from kajitori.learn.shell.call import Failure
 from kajitori.learn.shell.filesystem import Inode, Volume
@@ -84,12 +85,18 @@ class ImageStore:
     def put(self, place: Place, reference: str, content: str) -> str:
         """Returns the ID. Raises Failure."""
         if not (name := full_name(reference)):
-            raise Failure(f"invalid reference format: {reference!r}: use a name in lower case, such as shop:1")
+            raise Failure(
+                Message(
+                    "invalid reference format: {reference}: use a name in lower case, such as shop:1",
+                    reference=repr(reference),
+                )
+            )
         image_id = hashlib.sha256(content.encode()).hexdigest()
         others = sum(len(text) for key, text in self._saved.items() if key.startswith(_CONTENT) and image_id not in key)
         if others + len(content) > SIZE_MAX or len({*self.names[place], name}) > NAMES_MAX:
-            limit = f"the playground holds {NAMES_MAX} images with {SIZE_MAX >> 20} MiB"
-            raise Failure(f"cannot store {reference}: {limit}: remove some with `docker rmi` and `minikube image rm`")
+            limit = Message("the playground holds {count} images with {size} MiB", count=NAMES_MAX, size=SIZE_MAX >> 20)
+            fix = Message("remove some with `docker rmi` and `minikube image rm`")
+            raise Failure(Message("cannot store {name}: {limit}: {fix}", name=reference, limit=limit, fix=fix))
         self._saved[_CONTENT + image_id] = content
         self.names[place][name] = image_id
         self._save_index()

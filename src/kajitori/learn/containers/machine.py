@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 
+from kajitori.kit.translations import Message
 from kajitori.kubelet.runtime.interface import Resources
 from kajitori.learn.containers.engines import Engines
 from kajitori.learn.containers.images import Image
@@ -83,4 +84,4 @@ def machine_of(call: Call) -> ContainerMachine:
 
 def not_simulated(call: Call, what: str) -> Failure:
     call.machine.report_gap(what)
-    return Failure(f"{what}: not simulated in the playground", 2)
+    return Failure(Message("{what}: not simulated in the playground", what=what), 2)

@@ -20,6 +20,7 @@ from kajitori.client.interface import Client, WatchEventType
 from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
 from kajitori.kit.http_messages import Failure
+from kajitori.kit.translations import Message
 from kajitori.kubelet.pods.state import reported_containers
 from kajitori.kubelet.server.log_runs import log_record
 from kajitori.learn.containers.container import Container
@@ -45,7 +46,7 @@ from kajitori.sim import behaviour
 from kajitori.sim.node import failure_of
 
 _DECISIONS_MAX = 4096
-_NOT_SAVED = "logs are not saved when the page is loaded again"
+_NOT_SAVED = Message("; logs are not saved when the page is loaded again")
 _SCRIPTS = (behaviour.RUNS_FOR, application.RESPONSE, application.DEPENDENCY)
 logger = logging.getLogger(__name__)
 
@@ -230,9 +231,11 @@ class ContainerNodes:
             return self._runtimes[node].running[log_record(worker, name, previous=previous).id]
         except Failure as error:
             is_lost = is_terminal(pod) and not worker.state.sandboxes
-            raise BadRequest(error.message + f"; {_NOT_SAVED}" * is_lost) from None
+            raise BadRequest(error.message + self.notices.translate(_NOT_SAVED) * is_lost) from None
         except KeyError:
-            raise BadRequest(f'container "{name}" is gone; {_NOT_SAVED}') from None
+            raise BadRequest(
+                self.notices.translate(Message('container "{name}" is gone', name=name) + _NOT_SAVED)
+            ) from None
 
     async def stop_docker_containers(self) -> None:
         await self._host.close()

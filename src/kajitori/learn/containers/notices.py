@@ -4,9 +4,9 @@ from kajitori.api.meta import Object, name_of, uid_of
 from kajitori.api.objects.machines import IMAGE_NOT_BUILT
 from kajitori.client.events import NORMAL, WARNING, EventRecorder
 from kajitori.kit.cache import BoundedCache
+from kajitori.kit.translations import translate
 from kajitori.learn.shell.filesystem import printable
 from kajitori.learn.shell.streams import Write
-from kajitori.why.translations import translate_gap
 
 REASON = "NotSimulated"
 _REMEMBERED_MAX = 4096
@@ -106,9 +106,11 @@ class Notices:
         self._reported: BoundedCache[tuple[str, str], bool] = BoundedCache(_REMEMBERED_MAX)
 
     def text(self, kind: str, *values: str) -> str:
-        if kind == "gap":
-            values = tuple(translate_gap(each, self.language) for each in values)
-        return _TEXTS[kind][self.language == "ja"].format(*(printable(each[:_VALUE_MAX]) for each in values))
+        shown = (printable(self.translate(each)[:_VALUE_MAX]) for each in values)
+        return _TEXTS[kind][self.language == "ja"].format(*shown)
+
+    def translate(self, text: str) -> str:
+        return translate(text, self.language)
 
     def record(self, obj: Object, kind: str, *values: str) -> None:
         """Only as an event."""

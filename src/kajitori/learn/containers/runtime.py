@@ -18,6 +18,7 @@ from kajitori.api.objects.pods import containers_of, node_name
 from kajitori.api.values.quantity import milli, value
 from kajitori.apiserver.streams.kubelets import node_host
 from kajitori.kit.clock import Clock, within
+from kajitori.kit.translations import Message
 from kajitori.kubelet.pods.state import container_named
 from kajitori.kubelet.probes.prober import FIELDS
 from kajitori.kubelet.runtime import interface as cri
@@ -206,6 +207,7 @@ class PlaygroundRuntime:
             pace=Pace(self._clock, STEP_S, shared.turns),
             report_missing=report_missing,
             report_gap=partial(report, "gap"),
+            language=lambda: shared.notices.language,
             is_busybox=image.is_busybox,
             image=image,
             resources=config.resources,
@@ -380,6 +382,8 @@ class PlaygroundRuntime:
         )
 
     async def _reject(self, *arguments: object, **options: object) -> NoReturn:
-        raise cri.RuntimeFailure("the playground's kubelet has no API and no disk")
+        raise cri.RuntimeFailure(
+            self._shared.notices.translate(Message("the playground's kubelet has no API and no disk"))
+        )
 
     exec_url = attach_url = port_forward_url = reopen_log = checkpoint = image_disk = images = remove_image = _reject

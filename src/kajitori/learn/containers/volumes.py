@@ -13,6 +13,7 @@ from kajitori.api.meta import Object, annotations_of, uid_of
 from kajitori.api.objects import local_path
 from kajitori.api.objects.pods import node_name
 from kajitori.kit.clock import Clock
+from kajitori.kit.translations import Message
 from kajitori.kubelet.volumes.atomic_writer import DATA
 from kajitori.kubelet.volumes.content import Contents, Downward
 from kajitori.kubelet.volumes.host_path import WrongHostPath
@@ -119,7 +120,9 @@ class Disks:
         if (volume := self._lasting.get(name)) is None:
             return
         if name in self.last_users and any(path.startswith(_STATIC_PODS) for path in volume.texts):
-            self.notices.report(self.last_users[name], "gap", f"static pods (/{_STATIC_PODS})")
+            self.notices.report(
+                self.last_users[name], "gap", Message("static pods (/{static_pods})", static_pods=_STATIC_PODS)
+            )
         if self._has_unsaved_database(name, volume):
             self._write(name, volume)
         elif name not in self._unsaved:

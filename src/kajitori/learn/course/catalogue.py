@@ -8,6 +8,7 @@ from pathlib import Path
 from kajitori.api.yaml_documents import load_yaml
 from kajitori.configuration.section import BadConfiguration, read_file
 from kajitori.kit import encodings
+from kajitori.kit.translations import Message
 from kajitori.learn.course import markdown
 from kajitori.learn.course.lesson import Lesson, parse_lesson, read_lesson
 from kajitori.learn.course.steps import Text
@@ -76,9 +77,14 @@ def read_lessons(files: Iterable[tuple[Path, bytes]], problems: list[str] | None
         try:
             lesson = read_lesson(file, _decoded(file, content))
             if other := found.get(lesson.name):
-                raise BadConfiguration(f"{file}: name: {other.file} is also named {lesson.name!r}: rename one of them")
+                raise BadConfiguration(
+                    f"{file}: "
+                    + Message(
+                        "name: {file} is also named {name}: rename one of them", file=other.file, name=repr(lesson.name)
+                    )
+                )
             if len(found) == LESSONS_MAX:
-                raise BadConfiguration(f"{file}: at most {LESSONS_MAX} lessons can be added")
+                raise BadConfiguration(f"{file}: " + Message("at most {limit} lessons can be added", limit=LESSONS_MAX))
             found[lesson.name] = lesson
         except BadConfiguration as error:
             if problems is None:

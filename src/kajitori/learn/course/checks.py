@@ -14,6 +14,7 @@ from kajitori.api.kinds import core
 from kajitori.api.kinds.authorization import SUBJECT_ACCESS_REVIEW
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock, within
+from kajitori.kit.translations import Message
 from kajitori.learn.course import sentences
 from kajitori.learn.course.expressions import KINDS, Expression
 from kajitori.learn.course.lesson import Lesson
@@ -51,7 +52,7 @@ class Moment:
     async def judge(self, query: Query) -> Verdict:
         value, error = await self._evaluate(query)
         if value is not MISSING and not isinstance(value, bool):
-            error = f"{query.expression.source}: the result is not true or false"
+            error = Message("{source}: the result is not true or false", source=query.expression.source)
         return Verdict(value is True, error)
 
     async def judge_input(self, query: Query, entered: str) -> Verdict:

@@ -18,6 +18,7 @@ from kajitori.api.yaml_documents import editable_yaml, load_yaml
 from kajitori.client.discovery import served_kinds
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock
+from kajitori.kit.translations import Message
 from kajitori.learn.course.lesson import Lesson
 from kajitori.learn.course.variables import CACHED, ETCD_PATH, etcd_members
 from kajitori.sim import behaviour
@@ -68,14 +69,22 @@ async def running(client: Client, lesson: Lesson) -> str:
 async def start(client: Client, clock: Clock, lesson: Lesson) -> str:
     """Ends any lesson before it. Returns the run. Raises StatusError and Disconnected."""
     if missing := await missing_for(client, lesson):
-        needed = (
-            f"at least {lesson.nodes} nodes, all simulated" if missing == "nodes" else f"{lesson.etcd} etcd members"
-        )
-        raise BadRequest(f"the lesson {lesson.name} needs a test cluster with {needed}: see `kajitori test --help`")
+        needed = Message("{count} etcd members", count=lesson.etcd)
+        if missing == "nodes":
+            needed = Message("at least {count} nodes, all simulated", count=lesson.nodes)
+        problem = Message("the lesson {name} needs a test cluster with {needed}", name=lesson.name, needed=needed)
+        raise BadRequest(problem + Message(": see `kajitori test --help`"))
     kinds = {(each.api_version, each.kind): each for each in await served_kinds(client) if each.namespaced}
     for obj in lesson.setup:
         if (obj["apiVersion"], obj["kind"]) not in kinds:
-            raise BadRequest(f"{lesson.file}: setup: {obj['kind']} in {obj['apiVersion']} is no namespaced kind")
+            raise BadRequest(
+                Message(
+                    "{file}: setup: {kind} in {api_version} is no namespaced kind",
+                    file=lesson.file,
+                    kind=obj["kind"],
+                    api_version=obj["apiVersion"],
+                )
+            )
     await clean_up(client)
     await _start_components(client)
     name = lesson.namespace
@@ -83,14 +92,20 @@ async def start(client: Client, clock: Clock, lesson: Lesson) -> str:
     async def is_gone() -> bool:
         with suppress(NotFound):
             if not is_deleting(await client.get(core.NAMESPACE, name)):
-                raise Conflict(f"the namespace {name} exists, and is not that of a lesson: delete it first")
+                raise Conflict(
+                    Message("the namespace {name} exists, and is not that of a lesson: delete it first", name=name)
+                )
             return False
         return True
 
     async def has_account() -> bool:
         return bool((await client.list(core.SERVICE_ACCOUNT, name, limit=1)).items)
 
-    await until(clock, is_gone, f"the namespace {name} is still being deleted: see `kajitori why namespace/{name}`")
+    await until(
+        clock,
+        is_gone,
+        Message("the namespace {name} is still being deleted: see `kajitori why namespace/{name}`", name=name),
+    )
     annotations = {} if lesson.placeholders is None else {PLACEHOLDERS: " ".join(lesson.placeholders)}
     nodes = (await client.list(core.NODE)).items
     annotations[TAINTS] = " ".join(sorted({each["key"] for node in nodes for each in node["spec"].get("taints") or ()}))
@@ -100,7 +115,11 @@ async def start(client: Client, clock: Clock, lesson: Lesson) -> str:
     if not (await client.list(networking.INGRESS_CLASS)).items:
         with suppress(AlreadyExists):
             await client.create(networking.INGRESS_CLASS, _INGRESS_CLASS)
-    await until(clock, has_account, f"the namespace {name} gets no ServiceAccount: check the controller manager")
+    await until(
+        clock,
+        has_account,
+        Message("the namespace {name} gets no ServiceAccount: check the controller manager", name=name),
+    )
     for obj in lesson.setup:
         await client.create(kinds[obj["apiVersion"], obj["kind"]], obj, name)
     return uid_of(namespace)

@@ -10,6 +10,7 @@ from kajitori.api.meta import Object
 from kajitori.api.values.images import parse_image
 from kajitori.api.yaml_documents import YamlError, load_yaml_documents, repeated_keys, yaml_problem
 from kajitori.configuration.section import BadConfiguration, Section
+from kajitori.kit.translations import Message
 from kajitori.learn.course.markdown import SUFFIXES, YAML_ADVICE, MarkdownLesson
 from kajitori.learn.course.steps import Step, Text, is_name, read_step, read_text
 from kajitori.sim.behaviour import rule_of
@@ -67,7 +68,7 @@ class Lesson:
 def read_lesson(file: Path, text: str) -> Lesson:
     """`file` gives the format, and is named in errors. Raises BadConfiguration."""
     if len(text.encode()) > BYTES_MAX:
-        raise BadConfiguration(f"{file}: a lesson may have {BYTES_MAX >> 10} KiB: split it")
+        raise BadConfiguration(f"{file}: " + Message("a lesson may have {limit} KiB: split it", limit=BYTES_MAX >> 10))
     if file.suffix.lower() in SUFFIXES:
         markdown = MarkdownLesson(file, text)
         try:
@@ -76,7 +77,7 @@ def read_lesson(file: Path, text: str) -> Lesson:
             raise markdown.located(error) from None
     lesson = parse_lesson(file, text)
     if repeated := repeated_keys(text.encode()):
-        raise BadConfiguration(f"{file}: {repeated[0]}: keep one of them")
+        raise BadConfiguration(f"{file}: {repeated[0]}: " + Message("keep one of them"))
     return _compiled(lesson)
 
 
@@ -90,7 +91,7 @@ def _compiled(lesson: Lesson) -> Lesson:
                 raise BadConfiguration(f"{place}: {expression.source!r}: {str(error).splitlines()[0]}") from None
             for variable, reason in _unavailable_variables(lesson, number, name):
                 if variable in uses:
-                    raise BadConfiguration(f"{place}: {reason}")
+                    raise BadConfiguration(f"{place}: " + reason)
     return lesson
 
 
@@ -99,20 +100,24 @@ def _unavailable_variables(lesson: Lesson, number: int, place: str) -> Iterator[
     step = lesson.steps[number]
     query = dict(step.placed_queries()).get(place)
     if not (query and query.url):
-        yield "responses", "only a check with a `url` can use `responses`"
+        yield "responses", Message("only a check with a `url` can use `responses`")
     if not (query and query.access):
-        yield "allowed", "only a check with `access` can use `allowed`"
+        yield "allowed", Message("only a check with `access` can use `allowed`")
     if not any(each.remember for each in lesson.steps[:number]):
-        yield "remembered", "`remembered` needs an earlier step with `remember`"
+        yield "remembered", Message("`remembered` needs an earlier step with `remember`")
     if place.startswith("start."):
-        yield "before", "`before` has no value until a try has begun: remove it here"
+        yield "before", Message("`before` has no value until a try has begun: remove it here")
     elif not (step.start and step.start.remember):
-        yield "before", "`before` needs a `start` with `remember` in the same step"
+        yield "before", Message("`before` needs a `start` with `remember` in the same step")
     if not lesson.etcd:
-        yield "etcd", "`etcd` needs `requires: {etcd: 3}`"
+        yield "etcd", _require("etcd", "etcd: 3")
     if not lesson.containers:
-        yield "scripts", "`scripts` needs `requires: {containers: true}`"
-        yield "podFiles", "`podFiles` needs `requires: {containers: true}`"
+        yield "scripts", _require("scripts", "containers: true")
+        yield "podFiles", _require("podFiles", "containers: true")
+
+
+def _require(variable: str, requirement: str) -> str:
+    return Message("`{variable}` needs `requires: {fields}`", variable=variable, fields=f"{{{requirement}}}")
 
 
 def parse_lesson(file: Path, text: str) -> Lesson:
@@ -120,9 +125,12 @@ def parse_lesson(file: Path, text: str) -> Lesson:
     try:
         documents = load_yaml_documents(text)
     except YamlError as error:
-        raise BadConfiguration(f"{file}: not YAML: {yaml_problem(error)}: {YAML_ADVICE}") from error
+        raise BadConfiguration(f"{file}: not YAML: {yaml_problem(error)}: " + YAML_ADVICE) from error
     if len(documents) != 1 or not isinstance(documents[0], dict):
-        raise BadConfiguration(f"{file}: must be one YAML mapping: begin it with `apiVersion: {API_VERSION}`")
+        raise BadConfiguration(
+            f"{file}: "
+            + Message("must be one YAML mapping: begin it with `apiVersion: {api_version}`", api_version=API_VERSION)
+        )
     return _lesson(file, documents[0])
 
 
@@ -131,17 +139,17 @@ def _lesson(file: Path, fields: Object) -> Lesson:
     top = Section(file, "", fields).of_kind("Lesson", group, [version])
     top.only(*_FIELDS)
     if not is_name(name := top.text("name", required=True)):
-        rule = "must have 1 to 50 lower-case letters, digits and inner hyphens"
-        raise top.error("name", f"{name!r}: {rule}: write, for example, `name: my-lesson`")
+        rule = Message("must have 1 to 50 lower-case letters, digits and inner hyphens")
+        raise top.error("name", f"{name!r}: " + rule + Message(": write, for example, `name: my-lesson`"))
     steps = tuple(map(read_step, top.sections("steps")))
     requires = top.section("requires").only("nodes", "etcd", "containers")
     if not 1 <= len(steps) <= STEPS_MAX:
-        raise top.error("steps", f"must have 1 to {STEPS_MAX} steps")
+        raise top.error("steps", Message("must have 1 to {limit} steps", limit=STEPS_MAX))
     for number in ("nodes", "etcd"):
         if requires.number(number, 1) < 1:
-            raise requires.error(number, "must be 1 or more")
+            raise requires.error(number, Message("must be 1 or more"))
     if not 0 <= top.number("minutes", 0) <= MINUTES_MAX:
-        raise top.error("minutes", f"must be from 0 to {MINUTES_MAX}")
+        raise top.error("minutes", Message("must be from 0 to {limit}", limit=MINUTES_MAX))
     if top.flag("timed"):
         _check_timed(top)
     return Lesson(
@@ -168,7 +176,7 @@ def _placeholders(top: Section) -> tuple[str, ...]:
     declared = top.texts("placeholders")
     for name in declared:
         if not parse_image(name):
-            raise top.error("placeholders", f"{name!r}: must be the name of an image, such as web:1")
+            raise top.error("placeholders", f"{name!r}: " + Message("must be the name of an image, such as web:1"))
     described = (rule.text("image") for rule in top.sections("pods") if rule.has("image"))
     return tuple(dict.fromkeys((*declared, *described)))
 
@@ -176,8 +184,8 @@ def _placeholders(top: Section) -> tuple[str, ...]:
 def _check_timed(top: Section) -> None:
     """Rejects what needs an order of the steps, or a panel that follows the cluster."""
     if not top.number("minutes", 0):
-        raise top.error("minutes", "a timed lesson needs its time limit: write, for example, `minutes: 60`")
-    reason = "a timed lesson is scored only at its end, from the cluster: remove this field, or `timed`"
+        raise top.error("minutes", Message("a timed lesson needs its time limit: write, for example, `minutes: 60`"))
+    reason = Message("a timed lesson is scored only at its end, from the cluster: remove this field, or `timed`")
     for step in top.sections("steps"):
         for name in filter(step.has, ("hint", "start", "observed", "remember", "traffic", "load", "scoring")):
             raise step.error(name, reason)
@@ -192,12 +200,12 @@ def _object(section: Section) -> Object:
     except ValueError as error:
         raise section.error("", str(error)) from None
     if found != [section.fields] or "namespace" in found[0]["metadata"]:
-        raise section.error("", "must be one object without a namespace: it is created in that of the lesson")
+        raise section.error("", Message("must be one object without a namespace: it is created in that of the lesson"))
     return found[0]
 
 
 def _pod_rule(section: Section) -> Object:
     if section.has("namespace"):
-        raise section.error("namespace", "omit it: a rule applies to the namespace of the lesson")
+        raise section.error("namespace", Message("omit it: a rule applies to the namespace of the lesson"))
     rule_of(section)
     return section.document()

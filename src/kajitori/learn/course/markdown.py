@@ -13,9 +13,10 @@ from typing import Any
 from kajitori.api.meta import Object
 from kajitori.api.yaml_documents import YamlError, load_yaml_documents, repeated_keys, yaml_problem
 from kajitori.configuration.section import BadConfiguration
+from kajitori.kit.translations import Message, rewrite
 
 SUFFIXES = (".md", ".markdown")
-YAML_ADVICE = "indent with spaces, not tabs, and quote a text that begins with a symbol or contains `: `"
+YAML_ADVICE = Message("indent with spaces, not tabs, and quote a text that begins with a symbol or contains `: `")
 _PARTS = {
     **{name: name for name in ("task", "hint", "outcome", "checks", "solution", "mistakes", "file", "settings")},
     **{"課題": "task", "ヒント": "hint", "結果": "outcome", "判定": "checks", "解答": "solution"},
@@ -56,26 +57,28 @@ class MarkdownLesson:
         lines = text.split("\n")
         before, *blocks = self._blocks(lines, self._front_matter(lines))
         if before.text or not blocks or blocks[0].level != 1:
-            raise self._error(before.line, "begin the lesson with its title, after any front matter: `# Title`")
+            raise self._error(
+                before.line, Message("begin the lesson with its title, after any front matter: `# Title`")
+            )
         self._set(self.fields, "title", blocks[0].title, blocks[0].line)
         if not blocks[0].text:
-            raise self._error(blocks[0].line, "write a summary of the lesson below its title")
+            raise self._error(blocks[0].line, Message("write a summary of the lesson below its title"))
         self._set(self.fields, "summary", blocks[0].text, blocks[0].line)
         self._set(self.fields, "steps", [], blocks[0].line)
         self._steps(blocks[1:])
 
     def located(self, error: BadConfiguration) -> BadConfiguration:
         """An error about `fields`, with the line of its place."""
-        message = str(error).removeprefix(f"{self._file}: ")
+        message = rewrite(str(error), lambda text: text.removeprefix(f"{self._file}: "))
         places = (each for each in self._lines if message.startswith((f"{each}:", f"{each}.", f"{each}[")))
         return self._error(self._lines.get(max(places, key=len, default=""), 1), message)
 
     def _error(self, line: int, text: str) -> BadConfiguration:
-        return BadConfiguration(f"{self._file}: line {line}: {text}")
+        return BadConfiguration(f"{self._file}: line {line}: " + text)
 
     def _set(self, fields: Object, place: str, value: object, line: int) -> None:
         if place in self._lines and place != "name":
-            raise self._error(max(line, self._lines[place]), f"{place}: is given twice: keep one of them")
+            raise self._error(max(line, self._lines[place]), f"{place}: " + Message("is given twice: keep one of them"))
         fields[place.partition("].")[2] or place], self._lines[place] = value, line
 
     def _front_matter(self, lines: list[str]) -> int:
@@ -84,7 +87,7 @@ class MarkdownLesson:
         if not marks or any(map(str.strip, lines[: marks[0]])):
             return 0
         if len(marks) == 1:
-            raise self._error(marks[0] + 1, "the front matter does not end: add a line `---` after it")
+            raise self._error(marks[0] + 1, Message("the front matter does not end: add a line `---` after it"))
         self._merge(self.fields, "", marks[0] + 2, "\n".join(lines[marks[0] + 1 : marks[1]]))
         return marks[1] + 1
 
@@ -102,7 +105,9 @@ class MarkdownLesson:
                         break
                     content.append(inner)
                 else:
-                    raise self._error(number, f"the code block does not end: add a line {fence[1]} after it")
+                    raise self._error(
+                        number, Message("the code block does not end: add a line {fence} after it", fence=fence[1])
+                    )
                 code = textwrap.dedent("\n".join(content))
                 block.code.append((number + 1, code))
                 block.prose += ["```", code, "```"]
@@ -120,24 +125,33 @@ class MarkdownLesson:
             elif block.level == 3 and steps:
                 self._part(steps[-1], f"steps[{len(steps) - 1}].", block)
             else:
-                raise self._error(block.line, "after the title, `##` begins a step, and `###` a part of that step")
+                raise self._error(
+                    block.line, Message("after the title, `##` begins a step, and `###` a part of that step")
+                )
         if not steps:
-            raise self._error(self._lines["title"], "the lesson has no step: begin one with `## Title`")
+            raise self._error(self._lines["title"], Message("the lesson has no step: begin one with `## Title`"))
         for number, step in enumerate(steps):
             if missing := next((name for name in ("task", "checks") if not step.get(name)), None):
-                raise self._error(self._lines[f"steps[{number}]"], f"the step needs a part `### {missing.title()}`")
+                raise self._error(
+                    self._lines[f"steps[{number}]"],
+                    Message("the step needs a part `### {missing}`", missing=missing.title()),
+                )
 
     def _part(self, step: Object, prefix: str, block: _Block) -> None:
         word, *rest = block.title.split(maxsplit=1) or [""]
         name = _PARTS.get(word.lower())
         if name is None or bool(rest) != (name == "file"):
             known = "Task, Checks, Hint, Solution, Mistakes, Outcome, File NAME or Settings"
-            raise self._error(block.line, f"{block.title!r}: the heading of a step's part must be {known}")
+            raise self._error(
+                block.line, f"{block.title!r}: " + Message("the heading of a step's part must be {known}", known=known)
+            )
         if name in ("task", "hint", "outcome"):
             self._set(step, prefix + name, block.text, block.line)
             return
         if block.has_words or len(block.code) != 1:
-            raise self._error(block.line, f"{block.title!r}: must have one fenced code block, and no other text")
+            raise self._error(
+                block.line, f"{block.title!r}: " + Message("must have one fenced code block, and no other text")
+            )
         [(line, code)] = block.code
         if name == "settings":
             self._merge(step, prefix, line, code)
@@ -150,17 +164,17 @@ class MarkdownLesson:
         else:
             file = rest[0].strip("`")
             if not isinstance(files := step.setdefault("files", {}), dict) or file in files:
-                raise self._error(block.line, f"{file}: is given twice: keep one of them")
+                raise self._error(block.line, f"{file}: " + Message("is given twice: keep one of them"))
             files[file], self._lines[f"{prefix}files.{file}"] = code + "\n", block.line
 
     def _merge(self, fields: Object, prefix: str, line: int, code: str) -> None:
         found = self._yaml(line, code) or {}
         if not isinstance(found, dict):
-            raise self._error(line, "must be a YAML mapping: write `FIELD: VALUE`")
+            raise self._error(line, Message("must be a YAML mapping: write `FIELD: VALUE`"))
         keys = {text.partition(":")[0]: number for number, text in enumerate(code.split("\n"), line)}
         for name, value in found.items():
             if name != "name" and name in fields and fields[name] is not None:
-                raise self._error(keys.get(name, line), f"{name}: is given twice: keep one of them")
+                raise self._error(keys.get(name, line), f"{name}: " + Message("is given twice: keep one of them"))
             self._set(fields, prefix + name, value, keys.get(name, line))
 
     def _yaml(self, line: int, code: str) -> Any:
@@ -168,9 +182,9 @@ class MarkdownLesson:
         try:
             documents, repeated = load_yaml_documents(placed), repeated_keys(placed.encode())
         except YamlError as error:
-            raise BadConfiguration(f"{self._file}: not YAML: {yaml_problem(error)}: {YAML_ADVICE}") from error
+            raise BadConfiguration(f"{self._file}: not YAML: {yaml_problem(error)}: " + YAML_ADVICE) from error
         if repeated:
-            raise BadConfiguration(f"{self._file}: {repeated[0]}: keep one of them")
+            raise BadConfiguration(f"{self._file}: {repeated[0]}: " + Message("keep one of them"))
         if len(documents) > 1:
-            raise self._error(line, "must be one YAML document: remove the line `---`")
+            raise self._error(line, Message("must be one YAML document: remove the line `---`"))
         return documents[0] if documents else None

@@ -14,6 +14,7 @@ import numpy as np
 
 from kajitori.api.errors import BadRequest
 from kajitori.api.meta import Object
+from kajitori.kit.translations import Message, in_all_languages
 from kajitori.scheduler.framework import SCORE_MAX, Score, Scores
 from kajitori.scheduler.model.cluster import Cluster
 from kajitori.scheduler.model.node_table import Mask
@@ -49,20 +50,20 @@ class LearnerScore(Score):
     def install(self, source: str, namespace: str) -> None:
         """Raises BadRequest, and then keeps the function of before."""
         if len(source) > CHARACTERS_MAX:
-            raise BadRequest(f"{FILE} may have {CHARACTERS_MAX} characters")
+            raise BadRequest(Message("{file} may have {limit} characters", file=FILE, limit=CHARACTERS_MAX))
         names: dict[str, Any] = {"__name__": "score"}
         try:
             _guarded(lambda: exec(compile(source, FILE, "exec"), names))  # noqa: S102
         except ScoringError as error:
             raise BadRequest(str(error)) from None
         if not callable(names.get("score")):
-            raise BadRequest(f"{FILE} must define the function score(pod, node)")
+            raise BadRequest(Message("{file} must define the function score(pod, node)", file=FILE))
         self.remove()
         self._function, self._source, self._namespace = names["score"], source, namespace
 
     def state(self) -> Object:
         """The installed text, its last error, and the scores that it gave for the latest pods."""
-        return {"source": self._source, "error": self._error, "decisions": self._decisions}
+        return {"source": self._source, "error": in_all_languages(self._error), "decisions": self._decisions}
 
     def score(self, pod: PodView, cluster: Cluster, feasible: Mask) -> Scores | None:
         if self._function is None or pod.namespace != self._namespace:
@@ -90,7 +91,14 @@ def _called(function: Callable[[object, object], object], pod: PodView, cluster:
     )
     found = _guarded(lambda: function(_shown(pod), node))
     if isinstance(found, bool) or not isinstance(found, Real) or not 0 <= float(found) <= SCORE_MAX:
-        raise ScoringError(f"score() returned {found!r:.40} for {node.name}: return a number from 0 to {SCORE_MAX}")
+        raise ScoringError(
+            Message(
+                "score() returned {found} for {node}: return a number from 0 to {limit}",
+                found=repr(found)[:40],
+                node=node.name,
+                limit=SCORE_MAX,
+            )
+        )
     return round(float(found))
 
 
@@ -105,7 +113,7 @@ def _guarded(run: Callable[[], T]) -> T:
     def count(frame: FrameType, _event: str, _argument: object) -> Any:
         nonlocal left
         if (left := left - 1) < 0:
-            raise _Endless(f"stopped after {LINES_MAX} steps: is there an endless loop?")
+            raise _Endless(Message("stopped after {limit} steps: is there an endless loop?", limit=LINES_MAX))
         return count if frame.f_code.co_filename == FILE else None
 
     before = sys.gettrace()
@@ -118,6 +126,6 @@ def _guarded(run: Callable[[], T]) -> T:
         line = lines[-1] if lines else error.lineno if isinstance(error, SyntaxError) else None
         name = "" if isinstance(error, _Endless) else f"{type(error).__name__}: "
         message = error.msg if isinstance(error, SyntaxError) else error
-        raise ScoringError(f"{FILE}{f', line {line}' if line else ''}: {name}{message}") from None
+        raise ScoringError(f"{FILE}{f', line {line}' if line else ''}: {name}" + str(message)) from None
     finally:
         sys.settrace(before)

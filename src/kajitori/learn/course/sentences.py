@@ -12,10 +12,10 @@ import orjson
 from kajitori.api.meta import Object, is_deleting, name_of, status_of, value_at
 from kajitori.api.objects.pods import is_ready
 from kajitori.api.yaml_documents import load_yaml
+from kajitori.kit.translations import translate
 from kajitori.learn.course.expressions import KINDS
 from kajitori.learn.course.observations import MISSING, Reading
 from kajitori.learn.traffic.responses import Response
-from kajitori.why.translations import translate_reason
 
 NAMES_MAX, CHARACTERS_MAX = 5, 120
 """Further names of a list, and characters of a value, are left out."""
@@ -114,7 +114,7 @@ def _describe_responses(reading: Reading, context: Context) -> str:
     language = context.language
     failure = next((each for each in context.responses if each.fault or each.status >= HTTPStatus.BAD_REQUEST), None)
     if failure:
-        reason = translate_reason(failure.reason, language)
+        reason = translate(failure.reason, language)
         if reason and (language != "ja" or reason != failure.reason):
             return say("reason", language, reason=reason)
         return say("no response", language) if failure.fault else say("error status", language, status=failure.status)

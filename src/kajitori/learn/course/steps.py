@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import TypeVar
 
 from kajitori.configuration.section import Section
+from kajitori.kit.translations import Message
 from kajitori.learn.course.expressions import Expression, Template
 from kajitori.why.explanation import WhyError
 from kajitori.why.http_request import HttpRequest
@@ -128,7 +129,7 @@ def read_text(section: Section, name: str) -> Text:
         return {"": section.text(name, required=True).strip()}
     languages = section.section(name).only(*LANGUAGES)
     if not languages.fields:
-        raise section.error(name, f"required: a text, or one under {' or '.join(LANGUAGES)}")
+        raise section.error(name, Message("required: a text, or one under en or ja"))
     return {language: languages.text(language, required=True).strip() for language in languages.fields}
 
 
@@ -142,18 +143,22 @@ def read_step(section: Section) -> Step:
     section.only(*_FIELDS)
     checks, files = tuple(map(_check, section.sections("checks"))), section.section("files")
     if not 1 <= len(checks) <= CHECKS_MAX:
-        raise section.error("checks", f"must have 1 to {CHECKS_MAX} checks")
+        raise section.error("checks", Message("must have 1 to {limit} checks", limit=CHECKS_MAX))
     for name in files.fields:
         if not _FILE_NAME(name):
-            raise files.error(name, "a file name may have letters, digits, dots, hyphens, underscores and four slashes")
+            raise files.error(
+                name, Message("a file name may have letters, digits, dots, hyphens, underscores and four slashes")
+            )
     if (load := section.text("load")) and not is_name(load):
-        raise section.error("load", f"{load!r}: must be the name of a Service")
+        raise section.error("load", f"{load!r}: " + Message("must be the name of a Service"))
     start = _start(section.section("start")) if section.has("start") else None
     if not start and any(each.is_invariant for each in checks):
-        raise section.error("start", "required by a check with `during`: say when a try begins, and how to try again")
+        raise section.error(
+            "start", Message("required by a check with `during`: say when a try begins, and how to try again")
+        )
     mistakes = tuple(_mistake(each, start) for each in section.sections("mistakes"))
     if len(mistakes) > MISTAKES_MAX:
-        raise section.error("mistakes", f"may have {MISTAKES_MAX} mistakes: remove some")
+        raise section.error("mistakes", Message("may have {limit} mistakes: remove some", limit=MISTAKES_MAX))
     scoring, accepted = section.section("scoring").only("start", "solution"), section.section("accept")
     return Step(
         texts={name: read_text(section, name) for name in ("title", "task", *filter(section.has, _OPTIONAL_TEXTS))},
@@ -179,8 +184,8 @@ def _check(section: Section) -> Check:
     forms = ("expression", "during", "input")
     section.only("text", "found", *forms, *_REQUEST)
     if len(given := list(filter(section.has, forms))) != 1:
-        choice = "`expression`, which must become true, `during`, which must stay true, or `input`"
-        raise section.error("", f"needs either {choice}, which the learner enters")
+        choice = Message("`expression`, which must become true, `during`, which must stay true, or `input`")
+        raise section.error("", Message("needs either {choice}, which the learner enters", choice=choice))
     return Check(
         text=read_text(section, "text"),
         query=_query(section, given[0]),
@@ -202,14 +207,14 @@ def _mistake(section: Section, start: Start | None) -> Mistake:
     if start and section.fields.keys() == {"commands"}:
         return Mistake(commands=commands, when=None, advice={})
     if not section.has("when"):
-        raise section.error("when", "required: write an expression that is true after this mistake")
+        raise section.error("when", Message("required: write an expression that is true after this mistake"))
     return Mistake(commands=commands, when=_query(section, "when"), advice=_live_text(section, "advice", required=True))
 
 
 def _query(section: Section, name: str) -> Query:
     source = section.text(name, required=True)
     if section.has("from") and not section.has("url"):
-        raise section.error("from", "names the pod that sends a request: add its `url`")
+        raise section.error("from", Message("names the pod that sends a request: add its `url`"))
     url = Template(section.text("url")) if section.has("url") else None
     if url:
         _parse_url(section, "url", url.example("1"))

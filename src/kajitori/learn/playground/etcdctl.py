@@ -8,6 +8,7 @@ import orjson
 
 from kajitori.api.meta import Object
 from kajitori.api.values.go_text import quoted
+from kajitori.kit.translations import Message
 from kajitori.learn.shell.call import Call, Failure, Program
 from kajitori.learn.shell.flags import Flags
 from kajitori.learn.shell.utilities import options
@@ -67,7 +68,9 @@ async def _run(storage: Storage, call: Call) -> int:
 def _range_of(flags: Flags) -> _Range:
     keys, is_prefix = flags.words[1:], flags.is_on("prefix")
     if flags.rest or not 1 <= len(keys) <= (1 if is_prefix else 2):
-        raise Failure(f"Error: give one key, and optionally --prefix or the end of a range\n{_USAGE}", 2)
+        raise Failure(
+            "Error: " + Message("give one key, and optionally --prefix or the end of a range") + f"\n{_USAGE}", 2
+        )
     return _Range(*keys) if keys[1:] else _Range(keys[0], keys[0] + ("\U0010ffff" if is_prefix else "\0"))
 
 

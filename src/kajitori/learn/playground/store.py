@@ -6,6 +6,7 @@ from typing import Any
 from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object
 from kajitori.apiserver.store.documents import prefix_of
+from kajitori.kit.translations import Message, translate
 from kajitori.storage.interface import FIRST, Change, Key, Put, Record, Revision, TooLarge
 from kajitori.storage.memory import MemoryStorage
 
@@ -30,6 +31,8 @@ class SavedStorage(MemoryStorage):
         rows = {key: row for key, row in rows.items() if not key.startswith(_VOLUMES)}
         records = (Record(key, value.encode(_BYTES), *revisions) for key, (value, *revisions) in rows.items())
         super().__init__(HISTORY_REVISIONS, records, saved.get("revision", FIRST))
+        self.language = "en"
+        """That of its errors, which reach the page in a response of the API server."""
         self._changed: set[Key] = set()
         self._pods = sum(key.startswith(_PODS) for key in rows)
         self._bytes = sum(len(value) for value, *_ in rows.values())
@@ -39,10 +42,12 @@ class SavedStorage(MemoryStorage):
         added_pods = (bool(new) - bool(old)) * change.key.startswith(_PODS)
         added_bytes = (len(new.value) if new else 0) - (len(old.value) if old else 0)
         if new and not old and (self._pods + added_pods > PODS_MAX or self._bytes + added_bytes > BYTES_MAX):
-            raise TooLarge(
-                f"the playground holds at most {PODS_MAX} pods and {BYTES_MAX >> 20} MiB of objects: "
-                "scale down, delete some, or press Reset"
+            limit = Message(
+                "the playground holds at most {pods} pods and {size} MiB of objects: ",
+                pods=PODS_MAX,
+                size=BYTES_MAX >> 20,
             )
+            raise TooLarge(translate(limit + Message("scale down, delete some, or press Reset"), self.language))
         revision = await super().commit(change, expect)
         self._changed.add(change.key)
         self._pods, self._bytes = self._pods + added_pods, self._bytes + added_bytes

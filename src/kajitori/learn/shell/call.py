@@ -12,6 +12,7 @@ from kajitori.api.meta import Object
 from kajitori.client.interface import Client
 from kajitori.client.wire import WireResponse
 from kajitori.kit.clock import Clock
+from kajitori.kit.translations import Message
 from kajitori.learn.shell.engine import Engine
 from kajitori.learn.shell.filesystem import DIRECTORY, FILE, FileSystem, Mount
 from kajitori.learn.shell.pace import Pace
@@ -99,7 +100,7 @@ class Containers(Protocol):
 
 
 async def _no_page(name: str, params: Object) -> Any:
-    raise Failure("error: this command needs the page of the playground or the dashboard")
+    raise Failure(Message("error: this command needs the page of the playground or the dashboard"))
 
 
 @dataclass(slots=True)
@@ -164,6 +165,8 @@ class Machine:
     """Gets the name of a program that is not there. May return a message to replace the shell's."""
     report_gap: Callable[[str], None] = lambda what: None
     """Gets anything else that is not simulated."""
+    language: Callable[[], str] = lambda: "en"
+    """Returns that of the page, for texts that reach it through another program."""
     is_busybox: bool = False
     """Whether programs have the messages of BusyBox instead of GNU's."""
     logs: Mapping[str, Write] = field(default_factory=dict)

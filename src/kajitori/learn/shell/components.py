@@ -22,18 +22,19 @@ from kajitori.api.objects.components import (
 from kajitori.api.objects.machines import SIMULATED_PREFIX
 from kajitori.client.interface import Client
 from kajitori.kit.tables import aligned
+from kajitori.kit.translations import Message
 from kajitori.learn.shell.call import Call, Failure
 from kajitori.sim.node import failure_of
 
 CONTROL_PLANE_NODE = f"{SIMULATED_PREFIX}1"
-_USAGE = "Usage: kajitori component stop|start apiserver|scheduler|controller-manager|kubelet NODE|node NODE"
+_USAGE = Message("Usage: kajitori component stop|start apiserver|scheduler|controller-manager|kubelet NODE|node NODE")
 
 
 async def set_stopped(client: Client, name: str, node: str, *, is_stopped: bool) -> None:
     """Raises StatusError."""
     if name not in (APISERVER, *STOPPABLE, WHOLE_NODE) or (name in OF_NODE) != bool(node):
         raise BadRequest(
-            "the component must be apiserver, scheduler, controller-manager, or kubelet or node with a name"
+            Message("the component must be apiserver, scheduler, controller-manager, or kubelet or node with a name")
         )
     if name in OF_NODE:
         await client.patch(NODE, node, simulated_stop_patch(name, is_stopped=is_stopped))
@@ -71,7 +72,7 @@ async def run_component(call: Call, arguments: Sequence[str]) -> int:
     try:
         await set_stopped(call.context.client, name, node, is_stopped=verb == "stop")
     except StatusError as error:
-        raise Failure(f"Error: {error}") from None
+        raise Failure("Error: " + str(error)) from None
     title = f"{name} of {node}" if name == KUBELET else f"{name} {node}".strip()
     call.out(f"{title} {'stopped' if verb == 'stop' else 'started'}\n")
     return 0
@@ -79,7 +80,7 @@ async def run_component(call: Call, arguments: Sequence[str]) -> int:
 
 async def run_status(call: Call, arguments: Sequence[str]) -> int:
     if arguments:
-        raise Failure("Usage: kajitori status", 2)
+        raise Failure(Message("Usage: kajitori status"), 2)
     nodes = {name_of(each): each for each in (await call.context.client.list(NODE)).items}
 
     def state(name: str, node: str) -> str:

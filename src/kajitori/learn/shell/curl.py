@@ -5,6 +5,7 @@ import re
 from base64 import b64encode
 from dataclasses import replace
 
+from kajitori.kit.translations import Message, rewrite
 from kajitori.learn.shell.call import Call, Failure
 from kajitori.learn.shell.filesystem import encode
 from kajitori.learn.shell.flags import Flags, spellings
@@ -37,7 +38,7 @@ _FAULTS = {
     Fault.NO_CONNECTION: (7, "Failed to connect to {0.host} port {0.port} after 0 ms: Couldn't connect to server"),
     Fault.TIMEOUT: (28, "Failed to connect to {0.host} port {0.port} after {1:.0f} ms: Timeout was reached"),
     Fault.EMPTY: (52, "Empty reply from server"),
-    Fault.NOT_SIMULATED: (2, "this request is not available here"),
+    Fault.NOT_SIMULATED: (2, Message("this request is not available here")),
 }
 
 
@@ -47,9 +48,9 @@ async def run(call: Call) -> int:
         call.out(_USAGE + "".join(f"  {each.replace('=', ' ')}\n" for each in spellings(_OPTIONS)))
         return 0
     if not flags.words:
-        raise Failure("curl: no URL specified; see `curl --help`", 2)
+        raise Failure(Message("curl: no URL specified; see `curl --help`"), 2)
     if not 1 <= flags.number("repeat", 1) <= REPEAT_MAX:
-        raise Failure(f"curl: --repeat must be from 1 to {REPEAT_MAX}", 2)
+        raise Failure(Message("curl: --repeat must be from 1 to {limit}", limit=REPEAT_MAX), 2)
     code = 0
     for word in flags.words:
         try:
@@ -61,7 +62,12 @@ async def run(call: Call) -> int:
 
 async def _form_part(call: Call, field: str) -> str:
     if not (found := _FIELD.fullmatch(field)):
-        raise Failure(f"curl: -F {field} is not available here; only NAME=TEXT and NAME=@FILE, with ;type=, are", 2)
+        raise Failure(
+            Message(
+                "curl: -F {field} is not available here; only NAME=TEXT and NAME=@FILE, with ;type=, are", field=field
+            ),
+            2,
+        )
     name, path, text, media_type = found.groups("")
     head = f'Content-Disposition: form-data; name="{name}"'
     if path:
@@ -127,10 +133,14 @@ def _print(call: Call, flags: Flags, request: Request, response: Response) -> in
     if not code:
         _print_body(call, flags, request, response, "" if flags.is_on("head") else response.body)
     elif _shows_errors(flags):
-        call.err(f"curl: ({code}) {message.format(request.url, _timeout_s(call, flags) * 1000)}\n")
+        message = rewrite(message, lambda text: text.format(request.url, _timeout_s(call, flags) * 1000))
+        call.err(f"curl: ({code}) " + message + "\n")
     written = re.sub(r"%\{(http|response)_code\}", f"{response.status:03}", flags.text("write-out"))
     if unknown := re.search(r"%\{\w+\}", written):
-        raise Failure(f"curl: {unknown[0]} is not available here; only %{{http_code}} is", 2)
+        raise Failure(
+            Message("curl: {unknown} is not available here; only {known} is", unknown=unknown[0], known="%{http_code}"),
+            2,
+        )
     call.out(written.replace("\\n", "\n").replace("\\t", "\t"))
     return code
 

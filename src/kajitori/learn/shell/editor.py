@@ -2,6 +2,7 @@
 
 from itertools import count
 
+from kajitori.kit.translations import Message
 from kajitori.learn.shell.call import Call, Failure
 from kajitori.learn.shell.filesystem import FileSystem
 from kajitori.learn.shell.streams import Keyboard
@@ -14,7 +15,7 @@ async def run(call: Call) -> int:
         raise Failure(f"{call.name}: {terminal.text(*usage) if terminal else usage[0]}", 2)
     ask = terminal.ask if terminal else call.stdin.ask if isinstance(call.stdin, Keyboard) else None
     if ask is None:
-        raise Failure(f"{call.name}: the input is not a terminal: use `kubectl exec -it`")
+        raise Failure(Message("{name}: the input is not a terminal: use `kubectl exec -it`", name=call.name))
     files = call.machine.files
     path = call.path(call.arguments[0])
     original = _read(files, path)
@@ -26,7 +27,14 @@ async def run(call: Call) -> int:
         return 0
     copy = next(each for number in count(1) if not files.kind(each := f"{path}.{number}"))
     files.write(copy, str(text))
-    raise Failure(f"{call.name}: {path} was changed while you edited it: your text is saved as {copy}")
+    raise Failure(
+        Message(
+            "{name}: {path} was changed while you edited it: your text is saved as {copy}",
+            name=call.name,
+            path=path,
+            copy=copy,
+        )
+    )
 
 
 def _read(files: FileSystem, path: str) -> str:

@@ -45,7 +45,8 @@ class Job:
 
     async def run(self, start: Object) -> int:
         machine, number = self.call.machine, next(_NUMBERS)
-        message: Object = {"start": {"pid": self.call.pid, "uid": machine.files.user.uid} | start}
+        own = {"pid": self.call.pid, "uid": machine.files.user.uid, "language": machine.language()}
+        message: Object = {"start": own | start}
         try:
             while (request := await machine.engine.exchange({"id": number, **message}))["call"] != "exit":
                 message = await self._serve(request)

@@ -14,6 +14,7 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.objects.machines import ADOPT, FAKE
 from kajitori.kit.tables import aligned
+from kajitori.kit.translations import Message
 from kajitori.learn.shell.addons import ADDONS
 from kajitori.learn.shell.browsing import show_in_browser
 from kajitori.learn.shell.call import Call, Failure
@@ -157,9 +158,9 @@ async def _mount(call: Call, folders: dict[str, Mount], mapping: str) -> None:
     source, _, written = mapping.partition(":/")
     files, target = call.machine.files, posixpath.normpath("/" + written.lstrip("/"))
     if not source or target == "/" or files.kind(call.path(source)) != DIRECTORY:
-        raise Failure("Usage: minikube mount EXISTING_DIRECTORY:/DIRECTORY_ON_THE_NODES", 2)
+        raise Failure(Message("Usage: minikube mount EXISTING_DIRECTORY:/DIRECTORY_ON_THE_NODES"), 2)
     if target in folders:
-        raise Failure(f"minikube: {target} is already mounted: end that command first")
+        raise Failure(Message("minikube: {target} is already mounted: end that command first", target=target))
     english = f"Until Ctrl-C, new pods find {source} at the hostPath {target}. + opens another terminal.\n"
     japanese = (
         f"Ctrl-Cを押すまで、新しいPodはhostPath {target}で{source}を使えます。ターミナルは「+」で追加できます。\n"
@@ -176,7 +177,7 @@ async def _node_address(call: Call) -> str:
     for node in (await call.context.client.list(core.NODE, limit=10)).items:
         for each in node["status"].get("addresses") or ():
             return str(each["address"])
-    raise Failure("minikube: no node has an address")
+    raise Failure(Message("minikube: no node has an address"))
 
 
 def _urls_of(service: Object, address: str) -> list[str]:
@@ -210,15 +211,15 @@ async def _print_urls(call: Call) -> None:
             await _require_running_pod(call, service)
         return
     if not flags.words:
-        raise Failure("Usage: minikube service NAME [--url] [-n NAMESPACE]", 2)
+        raise Failure(Message("Usage: minikube service NAME [--url] [-n NAMESPACE]"), 2)
     address, urls = await _node_address(call), list[str]()
     for name in flags.words:
         service = await call.context.client.get(core.SERVICE, name, flags.text("namespace", "default"))
         if not (own := _urls_of(service, address)):
             port = (service["spec"].get("ports") or [{"port": 80}])[0]["port"]
             forward = f"kubectl port-forward -n {namespace_of(service)} service/{name} 8080:{port}"
-            fix = f"give it the type NodePort, or run `{forward}`"
-            raise Failure(f"minikube: the Service {name} has no node port: {fix}")
+            fix = Message("give it the type NodePort, or run `{command}`", command=forward)
+            raise Failure(Message("minikube: the Service {name} has no node port: {fix}", name=name, fix=fix))
         call.out("".join(f"{url}\n" for url in own))
         await _require_running_pod(call, service)
         urls += own

@@ -13,6 +13,7 @@ from kajitori.history import text as history_text
 from kajitori.history.arguments import kinds_and_name, moment
 from kajitori.history.objects import Selection, object_history, recent_changes
 from kajitori.history.reading import NoJournal
+from kajitori.kit.translations import Message
 from kajitori.learn.shell.call import Call, Failure
 from kajitori.learn.shell.components import require_apiserver, run_component, run_status
 from kajitori.learn.shell.flags import Flags, spellings
@@ -73,9 +74,9 @@ async def run(call: Call) -> int:
         _choose(flags, "output", ("text", "json"))
         text, document, code = await (_why if name == "why" else _history)(call, flags)
     except BadArguments as error:
-        raise Failure(f"Error: {error}", 2) from None
+        raise Failure("Error: " + str(error), 2) from None
     except (WhyError, StatusError, NoJournal) as error:
-        raise Failure(f"Error: {error}") from None
+        raise Failure("Error: " + str(error)) from None
     call.out((json.dumps(document, indent=2, default=str) if flags.text("output") == "json" else text) + "\n")
     return code
 
@@ -114,12 +115,19 @@ async def _objects(call: Call, flags: Flags) -> list[Object]:
         try:
             found += objects_in(await call.read(name) + "\n")  # with a newline, it cannot be taken for a path
         except FileNotFoundError:
-            raise BadArguments(f"the file {name} does not exist") from None
+            raise BadArguments(Message("the file {name} does not exist", name=name)) from None
         except (ValueError, YamlError) as error:
             raise Failure(f"Error: {name}: {error}") from None
     for obj in found:
         if (own := obj["metadata"].get("namespace")) and own != flags.text("namespace", own):
-            raise Failure(f"Error: {obj['kind']} {obj['metadata']['name']} is in the namespace {own}: leave out -n")
+            raise Failure(
+                Message(
+                    "Error: {kind} {name} is in the namespace {own}: leave out -n",
+                    kind=obj["kind"],
+                    name=obj["metadata"]["name"],
+                    own=own,
+                )
+            )
     return found
 
 
@@ -132,9 +140,9 @@ async def _history(call: Call, flags: Flags) -> tuple[str, Object, int]:
     except ValueError as error:
         raise BadArguments(error) from None
     if everywhere and (name or "namespace" in flags):
-        raise BadArguments("-A cannot be combined with -n or KIND/NAME")
+        raise BadArguments(Message("-A cannot be combined with -n or KIND/NAME"))
     if not 1 <= (limit := flags.number("limit", 50)) <= 10_000:
-        raise BadArguments("--limit must be from 1 to 10000")
+        raise BadArguments(Message("--limit must be from 1 to 10000"))
     if not name and flags.given.keys() <= {"output", "since", "until"} and (since_s, until_s) == (None, None):
         if kinds or flags.given.keys() - {"output"}:
             raise BadArguments(
@@ -158,5 +166,5 @@ async def _history(call: Call, flags: Flags) -> tuple[str, Object, int]:
             else recent_changes(client, kinds, namespace, chosen)
         )
     except LookupError as error:
-        raise Failure(f"Error: {error}") from None
+        raise Failure("Error: " + str(error)) from None
     return history_text.render(found, with_status=flags.is_on("status"), with_content=flags.is_on("content")), found, 0

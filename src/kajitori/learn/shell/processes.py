@@ -10,6 +10,7 @@ from dataclasses import replace
 
 from kajitori.api.errors import StatusError
 from kajitori.client.interface import Disconnected
+from kajitori.kit.translations import Message
 from kajitori.learn.shell.call import BrokenPipe, Call, Failure, Process
 from kajitori.learn.shell.filesystem import DIRECTORY, FILE, LINK, Inode, Volume
 
@@ -36,7 +37,7 @@ def new_root(programs: Iterable[str]) -> Volume:
 def signal_number(word: str) -> int:
     number = SIGNALS.get(word.upper().removeprefix("SIG"), {str(each): each for each in SIGNALS.values()}.get(word))
     if number is None:
-        raise Failure(f"the signal {word} is not simulated")
+        raise Failure(Message("the signal {word} is not simulated", word=word))
     return number
 
 
@@ -55,7 +56,7 @@ def spawn(call: Call, command: Sequence[str], run: Run | None = None, pid: int =
     """Starts `run`, or else the command's program. Raises Failure, unless it is given a `pid`."""
     machine = call.machine
     if not pid and len(machine.processes) >= PROCESSES_MAX:
-        raise Failure(f"sh: can't fork: at most {PROCESSES_MAX} processes can run here", 2)
+        raise Failure(Message("sh: can't fork: at most {limit} processes can run here", limit=PROCESSES_MAX), 2)
     process = Process(pid or next(machine.pids), command)
     machine.processes[process.pid] = process
     own = replace(call, pid=process.pid)
@@ -119,7 +120,7 @@ async def report_errors(call: Call, run: Run) -> int:
     except Failure as error:
         failure = error
     except (StatusError, Disconnected) as error:
-        failure = Failure(f"{call.name}: {error}")
+        failure = Failure(f"{call.name}: " + str(error))
     except OSError as error:
         failure = Failure(f"{call.name}: {error.filename or error}: {error.strerror or 'No such file or directory'}")
     except RecursionError:
@@ -128,5 +129,5 @@ async def report_errors(call: Call, run: Run) -> int:
         logger.exception("%s failed", call.name)
         failure = Failure(f"{call.name}: internal error: {error!r}")
     with suppress(BrokenPipe, Failure, OSError):
-        call.err(failure.text and failure.text.removesuffix("\n") + "\n")
+        call.err(failure.text + "\n" if failure.text and not failure.text.endswith("\n") else failure.text)
     return failure.code

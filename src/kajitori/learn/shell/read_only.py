@@ -7,6 +7,7 @@ from urllib.parse import parse_qs
 import orjson
 
 from kajitori.client.wire import WireResponse
+from kajitori.kit.translations import Message
 from kajitori.learn.shell.call import Connection, Failure
 
 _REVIEWS = "/apis/authorization.k8s.io/v1/", "/apis/authentication.k8s.io/v1/"
@@ -31,7 +32,7 @@ class ReadOnly:
 
     async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> WireResponse:
         if not _is_harmless(method, target, body):
-            raise Failure("error: this terminal is read-only, and the command would change the cluster")
+            raise Failure(Message("error: this terminal is read-only, and the command would change the cluster"))
         return await self._connection.request(method, target, body, headers)
 
     def stream(self, target: str, accept: str = "") -> AbstractAsyncContextManager[tuple[int, AsyncIterator[bytes]]]:

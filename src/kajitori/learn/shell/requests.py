@@ -7,13 +7,13 @@ from http import HTTPStatus
 from urllib.parse import urljoin
 
 from kajitori.kit.clock import within
+from kajitori.kit.translations import translate
 from kajitori.learn.shell.call import Call
 from kajitori.learn.shell.downloads import download, is_download
 from kajitori.learn.shell.filesystem import encode
 from kajitori.learn.traffic.responses import CONNECT, Fault, Request, Response, failed
 from kajitori.learn.traffic.sockets import Socket
 from kajitori.why.http_request import HttpRequest
-from kajitori.why.translations import translate_note, translate_reason
 
 CONNECT_TIMEOUT_S = 130
 """How long Linux tries to connect."""
@@ -85,11 +85,12 @@ async def connect(call: Call, socket: Socket, host: str, port: int) -> Fault | N
 def explain(reason: str, language: str) -> str:
     """For the playground, where a command creates the IngressClass that most tutorials name."""
     lacks_class = re.search(r"(?i)class \W?nginx\b(?!-)", reason)
-    return translate_reason(reason, language) + (_ENABLE_INGRESS[language == "ja"] if lacks_class else "")
+    return translate(reason, language) + (_ENABLE_INGRESS[language == "ja"] if lacks_class else "")
 
 
 def print_notes(call: Call, notes: Iterable[str]) -> None:
     for note in dict.fromkeys(notes):
-        language, translate = call.context.language, explain if call.context.containers else translate_reason
-        # A note is either the reason of a failure, or a remark of the routing.
-        call.err(call.context.text("note: ", "注意: ") + translate_note(translate(note, language), language) + "\n")
+        text = (
+            explain(note, call.context.language) if call.context.containers else translate(note, call.context.language)
+        )
+        call.err(call.context.text("note: ", "注意: ") + text + "\n")

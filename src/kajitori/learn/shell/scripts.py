@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from kajitori.api.meta import Object
+from kajitori.kit.translations import Message
 from kajitori.learn.shell.call import Call, Failure, Process
 from kajitori.learn.shell.filesystem import DEVICES, Mount, Volume
 from kajitori.learn.shell.jobs import STREAMS, Job, from_wire, to_wire
@@ -286,7 +287,7 @@ class _Script(Job):
     async def _trap(self, call: Call) -> int:
         source, *names = [each for each in call.arguments if each != "--"] or [""]
         if not names:
-            raise Failure("trap: give a command and the signals", 2)
+            raise Failure(Message("trap: give a command and the signals"), 2)
         for number in map(signal_number, names):
             if source == "-":
                 self._shell.traps.pop(number, None)

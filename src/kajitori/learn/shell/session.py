@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 
 from kajitori.client.verbs import WireClient
 from kajitori.kit.clock import Clock
+from kajitori.kit.translations import translate
 from kajitori.learn.shell.call import Call, Connection, Containers, Context, Machine, Program
 from kajitori.learn.shell.completion import complete
 from kajitori.learn.shell.engine import Engine, NodeEngine
@@ -80,6 +81,7 @@ class Shell:
             clock=clock,
             pace=Pace(clock, STEP_S),
             report_missing=partial(missing_program, context),
+            language=lambda: context.language,
             terminal=context,
         )
         if containers:
@@ -124,6 +126,8 @@ class Shell:
 
     async def _events(self, command: Sequence[str], run: Run | None, stdin: Input) -> AsyncGenerator[Output | Exit]:
         def write(text: str, *, is_error: bool = False) -> None:
+            if is_error:  # standard output is a program's data
+                text = translate(text, self.context.language)
             if text := _COLOUR.sub("", text) if isinstance(stdin, Keyboard) else text:
                 (self.on_background if process.task.done() else screen.write)(Output(printable(text), is_error))
 

@@ -3,6 +3,7 @@
 import asyncio
 import re
 
+from kajitori.kit.translations import Message
 from kajitori.learn.shell.call import Call, Failure
 from kajitori.learn.shell.scripts import Interpreter
 from kajitori.learn.shell.streams import Keyboard
@@ -43,7 +44,7 @@ def _parse(name: str, words: list[str]) -> tuple[str, list[str], list[str]]:
         if (flag := words.pop(0)) in ("--", "-"):
             break
         if not set(flag[1:]) <= {*_OPTIONS, *"cilos"}:
-            raise Failure(f"{name}: the option {flag} is not available here", 2)
+            raise Failure(Message("{name}: the option {flag} is not available here", name=name, flag=flag), 2)
         letters += flag[1:]
         if "o" in flag and words:
             options.append(words.pop(0))

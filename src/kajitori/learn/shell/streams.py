@@ -7,6 +7,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any, Generic, NamedTuple, TypeVar
 
+from kajitori.kit.translations import Message
+
 TEXT_MAX = 16 << 20
 """Characters that may wait in a pipe, or make up an input. A command that exceeds this fails."""
 T = TypeVar("T", bound="str | Output")
@@ -46,7 +48,7 @@ class Pipe(Generic[T]):
             raise BrokenPipe
         is_over = self._size > TEXT_MAX
         if is_over and not (isinstance(piece, Output) and piece.is_error and self._size < 2 * TEXT_MAX):
-            raise Failure(f"the output is not being read, and exceeds {TEXT_MAX >> 20} MiB")
+            raise Failure(Message("the output is not being read, and exceeds {limit} MiB", limit=TEXT_MAX >> 20))
         self._size += _size_of(piece)
         self._pieces.append(piece)
         self._changed.set()
@@ -99,7 +101,7 @@ class Input(Pipe[str]):
         while piece := await self.read(prompt):
             pieces.append(piece)
             if (size := size + len(piece)) > TEXT_MAX:
-                raise Failure(f"the input exceeds {TEXT_MAX >> 20} MiB")
+                raise Failure(Message("the input exceeds {limit} MiB", limit=TEXT_MAX >> 20))
             if is_enough(piece):
                 break
         return "".join(pieces)

@@ -10,6 +10,7 @@ from dataclasses import replace
 from functools import partial
 from itertools import pairwise
 
+from kajitori.kit.translations import Message, translate
 from kajitori.learn.shell.call import Call, Failure
 from kajitori.learn.shell.filesystem import DEVICES, SIZE_MAX, encode
 from kajitori.learn.shell.jobs import Job, to_wire
@@ -56,7 +57,13 @@ class _Tool(Job):
             message = message.replace("No such file or directory", str(self.last_error.strerror))
         for pattern, words in _BUSYBOX if self.call.machine.is_busybox else ():
             message = re.sub(f"(?m)^{pattern}", words, message)
-        return _UNKNOWN_OPTION.sub(r"\1: the option '\2' is unknown or not available here", message)
+        return _UNKNOWN_OPTION.sub(self._reject_option, message)
+
+    def _reject_option(self, found: re.Match[str]) -> str:
+        problem = Message(
+            "{program}: the option '{name}' is unknown or not available here", program=found[1], name=found[2]
+        )
+        return translate(problem, self.call.machine.language())
 
 
 def _split(name: str, arguments: Sequence[str]) -> tuple[str, str, list[str]]:
@@ -153,7 +160,7 @@ def _count(call: Call) -> int:
 
 def _device_start(path: str, count: int) -> str:
     if count > SIZE_MAX:
-        raise Failure(f"head: give a plain number for {path}, at most {SIZE_MAX}")
+        raise Failure(Message("head: give a plain number for {path}, at most {limit}", path=path, limit=SIZE_MAX))
     size = len(encode(DEVICES[path]()))
     return "".join(DEVICES[path]() for _ in range(size and count // size + 1))
 

@@ -6,6 +6,7 @@ import shlex
 from collections.abc import Sequence
 from dataclasses import replace
 
+from kajitori.kit.translations import Message
 from kajitori.learn.shell.call import TERM, Call, Failure
 from kajitori.learn.shell.flags import FlagError, Flags, parse_flags, takes_value
 from kajitori.learn.shell.processes import become, execute, find_program, signal_number, spawn, wait_for
@@ -23,11 +24,21 @@ def options(name: str, declared: str, arguments: Sequence[str], words_max: int |
         known = ", ".join(
             f"-{each[0]}" if each[1:2] in ",=#" else f"--{each.rstrip('=#')}" for each in declared.split()
         )
-        unavailable = f"the option {error.unknown} is not available here; it takes {known or 'no options'}"
-        raise Failure(f"{name}: {unavailable if error.unknown else error}", 2) from None
+        problem = str(error)
+        if error.unknown:
+            offer = Message("it takes {options}", options=known) if known else Message("it takes no options")
+            problem = Message("the option {name} is not available here; {offer}", name=error.unknown, offer=offer)
+        raise Failure(f"{name}: " + problem, 2) from None
     flags.words += flags.rest
     if words_max is not None and len(flags.words) > words_max:
-        raise Failure(f"{name}: the further argument {flags.words[words_max]!r} is not available here", 2)
+        raise Failure(
+            Message(
+                "{name}: the further argument {words} is not available here",
+                name=name,
+                words=repr(flags.words[words_max]),
+            ),
+            2,
+        )
     return flags
 
 

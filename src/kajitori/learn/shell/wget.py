@@ -1,5 +1,8 @@
 """`wget` on the simulated network, with the output of BusyBox."""
 
+from functools import partial
+
+from kajitori.kit.translations import Message, rewrite
 from kajitori.learn.shell.call import Call, Failure
 from kajitori.learn.shell.filesystem import encode
 from kajitori.learn.shell.flags import Flags
@@ -17,7 +20,7 @@ _FAULTS = {
     Fault.NO_CONNECTION: "can't connect to remote host ({address}): Connection refused",
     Fault.TIMEOUT: "download timed out",
     Fault.EMPTY: "error getting response",
-    Fault.NOT_SIMULATED: "this request is not available here",
+    Fault.NOT_SIMULATED: Message("this request is not available here"),
 }
 
 
@@ -49,7 +52,8 @@ async def _fetch(call: Call, flags: Flags, request: Request, host: str, notes: l
             _say(call, flags, f"Connecting to {host} ({address}:{request.url.port})")
         [response] = await send(call, request, parse_seconds(call, flags.text("timeout", "0")), notes=notes)
         if response.fault:
-            raise Failure("wget: " + _FAULTS[response.fault].format(host=host, address=address or request.url.host))
+            fill = partial(str.format, host=host, address=address or request.url.host)
+            raise Failure("wget: " + rewrite(_FAULTS[response.fault], fill))
         if flags.is_on("server-response"):
             call.err("".join(f"  {line}\n" for line in (*head_lines(response), "")))
         if response.status >= 400:

@@ -8,6 +8,7 @@ from kajitori.api.objects.machines import PLAYGROUND_IMAGE
 from kajitori.api.objects.pods import node_name
 from kajitori.api.values.expansion import TooLarge, expand, references
 from kajitori.history.config_maps import config_map_users
+from kajitori.kit.translations import Message
 from kajitori.learn.traffic.responses import Fault, Response, failed
 from kajitori.why.view import View
 
@@ -31,7 +32,9 @@ def server_at(pod: Object, port: int) -> Object | Response:
     name, containers = name_of(pod), pod["spec"]["containers"]
     statuses = {each["name"]: each for each in status_of(pod).get("containerStatuses") or ()}
     if any(not each.get("imageID", "").startswith(SCRIPTED_IMAGE) for each in statuses.values() if each.get("imageID")):
-        why = f"Pod {name} runs real containers, and no real request is sent here: use `kubectl port-forward`"
+        why = Message(
+            "Pod {name} runs real containers, and no real request is sent here: use `kubectl port-forward`", name=name
+        )
         return failed(Fault.NOT_SIMULATED, why)
     declared = {
         each["containerPort"]: container
@@ -42,9 +45,15 @@ def server_at(pod: Object, port: int) -> Object | Response:
     container: Object | None = declared.get(port) if declared else containers[0]
     if container is None:
         ports = ", ".join(map(str, sorted(declared)))
-        return failed(Fault.NO_CONNECTION, f"Pod {name} listens on port {ports}, not {port}")
+        return failed(
+            Fault.NO_CONNECTION,
+            Message("Pod {name} listens on port {ports}, not {port}", name=name, ports=ports, port=port),
+        )
     if "running" not in (statuses.get(container["name"], {}).get("state") or ()):
-        return failed(Fault.NO_CONNECTION, f"the container {container['name']} of Pod {name} is not running")
+        return failed(
+            Fault.NO_CONNECTION,
+            Message("the container {name} of Pod {other_name} is not running", name=container["name"], other_name=name),
+        )
     return container
 
 
@@ -91,6 +100,9 @@ async def _values_at_start(pod: Object, container: Object, name: str, view: View
             values |= {each["key"]: each["old"] for each in use["keys"]}
             if use["state"] == "unknown":
                 view.note(
-                    f"the journal does not show what ConfigMap {name} held earlier, so its current values are used"
+                    Message(
+                        "the journal does not show what ConfigMap {name} held earlier, so its current values are used",
+                        name=name,
+                    )
                 )
     return {key: value for key, value in values.items() if value is not None}

@@ -20,6 +20,7 @@ from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.client.interface import Client
 from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import Clock
+from kajitori.kit.translations import Message
 from kajitori.learn.traffic import application
 from kajitori.learn.traffic.balancer import Balancer
 from kajitori.learn.traffic.responses import (
@@ -75,7 +76,9 @@ async def _ask_container(client: Client, routed: Response, request: HttpRequest)
     status, _, body = await client.raw("GET", f"{proxy}{to.path or request.path}?{request.query}")
     if status != HTTPStatus.SERVICE_UNAVAILABLE or b"error trying to reach service" not in body:
         return Response(status, body.decode(errors="replace"), routed.pod)
-    closed = failed(Fault.NO_CONNECTION, f"Pod {routed.pod} has no HTTP server on port {to.port}")
+    closed = failed(
+        Fault.NO_CONNECTION, Message("Pod {pod} has no HTTP server on port {port}", pod=routed.pod, port=to.port)
+    )
     return behind_proxy(closed) if to.is_proxied else closed
 
 
@@ -146,11 +149,17 @@ class Router:
         hosts = [rule["host"] for rule in rules if rule.get("host")]
         if not (await self._is_node(name) or request.virtual_host(hosts)):
             if address_in(name):
-                return _only(failed(Fault.TIMEOUT, f"no Service, pod or node has the address {name}"))
-            why = f"the namespace {self._namespace} has no Service {name}, and no Ingress has that host"
+                return _only(
+                    failed(Fault.TIMEOUT, Message("no Service, pod or node has the address {name}", name=name))
+                )
+            why = Message(
+                "the namespace {namespace} has no Service {name}, and no Ingress has that host",
+                namespace=self._namespace,
+                name=name,
+            )
             return _only(failed(Fault.UNKNOWN_HOST, why))
         if request.port != (443 if request.scheme == "https" else 80):
-            return _only(failed(Fault.NO_CONNECTION, f"no Service has the node port {request.port}"))
+            return _only(failed(Fault.NO_CONNECTION, Message("no Service has the node port {port}", port=request.port)))
         return await self.route_by_ingress(request, host)
 
     async def route_by_ingress(self, request: HttpRequest, host: str) -> Destination:
@@ -161,8 +170,15 @@ class Router:
         if entrance := await through_ingress(Reader(view.client, view.notes), routed, ingresses):
             return await self._ingress(entrance, _rewritten_path(routed, ingresses))
         if not class_names(await view.some(networking.INGRESS_CLASS)):
-            return _only(failed(Fault.NO_CONNECTION, "there is no IngressClass of Kajitori's Ingress controller"))
-        return _only(_from_proxy(HTTPStatus.NOT_FOUND, f"no Ingress has a rule for {routed.host}{routed.path}"))
+            return _only(
+                failed(Fault.NO_CONNECTION, Message("there is no IngressClass of Kajitori's Ingress controller"))
+            )
+        return _only(
+            _from_proxy(
+                HTTPStatus.NOT_FOUND,
+                Message("no Ingress has a rule for {host}{path}", host=routed.host, path=routed.path),
+            )
+        )
 
     async def _is_node(self, name: str) -> bool:
         return name in ("localhost", "127.0.0.1") or name.endswith(".localhost") or bool(await self._node_at(name))
@@ -184,7 +200,7 @@ class Router:
         if hop.reason != "Matched":
             statuses = {"Redirect": HTTPStatus.FOUND, "MalformedPath": HTTPStatus.BAD_REQUEST}
             status = (statuses | {"NoIngressClass": HTTPStatus.NOT_FOUND}).get(hop.reason, HTTPStatus(503))
-            return _only(_from_proxy(status, f"{hop.subject}: {hop.message}"))
+            return _only(_from_proxy(status, f"{hop.subject}: " + hop.message))
         behind = await self._service(entrance.backends[0], is_proxied=True)
         responses = [
             replace(each, handover=replace(each.handover, path=path)) if each.handover else behind_proxy(each)
@@ -206,7 +222,9 @@ class Router:
             endpoints = [each for each in endpoints if each[0] in pods and node_name(pods[each[0]]) == node]
             if not endpoints:
                 subject = f"{namespace_of(service)}/{name_of(service)} ({policy}: Local, {node})"
-                return _only(failed(Fault.TIMEOUT, f"Service {subject} has no ready endpoints"))
+                return _only(
+                    failed(Fault.TIMEOUT, Message("Service {subject} has no ready endpoints", subject=subject))
+                )
         responses = [
             await self._pod(pods[each[0]], each, is_proxied=is_proxied)
             if each[0] in pods
@@ -224,7 +242,8 @@ class Router:
         ip, port = endpoint
         if not (self._has_host and ip == HOST_ADDRESS):
             return failed(
-                Fault.NOT_SIMULATED, f"the request would go to {with_port(ip, port)}, which is no simulated pod"
+                Fault.NOT_SIMULATED,
+                Message("the request would go to {ip}, which is no simulated pod", ip=with_port(ip, port)),
             )
         host = {"metadata": {"name": ip, "namespace": "(outside)"}, "spec": {"containers": [], "hostNetwork": True}}
         if not is_proxied and (
@@ -247,7 +266,7 @@ class Router:
         listed = await view.some(core.SERVICE) or await view.all(core.SERVICE, key.namespace)
         services = {ObjectKey(namespace_of(each), name_of(each)): each for each in listed}
         if (service := services.get(key)) is None:
-            return failed(Fault.UNKNOWN_HOST, f"Service {key} does not exist")
+            return failed(Fault.UNKNOWN_HOST, Message("Service {key} does not exist", key=key))
         is_headless = service["spec"].get("clusterIP") == "None" and not is_proxied
         if is_headless:  # the name is that of the pods, so the port is not translated
             services[key] = {"spec": {"ports": [{"port": int(backend.port)}]}}
@@ -265,7 +284,7 @@ class Router:
         if ready := sorted({each for each in ready_addresses(upstream, own) if (":" in each[0]) == is_ipv6}):
             return service if upstream.key == key else services[upstream.key], ready
         fault = Fault.UNKNOWN_HOST if is_headless else Fault.NO_CONNECTION
-        return failed(fault, f"Service {upstream.key} has no ready endpoints", FailureType.UNSERVED)
+        return failed(fault, Message("Service {key} has no ready endpoints", key=upstream.key), FailureType.UNSERVED)
 
     async def _pods_by_ip(self, namespace: str) -> dict[str, Object]:
         return {ip: pod for pod in await self._view.all(core.POD, namespace) for ip in _ips(pod)}
@@ -289,7 +308,7 @@ class Router:
         try:
             request = HttpRequest.of(f"http://{address}")
         except WhyError:
-            return failed(Fault.UNKNOWN_HOST, f"{address!r} is not HOST:PORT")
+            return failed(Fault.UNKNOWN_HOST, Message("{address} is not HOST:PORT", address=repr(address)))
         endpoints, pods = [(request.host, request.port)], dict[str, Object]()
         if backend := await self._backend(request, namespace_of(pod)):
             if isinstance(found := await self._endpoints(backend), Response):
@@ -303,9 +322,12 @@ class Router:
             elif with_port(*endpoint) in accepting:
                 return endpoint
             elif address_in(endpoint[0]):
-                failure = failed(Fault.TIMEOUT, f"nothing listens at {with_port(*endpoint)}")
+                failure = failed(Fault.TIMEOUT, Message("nothing listens at {value}", value=with_port(*endpoint)))
             else:
-                failure = failed(Fault.UNKNOWN_HOST, f"the name {endpoint[0]} does not resolve: no Service has it")
+                failure = failed(
+                    Fault.UNKNOWN_HOST,
+                    Message("the name {endpoint} does not resolve: no Service has it", endpoint=endpoint[0]),
+                )
         assert isinstance(failure, Response)
         return failure
 

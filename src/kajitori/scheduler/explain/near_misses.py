@@ -9,6 +9,7 @@ from kajitori.api.objects.pods import find_clashing_ports
 from kajitori.api.selectors.label_documents import describe_expression, node_selector_requirement
 from kajitori.api.values import quantity
 from kajitori.api.well_known import TAINT_UNSCHEDULABLE
+from kajitori.kit.translations import Message, encode_message
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.feasibility.filtering import nominated_before, placed
 from kajitori.scheduler.feasibility.resource_fit import ResourceFilter
@@ -27,13 +28,19 @@ _WEIGHTS: dict[type, float] = {NodeUnschedulable: 0.01, NodeAffinity: 3, VolumeB
 """A cordon is also a taint, and counts once. The nodes that a pod selects, or that have its volume, come first,
 because it is meant for them."""
 _FIXES = {
-    "PodTopologySpread": "raise maxSkew, use whenUnsatisfiable: ScheduleAnyway, or add a node to another domain",
-    "InterPodAffinity": "make the pod affinity or anti-affinity rule preferred instead of required, or add a node",
-    "VolumeBinding": "provide a PersistentVolume or a StorageClass that this node can use",
-    "VolumeZone": "add a node in the volume's zone",
-    "VolumeRestrictions": "wait until the other pod releases the volume, or use another volume",
-    "NodeVolumeLimits": "move a pod with volumes off the node, or add a node",
-    "DynamicResources": "free a matching device, or relax the claim's requests; see `kubectl get resourceslices`",
+    "PodTopologySpread": Message(
+        "raise maxSkew, use whenUnsatisfiable: ScheduleAnyway, or add a node to another domain"
+    ),
+    "InterPodAffinity": Message(
+        "make the pod affinity or anti-affinity rule preferred instead of required, or add a node"
+    ),
+    "VolumeBinding": Message("provide a PersistentVolume or a StorageClass that this node can use"),
+    "VolumeZone": Message("add a node in the volume's zone"),
+    "VolumeRestrictions": Message("wait until the other pod releases the volume, or use another volume"),
+    "NodeVolumeLimits": Message("move a pod with volumes off the node, or add a node"),
+    "DynamicResources": Message(
+        "free a matching device, or relax the claim's requests; see `kubectl get resourceslices`"
+    ),
 }
 
 Obstacle = tuple[str, str]
@@ -52,13 +59,19 @@ def near_misses(pod: PodView, profile: Profile, cluster: Cluster) -> list[Object
         node = nodes.names[row]
         with placed(nominated := nominated_before(pod, node, cluster), node, cluster):
             obstacles = [
-                {"plugin": plugin.name, "problem": problem, "fix": fix}
+                _document_obstacle(plugin.name, problem, fix)
                 for plugin, reasons in profile.filtering.rejecting(pod, row, cluster)
                 for problem, fix in _described(plugin, pod, row, nodes, list(reasons))
             ]
         if obstacles:
             found.append({"node": node, "obstacles": obstacles[:_OBSTACLES_MAX], "nominated": bool(nominated)})
     return found
+
+
+def _document_obstacle(plugin: str, problem: str, fix: str) -> Object:
+    """With `messages`, a client can show both texts in another language."""
+    messages = {"problem": encode_message(problem), "fix": encode_message(fix)}
+    return {"plugin": plugin, "problem": problem, "fix": fix, "messages": messages}
 
 
 def _distance(pod: PodView, profile: Profile, cluster: Cluster) -> "np.typing.NDArray[np.float64]":
@@ -81,25 +94,34 @@ def _described(plugin: Filter, pod: PodView, row: int, nodes: NodeTable, reasons
     if isinstance(plugin, ResourceFilter):
         found += _resources(plugin, pod, row, nodes)
     elif isinstance(plugin, NodeUnschedulable):
-        found.append(("is cordoned", "uncordon the node"))
+        found.append((Message("is cordoned"), Message("uncordon the node")))
     elif isinstance(plugin, TaintToleration):
         return list(_taints(pod, row, nodes))
     elif isinstance(plugin, NodeAffinity) and plugin.enforced not in reasons:
         found += _labels(pod, node, nodes.labels[row])
     elif isinstance(plugin, NodePorts):
         taken = sorted({port[-1] for port in find_clashing_ports(pod.host_ports, nodes.host_ports[row])})
-        found += [(f"already uses host port {port}", "choose another hostPort, or use a Service") for port in taken]
+        found += [
+            (Message("already uses host port {port}", port=port), Message("choose another hostPort, or use a Service"))
+            for port in taken
+        ]
     elif isinstance(plugin, NodeDeclaredFeatures):
-        fix = "upgrade the node, or do not use the feature"
-        found += [(f"does not declare the feature {name}", fix) for name in missing_features(pod, row, nodes)]
-    return found or [(f"is rejected by {plugin.name}: {reason}", _fix(plugin.name, reason)) for reason in reasons]
+        fix = Message("upgrade the node, or do not use the feature")
+        found += [
+            (Message("does not declare the feature {name}", name=name), fix)
+            for name in missing_features(pod, row, nodes)
+        ]
+    return found or [
+        (Message("is rejected by {name}: {reason}", name=plugin.name, reason=reason), _fix(plugin.name, reason))
+        for reason in reasons
+    ]
 
 
 def _fix(plugin: str, reason: str) -> str:
     if "existing pods anti-affinity" in reason:  # no change to this pod's own rules helps
-        return "remove the pod whose anti-affinity rule excludes this one, or add a node"
+        return Message("remove the pod whose anti-affinity rule excludes this one, or add a node")
     if "missing required label" in reason:
-        return "add the topologyKey's label to the nodes, or use whenUnsatisfiable: ScheduleAnyway"
+        return Message("add the topologyKey's label to the nodes, or use whenUnsatisfiable: ScheduleAnyway")
     return _FIXES.get(plugin, "")
 
 
@@ -111,14 +133,32 @@ def _resources(plugin: ResourceFilter, pod: PodView, row: int, nodes: NodeTable)
             continue
         name, missing = "CPU" if resource == "cpu" else resource, _amount(resource, asked - free)
         if resource == "pods":
-            yield f"is at its limit of {allocatable} pods", "remove a pod from the node, or add a node"
+            yield (
+                Message("is at its limit of {allocatable} pods", allocatable=allocatable),
+                Message("remove a pod from the node, or add a node"),
+            )
         elif not allocatable:
-            yield f"has no {name}", f"add a node that offers {name}, or remove the request"
+            yield (
+                Message("has no {name}", name=name),
+                Message("add a node that offers {name}, or remove the request", name=name),
+            )
         else:
-            fixes = [f"lower the pod's {name} request to {_amount(resource, free)}"] if free > 0 else []
-            fixes.append(f"free {missing} on the node" if asked <= allocatable else "add a larger node")
-            amounts = f"{_amount(resource, asked)} requested, {_amount(resource, max(free, 0))} free"
-            yield f"lacks {missing} {name} ({amounts} of {_amount(resource, allocatable)})", ", or ".join(fixes)
+            fix = Message("free {amount} on the node", amount=missing)
+            if asked > allocatable:
+                fix = Message("add a larger node")
+            amounts = {"asked": asked, "free": max(free, 0), "allocatable": allocatable}
+            shown = {field: _amount(resource, amount) for field, amount in amounts.items()}
+            if free > 0:
+                fix = Message(
+                    "lower the pod's {name} request to {free}, or {fix}", name=name, free=shown["free"], fix=fix
+                )
+            lack = Message(
+                "lacks {missing} {name} ({asked} requested, {free} free of {allocatable})",
+                missing=missing,
+                name=name,
+                **shown,
+            )
+            yield lack, fix
 
 
 def _amount(resource: str, amount: int) -> str:
@@ -134,21 +174,21 @@ def _taints(pod: PodView, row: int, nodes: NodeTable) -> Iterator[Obstacle]:
         if effect != "PreferNoSchedule" and not is_cordon and not pod.tolerates(key, value, effect):
             taint = f"{key}={value}:{effect}" if value else f"{key}:{effect}"
             if key.startswith("node.kubernetes.io/"):
-                fix = f"repair the node; see `kubectl describe node {nodes.names[row]}`"
+                fix = Message("repair the node; see `kubectl describe node {names}`", names=nodes.names[row])
             else:
-                fix = f"tolerate the taint {taint}"
-            yield f"has the taint {taint}", fix
+                fix = Message("tolerate the taint {taint}", taint=taint)
+            yield Message("has the taint {taint}", taint=taint), fix
 
 
 def _labels(pod: PodView, node: str, labels: dict[str, str]) -> Iterator[Obstacle]:
     def actual(key: str) -> str:
-        return f" (it has {key}={labels[key]})" if key in labels else ""
+        return Message(" (it has {label})", label=f"{key}={labels[key]}") if key in labels else ""
 
     for key, value in (pod.spec.get("nodeSelector") or {}).items():
         if labels.get(key) != value:
             yield (
-                f"lacks the label {key}={value}{actual(key)}",
-                f"change the nodeSelector {key}={value}, or label the node",
+                Message("lacks the label {label}", label=f"{key}={value}") + actual(key),
+                Message("change the nodeSelector {key}={value}, or label the node", key=key, value=value),
             )
     unmet_by_term = [
         [
@@ -160,4 +200,7 @@ def _labels(pod: PodView, node: str, labels: dict[str, str]) -> Iterator[Obstacl
         for term in (pod.required_nodes or {}).get("nodeSelectorTerms") or ()
     ]
     for requirement in min(unmet_by_term, key=len, default=[]):
-        yield f"does not match the node affinity {requirement}", "change the node affinity, or label the node"
+        yield (
+            Message("does not match the node affinity {requirement}", requirement=requirement),
+            Message("change the node affinity, or label the node"),
+        )

@@ -6,6 +6,7 @@ from contextlib import suppress
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, namespace_of
 from kajitori.api.objects.pods import is_active
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import containers
@@ -76,5 +77,9 @@ async def _quote_rules(account: str, namespace: str, view: View) -> list[Evidenc
         for binding in await visible_bindings(view, namespace):
             is_for_account = any(each["kind"] == "ServiceAccount" for each in binding.get("subjects") or ())
             if is_for_account and is_bound(binding, own) and (role := await role_of(binding, view)):
-                found.append(Evidence(f"rules of {Ref.of(role)}", "\n".join(map(pairs, role.get("rules") or ()))))
+                found.append(
+                    Evidence(
+                        Message("rules of {role}", role=Ref.of(role)), "\n".join(map(pairs, role.get("rules") or ()))
+                    )
+                )
     return found[:_ROLES_MAX]

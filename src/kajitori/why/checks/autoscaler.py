@@ -4,6 +4,7 @@ from functools import partial
 
 from kajitori.api.kinds import apps, autoscaling
 from kajitori.api.meta import Object, condition_of, name_of, namespace_of
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.names import closest, listed
@@ -81,7 +82,7 @@ async def find(scaler: Object, view: View) -> Observations:
             yield Fault(
                 "no_request",
                 about,
-                [Evidence("condition ScalingActive", active.get("message", ""))],
+                [Evidence(Message("condition {type}", type="ScalingActive"), active.get("message", ""))],
                 commands,
                 Ref.of(target),
             )

@@ -3,6 +3,7 @@
 from kajitori.api.kinds import core, storage
 from kajitori.api.meta import Object, condition_is, status_of
 from kajitori.api.values import quantity
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.facts.claims import users_of
 from kajitori.why.facts.containers import RECENT_S
@@ -28,7 +29,9 @@ async def find(claim: Object, view: View) -> Observations:
         classes = {each["metadata"]["name"]: each for each in await view.some(storage.STORAGE_CLASS)}
         mode = classes.get(spec.get("storageClassName"), {}).get("volumeBindingMode")
         if mode == "WaitForFirstConsumer" and not await users_of(claim, view):
-            view.note("its class binds a volume only for a scheduled pod (WaitForFirstConsumer), and no pod uses it")
+            view.note(
+                Message("its class binds a volume only for a scheduled pod (WaitForFirstConsumer), and no pod uses it")
+            )
     elif actual and quantity.compare(actual, wanted) < 0:
         events = [each for each in await view.warnings(claim) if each.get("reason") == "VolumeResizeFailed"][:1]
         period = ONGOING if events else since(last_written(claim), RECENT_S / 5)

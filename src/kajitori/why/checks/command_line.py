@@ -6,6 +6,7 @@ from functools import partial
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.containers import containers
@@ -47,7 +48,7 @@ async def find(pod: Object, view: View) -> Observations:
             continue
         case, word, meant = _mistake(words, failure.line, has_command=bool(each.spec.get("command")))
         if case:
-            evidence = [Evidence("command and args", shlex.join(words)), failure.evidence]
+            evidence = [Evidence(Message("command and args"), shlex.join(words)), failure.evidence]
             commands = await each.edit(view, partial(_set, meant)) if meant and each.spec.get("command") else []
             yield Fault(case, {"container": each.name, "word": word}, evidence, commands)
 

@@ -6,6 +6,7 @@ import re
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object
 from kajitori.api.objects.pods import node_name
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check, unrecognized
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.containers import NOT_STARTED, Container, containers
@@ -112,10 +113,10 @@ async def find(pod: Object, view: View) -> Observations:
         about, ended = {"container": each.name, "node": node_name(pod)}, each.failure(view.now_s) or {}
         reason, message = each.waiting.get("reason", ""), each.waiting.get("message") or ""
         if "breaks non-root policy" in message:
-            yield Failure("user_zero", about, [Evidence("status", message)], reason=reason)
+            yield Failure("user_zero", about, [Evidence(Message("status"), message)], reason=reason)
         elif "runAsNonRoot" in message:
             commands = await each.edit(view, lambda spec: put(spec, "securityContext.runAsUser", 65532))
-            yield Failure("root", about, [Evidence("status", message)], commands, reason=reason)
+            yield Failure("root", about, [Evidence(Message("status"), message)], commands, reason=reason)
         elif ended and (hook := each.event(await view.warnings(pod), "FailedPostStartHook")):
             yield Failure("hook", about, [quoted(hook)])
         elif ended and (match := (log := await log_of(each, view)).search(_FORMAT)):

@@ -7,6 +7,7 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, condition_is, controller_kind_of, status_of
 from kajitori.api.objects.pods import is_sidecar
 from kajitori.api.times import parse_timestamp
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.containers import Container, containers
@@ -68,7 +69,7 @@ async def find(pod: Object, view: View) -> Observations:
     for each in (each for each in every if each.is_running and not each.failure(view.now_s)):
         if each.is_init:
             log = await log_of(each, view)
-            command = Evidence("command", " ".join(each.words))
+            command = Evidence(Message("command"), " ".join(each.words))
             about = {"container": each.name, "gist": f": {log.gist}" if log.gist else ""}
             started_s = parse_timestamp(each.started_at) if each.started_at else view.now_s
             about["age"] = describe_age(view.now_s - started_s)
@@ -77,7 +78,7 @@ async def find(pod: Object, view: View) -> Observations:
             period = since(finished[0].state["terminated"].get("finishedAt"))
             yield Fault("sidecar", {"container": each.name, "finished": finished[0].name}, period=period)
         elif len(every) == 1 and (ports := await _find_served_ports(each, view)):
-            evidence = [Evidence("command", " ".join(each.words))]
+            evidence = [Evidence(Message("command"), " ".join(each.words))]
             yield Suspect("server", {"container": each.name, "ports": listed(ports)}, evidence)
     for each in every:
         if found := await _explain_start(each, view):
@@ -114,5 +115,7 @@ async def _explain_start(container: Container, view: View) -> Observation | None
     hook = (container.spec.get("lifecycle") or {}).get("postStart")
     if event["reason"] == "Started" and hook:
         period = Period(view.now_s - age_s, usual_s=_USUAL_HOOK_S)
-        return Suspect("hook", about, [Evidence("postStart", json.dumps(hook))], period=period, stands_out=True)
+        return Suspect(
+            "hook", about, [Evidence(Message("postStart"), json.dumps(hook))], period=period, stands_out=True
+        )
     return None

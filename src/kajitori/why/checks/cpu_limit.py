@@ -10,6 +10,7 @@ from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.values import quantity
 from kajitori.client.interface import Disconnected
 from kajitori.client.paging import list_all
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import containers
@@ -38,7 +39,14 @@ async def find(pod: Object, view: View) -> Observations:
                 yield Suspect("throttled", about, stands_out=True)
             else:
                 workload = Ref.of((await view.owners(pod))[-1])
-                view.note(f"{workload}: container {each.name} is throttled at its CPU limit of {about['limit']}")
+                view.note(
+                    Message(
+                        "{workload}: container {name} is throttled at its CPU limit of {limit}",
+                        workload=workload,
+                        name=each.name,
+                        limit=about["limit"],
+                    )
+                )
 
 
 async def _read_metrics(pod: Object, view: View) -> Object:

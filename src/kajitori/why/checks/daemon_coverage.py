@@ -4,6 +4,7 @@ from kajitori.api.kinds import apps, core
 from kajitori.api.meta import Object, name_of, status_of
 from kajitori.api.objects.node_fit import matches_affinity, taints_of, untolerated
 from kajitori.api.well_known import LABEL_ROLE_PREFIX
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.facts.names import listed
 from kajitori.why.gate.risks import Risk
@@ -33,7 +34,13 @@ async def find(workload: Object, view: View) -> Observations:
         nodes += [name_of(node)] if own else []
         taints |= {f"{e['key']}={e.get('value', '')}:{e['effect']}".replace("=:", ":"): e for e in own}
     if has_pods and taints and all(each.startswith(LABEL_ROLE_PREFIX) for each in taints):
-        view.note(f"it has no pod on {listed(nodes)}, because it does not tolerate {listed(taints)}")
+        view.note(
+            Message(
+                "it has no pod on {nodes}, because it does not tolerate {taints}",
+                nodes=listed(nodes),
+                taints=listed(taints),
+            )
+        )
     elif taints:
         about = {"nodes": listed(nodes), "taints": listed(taints)}
         yield (Suspect if has_pods else Fault)("taint", about)

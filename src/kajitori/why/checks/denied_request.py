@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import containers
@@ -123,7 +124,7 @@ async def _compare_binding(binding: Object, request: Request, view: View) -> Asy
         yield 2, Fault("no_role", about | {"role": binding["roleRef"]["name"]})
     for rule in (role or {}).get("rules") or ():
         wrong = list(mismatches(rule, request))
-        shown = [Evidence(f"rule of {binding['roleRef']['name']}", pairs(rule))]
+        shown = [Evidence(Message("rule of {name}", name=binding["roleRef"]["name"]), pairs(rule))]
         if not wrong and not is_own:
             subject = " ".join(filter(None, (alike[0]["kind"], alike[0].get("namespace"), alike[0]["name"])))
             yield (

@@ -10,6 +10,7 @@ from itertools import product
 from kajitori.api.kinds import apps, core
 from kajitori.api.meta import Object, key_of, labels_of, name_of, namespace_of
 from kajitori.api.objects.network_failures import FailureType
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of
@@ -178,7 +179,12 @@ async def _without_service(address: Address, view: View) -> Observation | None:
     if not address.failure:  # the network log has its own note
         workload = Ref.of((await view.owners(address.container.pod))[-1])
         view.note(
-            f"{workload}: container {address.caller} has the address {address.host}, but there is no such Service"
+            Message(
+                "{workload}: container {caller} has the address {host}, but there is no such Service",
+                workload=workload,
+                caller=address.caller,
+                host=address.host,
+            )
         )
     return None
 
@@ -224,9 +230,11 @@ async def _find_meant(address: Address, view: View) -> Observation:
     root = Ref.to(core.SERVICE, name, address.namespace)
     if others:
         return Flaw("ambiguous", {"others": listed(map(namespace_of, others))})
-    existing = Evidence(f"Services in {address.namespace}", listed(map(name_of, services)))
+    existing = Evidence(Message("Services in {namespace}", namespace=address.namespace), listed(map(name_of, services)))
     if orphan := await _find_orphan(address, services, view):
-        return Fault("absent", evidence=[existing, Evidence("no Service selects the pods of", str(orphan))], root=root)
+        return Fault(
+            "absent", evidence=[existing, Evidence(Message("no Service selects the pods of"), str(orphan))], root=root
+        )
     return Flaw("absent", evidence=[existing], root=root)
 
 
@@ -287,7 +295,9 @@ async def _of_service(address: Address, view: View) -> Observation | None:
         return Fault("port", about, commands=commands, rival=None if address.evidence else Ref.of(service))
     # While a Service has pods that are not ready, those have their own findings.
     if address.failure and call_of(address, view.now_s) and selector_of(service) and not await pods_of(service, view):
-        selector = Evidence(f"selector of {name_of(service)}, which no pod has", pairs(selector_of(service)))
+        selector = Evidence(
+            Message("selector of {service}, which no pod has", service=name_of(service)), pairs(selector_of(service))
+        )
         return Symptom("unserved", evidence=[selector], root=Ref.of(service))
     if address.is_failing and not await ready_endpoints(service, view):
         return Symptom("unserved", root=Ref.of(service))

@@ -9,6 +9,7 @@ from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of, status_of
 from kajitori.api.objects.network_failures import FailureType
 from kajitori.api.selectors import from_label_selector
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of, with_failures, with_relayed_addresses
@@ -133,7 +134,9 @@ async def _find_blocked(address: Address, view: View) -> Observation | None:
     about = {"container": address.caller, "host": address.host, "port": port[1], "labels": pairs(labels) or "no label"}
     about |= {"client": await name_workload(client, view), "meant": await name_workload(denial.meant, view)}
     about["address"] = f"{address.host}:{address.port}" if address.port else address.host
-    rules = Evidence(f"spec of {name_of(denial.policy)}", json.dumps(denial.policy["spec"])[:400])
+    rules = Evidence(
+        Message("spec of {policy}", policy=name_of(denial.policy)), json.dumps(denial.policy["spec"])[:400]
+    )
     # A policy that merely selects no pod may be for another workload, which is scaled to zero.
     own_labels = (denial.policy["spec"].get("podSelector") or {}).get("matchLabels") or {}
     is_guess = denial.flaw == "unused" and denial.value == pairs(own_labels)

@@ -45,5 +45,5 @@ async def find(workload: Object, view: View) -> Observations:
     elif name and has_peers:
         commands = create_headless_service(name, namespace, labels)
         # A pod that fails for the lack of these names has its own finding.
-        kind = Flaw if summary_of(workload)[0] else Suspect
+        kind = Flaw if summary_of(workload).is_settled else Suspect
         yield kind("absent", {"name": name}, commands=commands, root=Ref.to(core.SERVICE, name, namespace))

@@ -12,6 +12,7 @@ from kajitori.api.meta import Object, name_of, namespace_of, status_of
 from kajitori.api.objects.machines import IMAGE_NOT_BUILT
 from kajitori.api.objects.pods import node_name
 from kajitori.api.values.images import full_repository, parse_image
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check, unrecognized
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.containers import Container, containers
@@ -139,7 +140,7 @@ async def find(pod: Object, view: View) -> Observations:
             # The status of a backoff only says that there is one; the event has the error.
             pull = container.event(events, "Failed", "Failed to pull")
             secrets = container.event(events, "FailedToRetrieveImagePullSecret")
-            error = quoted(pull) if pull else Evidence("status", container.waiting.get("message") or "")
+            error = quoted(pull) if pull else Evidence(Message("status"), container.waiting.get("message") or "")
             case, details, commands = await _cause(container, reason, error.text, view)
             notices = (each for each in events if each.get("reason") in _NOTICES)
             own = container.spec.get("image", "").rpartition("/")[2]

@@ -4,6 +4,7 @@ from functools import partial
 
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.certificates import certificate_problem
@@ -50,7 +51,7 @@ async def find(ingress: Object, view: View) -> Observations:
         try:
             problem = name and certificate_problem(await view.get(core.SECRET, name, namespace), hosts, view.now_s)
         except Unreadable as error:  # the role `view` may not read Secrets
-            view.note(f"the certificate in Secret {name} was not verified: {error}")
+            view.note(Message("the certificate in Secret {name} was not verified: {error}", name=name, error=error))
             for event in [each for each in await view.warnings(ingress) if name in each.get("message", "")][:1]:
                 yield Suspect("reported", {"detail": event["message"]}, stands_out=True)
             continue

@@ -6,6 +6,7 @@ from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, condition_of, namespace_of
 from kajitori.api.objects.network_failures import FailureType
 from kajitori.api.times import parse_timestamp
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.facts.addresses import addresses_of, follow_calls
 from kajitori.why.facts.calls import list_failing_calls
@@ -55,7 +56,13 @@ async def find(pod: Object, view: View) -> Observations:
         elif not view.is_scan:
             notable = [one for one in log.groups if one.count >= REPEATED or one.severity >= Severity.FAILURE]
             for line in summarize(notable):
-                view.note(f"container {each.name} has logged: {(await mask_for(pod, view)).hide(line)}")
+                view.note(
+                    Message(
+                        "container {name} has logged: {line}",
+                        name=each.name,
+                        line=(await mask_for(pod, view)).hide(line),
+                    )
+                )
 
 
 async def _judge_log(container: Container, log: Log, view: View) -> Observation | None:
@@ -78,7 +85,7 @@ async def _judge_log(container: Container, log: Log, view: View) -> Observation 
         if any(one.service and one.is_failing for one in addresses):
             # That Service is examined, and the error may be from before its repair.
             line = (await mask_for(container.pod, view)).hide(failure.line)
-            view.note(f"the log of container {container.name} ends with: {line}")
+            view.note(Message("the log of container {name} ends with: {line}", name=container.name, line=line))
             return None
     context = await context_of(container, failure, view)
     is_single = sum(each.count for each in log.groups) <= 1

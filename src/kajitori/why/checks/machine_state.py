@@ -9,6 +9,7 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, annotations_of, labels_of, name_of
 from kajitori.api.objects.machines import MACHINE_IP, SIMULATED
 from kajitori.client.interface import Disconnected
+from kajitori.kit.translations import Message
 from kajitori.machines.comparison import KINDS, Disagreement, compare
 from kajitori.machines.facts import FACTS
 from kajitori.machines.model import Machine, Survey, build_survey
@@ -65,4 +66,6 @@ async def _read(view: View) -> Survey:
     try:
         return await read_survey(view.client, view.clock, nodes)
     except (StatusError, Disconnected) as error:
-        raise view.record_failure(f"the state of the machines could not be read: {error}") from None
+        raise view.record_failure(
+            Message("the state of the machines could not be read: {error}", error=error)
+        ) from None

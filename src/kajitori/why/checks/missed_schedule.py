@@ -7,6 +7,7 @@ from kajitori.api.kinds import batch
 from kajitori.api.meta import Object, status_of
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.api.values.cron import parse_cron
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.facts.status import GRACE_S
 from kajitori.why.observations import Failure, Fault, Observations, Period, Suspect, Symptom
@@ -44,4 +45,11 @@ async def find(cron: Object, view: View) -> Observations:
         elif late_s > GRACE_S:  # the schedule is in the time zone of the controller manager, which may be another
             yield Suspect("missed", about, stands_out=True)
     elif not (spec.get("suspend") or status.get("lastScheduleTime") or view.is_scan):
-        view.note(f"its schedule {spec['schedule']!r} is first due at {timestamp(due.timestamp())}, if read in {zone}")
+        view.note(
+            Message(
+                "its schedule {schedule} is first due at {due}, if read in {zone}",
+                schedule=repr(spec["schedule"]),
+                due=timestamp(due.timestamp()),
+                zone=zone,
+            )
+        )

@@ -6,6 +6,7 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.objects.pods import node_name, phase
 from kajitori.api.resource import Resource
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import containers
@@ -76,7 +77,7 @@ async def _list_unused(resource: Resource, namespace: str, view: View) -> list[E
     used = {each.name for pod in await view.some(core.POD, namespace) for each in references_of(pod["spec"])}
     plain = (each for each in await view.some(resource, namespace) if each.get("type", "Opaque") == "Opaque")
     names = sorted(set(map(name_of, plain)) - used - {"kube-root-ca.crt"})
-    return [Evidence(f"{resource.kind}s that no pod uses", listed(names))] if names else []
+    return [Evidence(Message("{kind}s that no pod uses", kind=resource.kind), listed(names))] if names else []
 
 
 def _rename(wanted: Reference, name: str, spec: Object) -> None:

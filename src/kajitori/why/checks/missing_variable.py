@@ -9,6 +9,7 @@ from itertools import chain, product
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import Container, containers
@@ -76,7 +77,7 @@ async def _find_misnamed(container: Container, view: View) -> Observation | None
         keys = [source.get("key") for source in (each.get("valueFrom") or {}).values()]
         if wanted not in defined and (wanted in keys or is_typo(each["name"], wanted)):
             about = {"container": container.name, "variable": wanted, "similar": each["name"]}
-            return Suspect("misspelled", about, [Evidence("read by a command", f"${wanted}")], stands_out=True)
+            return Suspect("misspelled", about, [Evidence(Message("read by a command"), f"${wanted}")], stands_out=True)
     return None
 
 

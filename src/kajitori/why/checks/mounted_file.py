@@ -5,6 +5,7 @@ from functools import partial
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.containers import Container, containers
@@ -134,11 +135,11 @@ async def _of_path(container: Container, path: str, view: View) -> Observation |
         for mount in (
             each for each in mounts_of(init) if own and each.entry and each.name == own.name and not own.source
         ):
-            command = Evidence(f"command of {init.name}", " ".join(init.words))
+            command = Evidence(Message("command of {name}", name=init.name), " ".join(init.words))
             return Fault("unfilled", about | {"other": init.name, "volume": mount.name, "mount": mount.path}, [command])
     if own is None:
         return None
-    volumes = Evidence("its volume", "\n".join(await describe_volumes(container, path, view)))
+    volumes = Evidence(Message("its volume"), "\n".join(await describe_volumes(container, path, view)))
     return Fault("hidden", about | {"volume": own.name, "mount": own.path}, [volumes])
 
 

@@ -2,6 +2,7 @@
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, namespace_of
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.addresses import UNRESOLVABLE, addresses_of
@@ -39,5 +40,5 @@ async def find(pod: Object, view: View) -> Observations:
             lines = (line for text in (settings.get("data") or {}).values() for line in text.splitlines())
             own = f"{each.name}.{namespace_of(each.service)}."
             if rules := [line.strip() for line in lines if own in line.replace("\\", "")]:
-                evidence = [*each.evidence, Evidence(f"ConfigMap {name}", "\n".join(rules))]
+                evidence = [*each.evidence, Evidence(Message("ConfigMap {name}", name=name), "\n".join(rules))]
                 yield Fault("overridden", about | {"source": Ref.of(settings)}, evidence, root=Ref.of(settings))

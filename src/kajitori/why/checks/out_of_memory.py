@@ -7,6 +7,7 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, annotations_of
 from kajitori.api.values import quantity
 from kajitori.api.well_known import ANNOTATION_LIMIT_RANGER
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.containers import containers
@@ -54,6 +55,8 @@ async def find(pod: Object, view: View) -> Observations:
                 "heap": heap[0] if heap else "",
             }
             evidence = [each.exit_evidence(ended), (await log_of(each, view)).evidence()]
-            evidence.append(Evidence("defaults of a LimitRange", annotations_of(pod).get(ANNOTATION_LIMIT_RANGER, "")))
+            evidence.append(
+                Evidence(Message("defaults of a LimitRange"), annotations_of(pod).get(ANNOTATION_LIMIT_RANGER, ""))
+            )
             case = "node" if not limit else "heap" if heap_bytes >= limit_bytes else "limit"
             yield Fault(case, about, evidence, commands)

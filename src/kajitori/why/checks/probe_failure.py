@@ -7,6 +7,7 @@ from functools import partial
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, labels_of, namespace_of
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check, unrecognized
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.access_log import without_probes
@@ -183,7 +184,7 @@ async def find(pod: Object, view: View) -> Observations:
         }
         evidence = [quoted(probe.event), (await log_of(each, view)).evidence(), *found.evidence]
         if found.case != "exit":
-            evidence.append(Evidence("command of the probe", " ".join(probe.words)))
+            evidence.append(Evidence(Message("command of the probe"), " ".join(probe.words)))
         if failure and found.case in ("other", "exit", "silent", "unhealthy"):
             evidence += (await context_of(each, failure, view)).evidence
         yield replace(found, parameters={**about, **found.parameters}, evidence=list(dict.fromkeys(evidence)))
@@ -299,7 +300,9 @@ async def _check_port(probe: _Probe, view: View) -> Observation | None:
         return Fault(case, evidence=evidence, commands=commands)
     found = await _read_error(probe, view)
     if found.case == "other" and sockets and not (sockets.reachable or sockets.local):
-        return replace(found, case="silent", evidence=[*evidence, Evidence("command", " ".join(container.words))])
+        return replace(
+            found, case="silent", evidence=[*evidence, Evidence(Message("command"), " ".join(container.words))]
+        )
     return replace(found, evidence=evidence)
 
 

@@ -2,6 +2,7 @@
 
 from kajitori.api.kinds import core, rbac
 from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.names import elsewhere, listed
@@ -54,7 +55,11 @@ async def find(obj: Object, view: View) -> Observations:
         bindings = [e for e in every if any(one["name"] == name_of(obj) for one in e.get("subjects") or ())]
         own = Request(f"{ACCOUNT_PREFIX}{namespace_of(obj)}:{name_of(obj)}", "", "", "")
         names = [name_of(each) for each in bindings if is_bound(each, own)]
-        view.note(f"bindings that name it: {listed(names)}; `kajitori why can-i` explains a denied request")
+        view.note(
+            Message(
+                "bindings that name it: {names}; `kajitori why can-i` explains a denied request", names=listed(names)
+            )
+        )
     # The bootstrap policy also has bindings for components that need not run.
     for binding in (each for each in bindings if not name_of(each).startswith(("system:", "kubeadm:"))):
         about, root = {"binding": str(Ref.of(binding))}, Ref.of(binding)

@@ -8,6 +8,7 @@ from functools import partial
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, controller_uid_of, status_of
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import containers, declared_ports, target_port
@@ -151,7 +152,7 @@ async def _describe_program(pod: Object, number: int | None, view: View) -> list
     for each in containers(pod):
         if any(port["containerPort"] == number for port in each.spec.get("ports") or ()):
             siblings = await compare_with_siblings(pod, each.name, view)
-            return [Evidence(f"command of {each.name}", " ".join(each.words)), *siblings]
+            return [Evidence(Message("command of {name}", name=each.name), " ".join(each.words)), *siblings]
     return []
 
 
@@ -170,7 +171,11 @@ async def _is_given(pod: Object, number: int, view: View) -> bool:
 async def _explain_silence(pod: Object, finding: Observation, view: View) -> Observation:
     """Without a readiness probe, a pod is ready before it listens."""
     main = next(each for each in containers(pod) if each.spec == pod["spec"]["containers"][0])
-    evidence = [*finding.evidence, Evidence("command", " ".join(main.words)), (await log_of(main, view)).evidence()]
+    evidence = [
+        *finding.evidence,
+        Evidence(Message("command"), " ".join(main.words)),
+        (await log_of(main, view)).evidence(),
+    ]
     return replace(finding, evidence=evidence, period=since(status_of(pod).get("startTime")))
 
 

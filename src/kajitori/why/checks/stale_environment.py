@@ -6,6 +6,7 @@ from contextlib import suppress
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, namespace_of
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.containers import containers
@@ -56,4 +57,11 @@ async def find(pod: Object, view: View) -> Observations:
                 elif str(about["time"]) > (each.started_at or "") and case:
                     yield (Fault if is_failing else Suspect)(case, about, evidence, await restart(view, pod))
                 elif str(about["time"]) > (each.started_at or ""):
-                    view.note(f"{ref} changed at {about['time']}; container {each.name} must read its files again")
+                    view.note(
+                        Message(
+                            "{ref} changed at {time}; container {name} must read its files again",
+                            ref=ref,
+                            time=about["time"],
+                            name=each.name,
+                        )
+                    )

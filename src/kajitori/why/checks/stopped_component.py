@@ -26,6 +26,7 @@ from kajitori.api.objects.pods import is_ready, is_terminal, node_name
 from kajitori.api.times import parse_timestamp
 from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
 from kajitori.client.interface import Disconnected
+from kajitori.kit.translations import Message
 from kajitori.machines.facts import FACTS, facts_of
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
@@ -193,7 +194,9 @@ async def _of_cluster(component: str, view: View) -> Observation | None:
         except (Forbidden, NotFound):
             return None
         except (StatusError, Disconnected) as error:
-            raise view.record_failure(f"the state of the {component} could not be read: {error}") from None
+            raise view.record_failure(
+                Message("the state of the {component} could not be read: {error}", component=component, error=error)
+            ) from None
 
     return await view.once(("stopped", component), read_if_allowed)
 

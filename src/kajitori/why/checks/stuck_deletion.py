@@ -5,6 +5,7 @@ from kajitori.api.meta import Object, condition_is, condition_of, is_deleting, n
 from kajitori.api.objects.pods import node_name
 from kajitori.api.times import parse_timestamp
 from kajitori.api.well_known import FINALIZER_PV_PROTECTION, FINALIZER_PVC_PROTECTION
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.claims import holders_of
@@ -133,7 +134,7 @@ async def _holds(obj: Object, view: View) -> Observations:
 def _reports_since_deletion(obj: Object) -> list[Evidence]:
     """The conditions that changed after the deletion began, in which a controller may say why its cleanup fails."""
     return [
-        Evidence(f"condition {each.get('type')}", str(each["message"]))
+        Evidence(Message("condition {type}", type=each.get("type")), str(each["message"]))
         for each in listed_conditions(obj)
         if each.get("message") and str(each.get("lastTransitionTime") or "") >= obj["metadata"]["deletionTimestamp"]
     ]

@@ -10,6 +10,7 @@ from kajitori.api.objects.pods import node_name
 from kajitori.api.selectors import from_label_selector
 from kajitori.api.values import quantity
 from kajitori.api.well_known import ANNOTATION_SELECTED_NODE, NO_PROVISIONER
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.claims import KINDS, claims_of, pending_claims, users_of, volumes_for
@@ -122,7 +123,7 @@ async def _cause(claim: Object, view: View) -> Observation | None:
         else []
     )
     lines = ("{volume} has the class {offered}".format_map(each.parameters) for each in others)
-    evidence = [Evidence("free volumes of other classes", listed(lines))] if others else []
+    evidence = [Evidence(Message("free volumes of other classes"), listed(lines))] if others else []
     return Fault("no_class", {"name": name, "classes": listed(classes)}, evidence, commands)
 
 

@@ -6,6 +6,7 @@ from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, condition_is, condition_of, namespace_of, status_of, uid_of
 from kajitori.api.objects.failing_requests import FAILING
 from kajitori.api.objects.pods import is_terminal, phase
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.containers import containers
@@ -43,7 +44,7 @@ _VERIFIED = (
     ),
 )
 async def find(obj: Object, view: View) -> Observations:
-    is_settled, summary = summary_of(obj)
+    is_settled = summary_of(obj).is_settled
     is_silent = is_custom(Ref.of(obj).group) and not status_of(obj).get("conditions")
     needs_events = is_silent or not is_settled
     events = await view.warnings(obj) if needs_events else (await view.warned(namespace_of(obj))).get(uid_of(obj), [])
@@ -58,8 +59,10 @@ async def find(obj: Object, view: View) -> Observations:
         return
     elif has_lasted(last_written(obj), view.now_s, _SETTLING_S):
         every = containers(obj) if is_a(obj, core.POD) else ()
-        messages = [Evidence(f"container {each.name}", " ".join(each.waiting.values())) for each in every]
-        yield Hint("unsettled", {"summary": summary}, [*messages, *map(quoted, recent[:1])])
+        messages = [
+            Evidence(Message("container {name}", name=each.name), " ".join(each.waiting.values())) for each in every
+        ]
+        yield Hint("unsettled", {"summary": summary_of(obj).text}, [*messages, *map(quoted, recent[:1])])
     elif is_a(obj, core.POD) and phase(obj) == "Pending":
         for latest in (await view.events(obj))[:1]:
             about = {"age": describe_age(event_age_s(latest, view.now_s)), "event": quoted(latest).text}

@@ -7,6 +7,7 @@ from kajitori.api.kinds.pod_groups import pod_group_of
 from kajitori.api.meta import Object, annotations_of, status_of
 from kajitori.api.objects.pods import containers_of
 from kajitori.api.well_known import ANNOTATION_LIMIT_RANGER
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.names import listed, pairs
@@ -79,7 +80,12 @@ async def find(pod: Object, view: View) -> Observations:
     if not is_unscheduled(pod):
         return
     if group := pod_group_of(pod):
-        view.note(f"the pod belongs to the PodGroup {group.name}; a gang starts only if minCount of its pods fit")
+        view.note(
+            Message(
+                "the pod belongs to the PodGroup {name}; a gang starts only if minCount of its pods fit",
+                name=group.name,
+            )
+        )
     response, decision = await ask_scheduler(pod, view), await decision_of(pod, view)
     # The scheduler also nominates a node for a pod that only waits for its volumes.
     node = status_of(pod).get("nominatedNodeName")
@@ -141,7 +147,11 @@ def _quote_demands(pod: Object, error: str, decision: Object | None) -> list[Evi
         requests = (
             (each["name"], (each.get("resources") or {}).get("requests")) for each in containers_of(pod["spec"])
         )
-        found.append(Evidence("requests", "\n".join(f"{name}: {pairs(each)}" for name, each in requests if each)))
+        found.append(
+            Evidence(Message("requests"), "\n".join(f"{name}: {pairs(each)}" for name, each in requests if each))
+        )
     if "Insufficient" in error:
-        found.append(Evidence("defaults of a LimitRange", annotations_of(pod).get(ANNOTATION_LIMIT_RANGER, "")))
+        found.append(
+            Evidence(Message("defaults of a LimitRange"), annotations_of(pod).get(ANNOTATION_LIMIT_RANGER, ""))
+        )
     return found

@@ -4,6 +4,7 @@ A scan reports only a paused rollout that is incomplete."""
 
 from kajitori.api.kinds import apps
 from kajitori.api.meta import Object, labels_of, status_of
+from kajitori.kit.translations import Message
 from kajitori.why.check import Text, check
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.status import partition_of, summary_of
@@ -53,16 +54,20 @@ _QUEUE_LABEL = "kueue.x-k8s.io/queue-name"
 )
 async def find(workload: Object, view: View) -> Observations:
     spec, status = workload["spec"], status_of(workload)
-    if view.is_scan and (not spec.get("paused") or summary_of(workload)[0]):
-        if spec.get("suspend") or (spec.get("replicas") == 0 and not is_a(workload, apps.REPLICA_SET)):
-            view.note(f"{Ref.of(workload)} is {'suspended' if spec.get('suspend') else 'scaled to zero'}")
+    if view.is_scan and (not spec.get("paused") or summary_of(workload).is_settled):
+        if spec.get("suspend"):
+            view.note(Message("{workload} is suspended", workload=Ref.of(workload)))
+        elif spec.get("replicas") == 0 and not is_a(workload, apps.REPLICA_SET):
+            view.note(Message("{workload} is scaled to zero", workload=Ref.of(workload)))
         return
 
     if spec.get("paused"):
         yield Fault("paused")
     if spec.get("suspend"):
         yield _suspension(workload)
-    is_waiting = status.get("readyReplicas", 0) > status.get("availableReplicas", 0) and not summary_of(workload)[0]
+    is_waiting = (
+        status.get("readyReplicas", 0) > status.get("availableReplicas", 0) and not summary_of(workload).is_settled
+    )
     if is_waiting and spec.get("minReadySeconds") and not is_a(workload, apps.REPLICA_SET):
         yield Fault("min_ready", {"seconds": spec["minReadySeconds"]}, period=UNDER_WAY)
     for field in ("replicas", "parallelism"):

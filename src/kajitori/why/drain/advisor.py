@@ -9,6 +9,7 @@ from kajitori.api.objects.pods import is_ready, node_name
 from kajitori.api.well_known import ANNOTATION_MIRROR_POD
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock
+from kajitori.kit.translations import Message
 from kajitori.machines.rolling.drain import list_pods
 from kajitori.machines.rolling.forecast import Fate, Forecast, Remark
 from kajitori.machines.rolling.replicas import Workload
@@ -46,7 +47,7 @@ class DrainAdvisor:
             pinned = {uid_of(each.old) for each in replacements if node_name(each.new)}
             found.remarks += await check_host_paths(pods, found.stranded() | pinned, view)
         except Unreadable as error:
-            view.note(f"the plan is incomplete: {error}")
+            view.note(Message("the plan is incomplete: {error}", error=error))
         if view.failures:
             raise ServiceUnavailable(view.failures[0])
         found.remarks += check_temporary_volumes(pods)

@@ -7,6 +7,7 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of, uid_of
 from kajitori.api.objects.node_fit import matches_terms
 from kajitori.api.objects.pods import node_name
+from kajitori.kit.translations import Message
 from kajitori.machines.facts import facts_of
 from kajitori.machines.model import is_cordoned_by_rolling
 from kajitori.machines.rolling.forecast import Fate, Remark
@@ -51,12 +52,12 @@ async def _try_drain(replacements: Sequence[Replacement], drain: Object, view: V
             await view.clock.sleep(_RETRY_S)
             response = await reader.ask_scheduler(namespace, question)
     except StatusError as error:
-        view.note(f"placement was checked only for volumes: {without_scheduler(error)}")
+        view.note(Message("placement was checked only for volumes: {error}", error=without_scheduler(error)))
         return []
     if not all(each["complete"] for each in response["workloads"]):
-        view.note("placement was checked only in part: the trial reached its limit of time")
+        view.note(Message("placement was checked only in part: the trial reached its limit of time"))
     if any(each.new["spec"].get("resourceClaims") for each in replacements):
-        view.note("devices were not checked, because claims are allocated only for real pods")
+        view.note(Message("devices were not checked, because claims are allocated only for real pods"))
     return list(response["workloads"])
 
 

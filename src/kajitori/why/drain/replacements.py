@@ -7,6 +7,7 @@ from kajitori.api.errors import Forbidden, StatusError, TooManyRequests
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, annotations_of, labels_of, name_of, namespace_of
 from kajitori.api.objects.pods import is_ready
+from kajitori.kit.translations import Message
 from kajitori.machines.rolling.forecast import Fate, Remark
 from kajitori.why.admission import QuotaBudget, is_unauthorized
 from kajitori.why.facts.references import references_of
@@ -78,7 +79,7 @@ async def _admit(replacement: Replacement, view: View) -> None:
             new["spec"] |= {name: value for name, value in old["spec"].items() if name not in _SET_LATER}
         elif is_unauthorized(error) or not (replacement.is_from_template or isinstance(error, Forbidden)):
             # A webhook may well reject the copy of a pod that it has already changed.
-            view.note(f"admission was not checked: {message}")
+            view.note(Message("admission was not checked: {message}", message=message))
         else:
             replacement.obstacle = f"admission rejects it: {message.partition(' is forbidden: ')[2] or message}"
 

@@ -9,6 +9,7 @@ from itertools import islice
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, key_of, labels_of, name_of, namespace_of, uid_of
 from kajitori.api.objects.network_failures import FailureType
+from kajitori.kit.translations import Message
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.containers import Container, containers, has_restarted, target_port
 from kajitori.why.facts.controllers import is_platform
@@ -257,7 +258,11 @@ async def _find_setting(address: Address, view: View) -> Address | None:
                 found = replace(address, container=container)
                 # In a file or a command, only a scheme or a port shows that a word is an address.
                 if where.startswith("the variable") or re.search(rf"://{host}\b|\b{host}:\d", text):
-                    return replace(found, evidence=(Evidence(f"host in {where}", address.host),), config_map=source)
+                    return replace(
+                        found,
+                        evidence=(Evidence(Message("host in {where}", where=where), address.host),),
+                        config_map=source,
+                    )
     return found
 
 
@@ -320,13 +325,17 @@ def _host_of(service: Object, places: dict[str, tuple[str, str, Object | None]])
 
 async def _read_settings(container: Container, view: View) -> list[tuple[str, str, Object | None]]:
     """Return the command, the variables and the mounted files, each with its description and its ConfigMap."""
-    texts: list[tuple[str, str, Object | None]] = [("the command", _join_command(container), None)]
+    texts: list[tuple[str, str, Object | None]] = [(Message("the command"), _join_command(container), None)]
     for name, each in (await variables_of(container, view, with_secrets=container.is_troubled(view.now_s))).items():
-        texts.append((f"the variable {name}", each.value[:_TEXT_MAX], None if each.is_secret else each.source))
+        texts.append(
+            (Message("the variable {name}", name=name), each.value[:_TEXT_MAX], None if each.is_secret else each.source)
+        )
     for mount in (each for each in mounts_of(container) if each.entry and "configMap" in each.volume):
         for name, text in (await mount.files(container.pod, view) or {}).items():
             source = await view.get(core.CONFIG_MAP, mount.source["name"], namespace_of(container.pod))
-            texts.append((f"the file {name}", re.sub(r"(?m)^[ \t]*#.*", "", text[:_FILE_MAX]), source))
+            texts.append(
+                (Message("the file {name}", name=name), re.sub(r"(?m)^[ \t]*#.*", "", text[:_FILE_MAX]), source)
+            )
     return texts
 
 
@@ -337,7 +346,14 @@ async def _mentioned(container: Container, view: View) -> list[tuple[str, int, E
         pairs = [(each["host"], int(each["port"])) for each in _LOGGED.finditer(text) if each["host"]]
         pairs += [(each["host"], int(each["port"] or 0)) for each in _OPTION.finditer(text)]
         for host, port in (each for each in (*pairs, *_in_urls(text)) if not each[0][0].isdigit()):
-            found.append((host, port, Evidence(f"address in {where}", f"{host}:{port}" if port else host), source))
+            found.append(
+                (
+                    host,
+                    port,
+                    Evidence(Message("address in {where}", where=where), f"{host}:{port}" if port else host),
+                    source,
+                )
+            )
     return found[:_ADDRESSES_MAX] + (await _find_awaited(container, view) if container.is_init else [])
 
 
@@ -347,7 +363,7 @@ async def _find_awaited(init: Container, view: View) -> list[tuple[str, int, Evi
     words = set(re.findall(r"[a-z][a-z0-9-]*", text)) if init.is_running and _WAITS.search(text) else set()
     services = await view.some(core.SERVICE, namespace_of(init.pod)) if words else []
     others = (name_of(e) for e in services if not selects(e, namespace_of(init.pod), labels_of(init.pod)))
-    return [(each, 0, Evidence("name in the command or log", each), None) for each in others if each in words]
+    return [(each, 0, Evidence(Message("name in the command or log"), each), None) for each in others if each in words]
 
 
 async def _logged(line: str, pod: Object, view: View) -> AsyncIterator[tuple[Object, int]]:
@@ -371,12 +387,14 @@ async def _written(container: Container, view: View) -> dict[str, tuple[int, lis
             beside = variables.get(re.sub(r"HOST(NAME)?$", "PORT", name), ("",))[0]
             port = port or (int(beside) if re.fullmatch(r"[0-9]{1,5}", beside) else 0)
             # The whole value may have a password.
-            shown = [Evidence(f"address in the variable {name}", f"{host}:{port}" if port else host)]
+            shown = [Evidence(Message("address in the variable {name}", name=name), f"{host}:{port}" if port else host)]
             written.setdefault(host, (port, shown, config_map))
     line = _join_command(container)[:_TEXT_MAX]
     calls = [(each["host"], int(each["port"] or each["after"] or 0)) for each in _CALL.finditer(line)]
     for host, port in (*_in_urls(line), *calls):
-        written.setdefault(host, (port, [Evidence("address in the command", f"{host}:{port}" if port else host)], None))
+        written.setdefault(
+            host, (port, [Evidence(Message("address in the command"), f"{host}:{port}" if port else host)], None)
+        )
     return written
 
 

@@ -7,6 +7,7 @@ from typing import Any
 from kajitori.api.meta import Object, status_of
 from kajitori.api.objects.pods import containers_of, is_sidecar, phase
 from kajitori.api.times import parse_timestamp
+from kajitori.kit.translations import Message
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.status import has_lasted
 from kajitori.why.repairs import Command, Edit, edit_pods
@@ -105,7 +106,7 @@ class Container:
     def exit_evidence(self, ended: Object) -> Evidence:
         when = f" at {ended['finishedAt']}" if ended.get("finishedAt") else ""
         line = f"{ended.get('reason') or 'Error'}, exit code {ended.get('exitCode')}{when}; restarts: {self.restarts}"
-        return Evidence("last termination", f"{line}\n{ended.get('message') or ''}".strip())
+        return Evidence(Message("last termination"), f"{line}\n{ended.get('message') or ''}".strip())
 
     def event(self, events: Sequence[Object], reason: str, beginning: str = "") -> Object:
         """The first such event about this container; empty if there is none."""
@@ -164,7 +165,7 @@ def containers(pod: Object, *, with_completed: bool = False) -> Iterator[Contain
 
 def quote_commands(template: Object) -> list[Evidence]:
     every = (Container(template, each, {}, is_init=False) for each in template["spec"]["containers"])
-    return [Evidence(f"command of {each.name}", " ".join(each.words)) for each in every]
+    return [Evidence(Message("command of {name}", name=each.name), " ".join(each.words)) for each in every]
 
 
 def container_named(pod_spec: Object, name: str) -> Object:

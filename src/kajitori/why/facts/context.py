@@ -5,6 +5,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from kajitori.api.meta import name_of
+from kajitori.kit.translations import Message
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.access_log import find_failed_request
 from kajitori.why.facts.containers import Container
@@ -87,9 +88,9 @@ async def context_of(container: Container, failure: LoggedError, view: View) -> 
     lines += [f"memory limit: {limit}"] if limit and failure.known in ("heap", "child_killed") else []
     if failure.variable:
         lines.append(f"its variables: {listed(await variables_of(container, view, with_secrets=True))}")
-    evidence = [Evidence(f"related settings of container {container.name}", "\n".join(lines))]
+    evidence = [Evidence(Message("related settings of container {name}", name=container.name), "\n".join(lines))]
     if is_open and len(command := " ".join(container.words)) <= _COMMAND_MAX:
-        evidence.append(Evidence("command", command))
+        evidence.append(Evidence(Message("command"), command))
     with suppress(Unreadable):
         for server in await find_servers(container, failure.line, view) if failure.known in SERVER_ERRORS else ():
             evidence += await _describe_server(server, failure.known, view)
@@ -106,6 +107,6 @@ async def _describe_server(server: Container, known: str, view: View) -> list[Ev
     if known == "schema" and product_of(server) and not has_lasting_data(server):
         lines.append(f"it has no claim, so its data is only from after its start at {server.started_at}")
     return [
-        Evidence(f"related settings of its server {name_of(server.pod)}", mask.hide("\n".join(lines))),
+        Evidence(Message("related settings of its server {pod}", pod=name_of(server.pod)), mask.hide("\n".join(lines))),
         Evidence(log.source, mask.hide("\n".join(errors).strip())),
     ]

@@ -3,6 +3,7 @@
 from kajitori.api.kinds import apps, batch, core
 from kajitori.api.meta import Object, condition_is, condition_of, name_of, status_of
 from kajitori.api.objects.pods import is_terminal
+from kajitori.kit.translations import Message
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.services import WEBHOOKS
 from kajitori.why.facts.status import summary_of
@@ -33,11 +34,14 @@ async def creation_error(workload: Object, view: View) -> Evidence | None:
     is_deployment = is_a(workload, apps.DEPLOYMENT)
     progress = condition_of(workload, "Progressing") or {}
     if progress.get("reason") == "ReplicaSetCreateError":  # the counts are still those of the old template
-        return Evidence("condition Progressing", progress.get("message", ""))
-    if (summary_of(workload)[0] and not is_a(workload, batch.CRON_JOB)) or condition_is(workload, "Failed"):
+        return Evidence(Message("condition {type}", type="Progressing"), progress.get("message", ""))
+    if (summary_of(workload).is_settled and not is_a(workload, batch.CRON_JOB)) or condition_is(workload, "Failed"):
         return None
     if condition_is(workload, "ReplicaFailure") and not is_deployment:  # a Deployment repeats that of its ReplicaSet
-        return Evidence("condition ReplicaFailure", (condition_of(workload, "ReplicaFailure") or {}).get("message", ""))
+        return Evidence(
+            Message("condition {type}", type="ReplicaFailure"),
+            (condition_of(workload, "ReplicaFailure") or {}).get("message", ""),
+        )
     owned = await owned_by(workload, view)
     newest = owned[0]["metadata"]["creationTimestamp"][:19] if owned else ""
     for event in await view.warnings(workload):
@@ -47,7 +51,7 @@ async def creation_error(workload: Object, view: View) -> Evidence | None:
         message = event.get("message") or ""
         exists = any(f"Pod {name_of(each)} in StatefulSet" in message for each in owned)
         if last_seen(event) > newest or not (exists or _has_all(workload, owned)):
-            return Evidence(f"event {event['reason']}", message)
+            return Evidence(Message("event {reason}", reason=event["reason"]), message)
     return None
 
 

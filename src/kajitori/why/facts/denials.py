@@ -35,7 +35,7 @@ async def find_denial(client: Object, server: Object, port: tuple[str, int], vie
         policies = await view.all(networking.NETWORK_POLICY, namespace_of(own.document))
         verdict = policy_hop(policies, direction, own, other, port)
         if verdict.state == "unknown":
-            raise Unreadable(f"{verdict.subject}: {verdict.message}")
+            raise Unreadable(f"{verdict.subject}: " + verdict.message)
         if verdict.state == "ok":
             continue
         served = await _list_ports(server, view)

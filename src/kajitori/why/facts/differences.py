@@ -12,6 +12,7 @@ from kajitori.api.meta import Object, annotations_of, controller_uid_of, labels_
 from kajitori.api.objects.pods import containers_of, is_ready
 from kajitori.api.values import quantity
 from kajitori.api.well_known import ANNOTATION_REVISION, LABEL_CONTROLLER_REVISION_HASH
+from kajitori.kit.translations import Message
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.credentials import mask_for
 from kajitori.why.kinds import is_a
@@ -42,7 +43,7 @@ async def compare_with_template(pod: Object, container: str, view: View) -> list
     # Admission adds many harmless settings. Those that it replaces, and limits, are what can break a program.
     own, other = _list_settings(pod["spec"], container), _list_settings(template_of(owners[1])["spec"], container)
     own = {name: value for name, value in own.items() if name in other or name.endswith(" limit")} if other else {}
-    return await _quote("its template", own, other, owners[1], view)
+    return await _quote(Message("its template"), own, other, owners[1], view)
 
 
 def _is_of_older_template(pod: Object, owner: Object) -> bool:
@@ -59,10 +60,14 @@ async def compare_with_siblings(pod: Object, container: str, view: View) -> list
         if previous := await _find_previous_revision(pod, view):
             mine = _list_settings(template_of((await view.owners(pod))[1])["spec"], container)
             theirs = _list_settings(template_of(previous)["spec"], container)
-            found += await _quote(f"the previous revision, {name_of(previous)}", mine, theirs, previous, view)
+            found += await _quote(
+                Message("the previous revision, {previous}", previous=name_of(previous)), mine, theirs, previous, view
+            )
         elif replica := await _find_ready_replica(pod, view):
             theirs = _list_settings(replica["spec"], container)
-            found += await _quote(f"the ready pod {name_of(replica)}", own, theirs, replica, view)
+            found += await _quote(
+                Message("the ready pod {replica}", replica=name_of(replica)), own, theirs, replica, view
+            )
         found += await _find_same_command(pod, own, view)
     return found
 
@@ -99,7 +104,9 @@ async def _find_same_command(pod: Object, own: Mapping[str, str], view: View) ->
             if (each.get("image"), _join_command(each)) == (own.get("image"), own["command"]):
                 workload = (await view.owners(other))[-1]
                 if uid_of(workload) != uid_of(top):
-                    source = f"the same image and command as {workload['kind']} {name_of(workload)}"
+                    source = Message(
+                        "the same image and command as {kind} {name}", kind=workload["kind"], name=name_of(workload)
+                    )
                     return [Evidence(source, own["command"])]
     return []
 
@@ -110,7 +117,15 @@ def _by_owner(pod: Object) -> list[str]:
 
 def list_unusual_settings(pod: Object, container: str) -> list[Evidence]:
     lines = list(_find_unusual(pod["spec"], container))
-    return [Evidence(f"unusual settings of container {container}", "\n".join(lines[:_LINES_MAX]))] if lines else []
+    return (
+        [
+            Evidence(
+                Message("unusual settings of container {container}", container=container), "\n".join(lines[:_LINES_MAX])
+            )
+        ]
+        if lines
+        else []
+    )
 
 
 def _find_unusual(spec: Object, container: str) -> Iterator[str]:
@@ -169,7 +184,7 @@ async def _quote(
         return " ".join(mask.hide(settings.get(name, "not set")).split())
 
     if own and not other:
-        return [Evidence(f"differences from {what}", "the container is new")]
+        return [Evidence(Message("differences from {what}", what=what), "the container is new")]
     names = [name for name in {**own, **other} if own.get(name) != other.get(name)][:_LINES_MAX]
     lines = (f"{name}: {show(own, name)} (there: {show(other, name)})" for name in names)
-    return [Evidence(f"differences from {what}", "\n".join(lines))] if names else []
+    return [Evidence(Message("differences from {what}", what=what), "\n".join(lines))] if names else []

@@ -4,6 +4,7 @@ import re
 from typing import NamedTuple
 
 from kajitori.api.meta import name_of, uid_of
+from kajitori.kit.translations import Message
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.access_log import (
     find_failed_request,
@@ -486,7 +487,13 @@ async def _find_failure(container: Container, log: Log, view: View) -> LoggedErr
     failure = recognized(log.source, [log.continued(error)])
     if container.status.get("ready") and await _is_login_of_a_user(container, failure.line, view):
         line = (await mask_for(container.pod, view)).hide(failure.line)
-        view.note(f"{name_of(container.pod)} logs failed logins, which are taken for those of its users: {line}")
+        view.note(
+            Message(
+                "{pod} logs failed logins, which are taken for those of its users: {line}",
+                pod=name_of(container.pod),
+                line=line,
+            )
+        )
         return None
     if not view.is_scan or not container.status.get("ready"):
         return failure

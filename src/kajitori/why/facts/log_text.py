@@ -6,6 +6,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import islice, pairwise, takewhile
 
+from kajitori.kit.translations import Message
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.log_groups import Group, group_lines, summarize
 from kajitori.why.facts.severity import Severity, is_error, severity_of
@@ -142,7 +143,8 @@ class Log:
     def summary(self) -> Evidence:
         count = len(self.earlier) + len(self.lines)
         return Evidence(
-            f"errors and warnings in {count:,} lines of the {self.source}", "\n".join(summarize(self.groups))
+            Message("errors and warnings in {count} lines of the {source}", count=f"{count:,}", source=self.source),
+            "\n".join(summarize(self.groups)),
         )
 
     def find_errors(self, pattern: re.Pattern[str], *, only_unresolved: bool) -> list[str]:

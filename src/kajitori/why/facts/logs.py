@@ -13,6 +13,7 @@ from kajitori.client.interface import Disconnected
 from kajitori.client.verbs import error_of
 from kajitori.client.wire import WireResponse
 from kajitori.kit.clock import within
+from kajitori.kit.translations import Message
 from kajitori.why.facts.containers import RECENT_S, Container
 from kajitori.why.facts.log_text import Log
 from kajitori.why.log_times import split_time
@@ -52,12 +53,16 @@ async def log_of(container: Container, view: View, *, with_finished: bool = Fals
     if not has_program or not (is_troubled or container.is_running or with_finished):
         return Log("")
     is_previous = has_failed and "terminated" not in container.state
-    source = f"{'previous ' if is_previous else ''}log of {name_of(container.pod)}, container {container.name}"
+    source = Message("log of {pod}, container {container}", pod=name_of(container.pod), container=container.name)
+    if is_previous:
+        source = Message("previous {log}", log=source)
     recent: Object = {"sinceSeconds": RECENT_S}
     query = {"previous": "true"} if is_previous else {} if is_troubled or with_finished else recent
 
     async def read() -> tuple[Log, str]:
-        view.spend("logs of failing containers" if is_troubled else "logs of ready containers", _LOGS_MAX)
+        view.spend(
+            Message("logs of failing containers") if is_troubled else Message("logs of ready containers"), _LOGS_MAX
+        )
         extent = _GLANCE if view.is_scan and not has_failed else _END
         end, is_whole = await _read_end(container, source, query, extent, view)
         if not is_whole and extent is _GLANCE and _is_mostly_traces(end):
@@ -65,13 +70,16 @@ async def log_of(container: Container, view: View, *, with_finished: bool = Fals
             end, is_whole = await _read_end(container, source, query, extent, view)
         if not is_whole and extent is _END and container.is_running and not has_failed:
             with suppress(Unreadable):
-                view.spend("long logs", _WINDOWS_MAX)
+                view.spend(Message("long logs"), _WINDOWS_MAX)
                 window, is_whole = await _read_end(container, source, recent, _WINDOW, view)
                 end = max(window, end, key=lambda each: len(each.lines))
         lines = end.lines
-        note = f"only the last {len(lines)} lines of the {source} were read"
+        note = Message("only the last {count} lines of the {source} were read", count=len(lines), source=source)
         if extent in (_GLANCE, _TRACES):
-            note = f"of longer logs, a scan reads only the last {extent.lines} lines: name an object to have more read"
+            note = Message(
+                "of longer logs, a scan reads only the last {lines} lines: name an object to have more read",
+                lines=extent.lines,
+            )
         judged = max(extent.lines, _END.lines)
         return Log(source, lines[-judged:], lines[:-judged], end.times), "" if is_whole else note
 
@@ -107,18 +115,20 @@ async def _request(container: Container, source: str, query: Object, view: View)
     try:
         code, headers, body = await within(view.clock, TIMEOUT_S, view.client.raw("GET", path))
     except (TimeoutError, Disconnected) as error:
-        raise await report_failure("logs", container.pod, str(error) or "timed out", view) from None
+        raise await report_failure(Message("logs"), container.pod, str(error) or "timed out", view) from None
     response = WireResponse(code, headers, body)
     if code not in (200, 204, 400, 403, 404):
-        raise await report_failure("logs", container.pod, error_of(response).message, view)
+        raise await report_failure(Message("logs"), container.pod, error_of(response).message, view)
     if code == 403:
-        raise Unreadable("logs were not read: this needs the permission to get pods/log")
+        raise Unreadable(Message("logs were not read: this needs the permission to get pods/log"))
     if code != 200:
         if not container.is_troubled(view.now_s):  # the pod may have gone since
             return WireResponse(code, {}, b"")
-        raise Unreadable(f"the {source} was not read: {error_of(response).message}")
+        raise Unreadable(
+            Message("the {source} was not read: {message}", source=source, message=error_of(response).message)
+        )
     if body.startswith(b"unable to retrieve container logs for "):  # the kubelet's own words
-        raise Unreadable(f"the {source} was not read: the node no longer has it")
+        raise Unreadable(Message("the {source} was not read: the node no longer has it", source=source))
     return response
 
 
@@ -129,7 +139,7 @@ def _shorten(line: str) -> str:
 
 async def report_failure(what: str, pod: Object, reason: str, view: View) -> Unreadable:
     """A node that is down is a finding, and no failure of the examination."""
-    message = f"{what} on {node_name(pod)} were not read: {reason}"
+    message = Message("{what} on {node} were not read: {reason}", what=what, node=node_name(pod), reason=reason)
     with suppress(Unreadable):
         if not condition_is(await view.get(core.NODE, node_name(pod)) or {}, "Ready"):
             return Unreadable(message)

@@ -16,6 +16,7 @@ from kajitori.api.times import parse_timestamp
 from kajitori.client.interface import Disconnected
 from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import within
+from kajitori.kit.translations import Message
 from kajitori.why.explanation import Cause, Evidence
 from kajitori.why.facts.containers import containers
 from kajitori.why.facts.credentials import mask_for
@@ -76,7 +77,9 @@ class RecordedFailure:
     @property
     def evidence(self) -> Evidence:
         counted = f"{self.count} {_COUNTED[self.type].format(s='' if self.count == 1 else 's')}"
-        return Evidence("network log", f"{name_of(self.pod)} -> {self.address}: {counted}, the last {self.age_s} s ago")
+        return Evidence(
+            Message("network log"), f"{name_of(self.pod)} -> {self.address}: {counted}, the last {self.age_s} s ago"
+        )
 
 
 async def with_replicas(pod: Object, view: View) -> list[RecordedFailure]:
@@ -109,7 +112,7 @@ async def failures_of(pod: Object, view: View) -> list[RecordedFailure] | None:
     if not record.get("recorded"):
         return None
     for reason in record["incomplete"]:
-        view.note(f"the network log of {name_of(pod)} is incomplete: {reason}")
+        view.note(Message("the network log of {pod} is incomplete: {reason}", pod=name_of(pod), reason=reason))
     return [await _identify(pod, each, record["readAt"], view) for each in record["items"] if each["type"] in _COUNTED]
 
 
@@ -121,7 +124,7 @@ async def record_of(pod: Object, view: View) -> Object:
 async def _read(pod: Object, view: View) -> Object:
     if view.is_offline or not view.has_programs or not _own_ips(pod) or not await _may_record(pod, view):
         return {}
-    view.spend("network logs", _READS_MAX)
+    view.spend(Message("network logs"), _READS_MAX)
     path = f"{core.POD.path(namespace_of(pod), name_of(pod), 'log')}/{LOG_PART}"
     with suppress(TimeoutError, Disconnected, orjson.JSONDecodeError):
         code, _, body = await within(view.clock, _TIMEOUT_S, view.client.raw("GET", path))
@@ -132,7 +135,7 @@ async def _read(pod: Object, view: View) -> Object:
         # Other clusters lack the route, and a missing permission is reported for the pod's log.
         if code in (400, 403, 404):
             return {}
-    raise Unreadable(f"the network logs on {node_name(pod)} could not be read")
+    raise Unreadable(Message("the network logs on {node} could not be read", node=node_name(pod)))
 
 
 async def _may_record(pod: Object, view: View) -> bool:

@@ -84,5 +84,5 @@ def _program_names(workload: Object) -> set[str]:
 
 
 def _is_ready(workload: Object) -> bool:
-    is_settled, _ = summary_of(workload)
+    is_settled = summary_of(workload).is_settled
     return is_settled

@@ -10,8 +10,9 @@ from kajitori.api.meta import Object, key_of, labels_of, name_of, status_of
 from kajitori.api.objects.node_fit import matches_affinity, taints_of, untolerated
 from kajitori.api.objects.pods import amounts, is_active, is_critical, is_terminal, pod_requests
 from kajitori.api.well_known import TAINT_UNSCHEDULABLE
+from kajitori.kit.translations import Message
 from kajitori.why.facts.names import closest
-from kajitori.why.facts.scheduling import rejection_of, smallest_change
+from kajitori.why.facts.scheduling import rejection_of, smallest_change, word_fixes
 from kajitori.why.repairs import Command, Edit, edit_pods
 from kajitori.why.view import Unreadable, View
 
@@ -29,9 +30,8 @@ async def placement(pod: Object, decision: Object | None, view: View) -> tuple[s
     error = " ".join(each["problem"] for each in nearest["obstacles"]) if nearest else rejection_of(pod)
     steps = [*_fixed_obstacles(pod, node), *_rules(error), *await _resources(pod, node, view)]
     if node["spec"].get("unschedulable"):
-        steps.insert(0, ("uncordon the node", None))
-    fixes = "; and ".join(fix for fix, _ in steps)
-    sentence = sentence or (f"to fit on {name_of(node)}, {fixes}" if fixes else "")
+        steps.insert(0, (Message("uncordon the node"), None))
+    sentence = sentence or word_fixes(name_of(node), [fix for fix, _ in steps])
     edits = [edit for _, edit in steps if edit]
     if len(edits) < len(steps) or (nearest and any(each["plugin"] != "NodeAffinity" for each in nearest["obstacles"])):
         return sentence, []
@@ -62,31 +62,31 @@ def _fixed_obstacles(pod: Object, node: Object) -> Iterator[Step]:
     spec, labels = pod["spec"], labels_of(node)
     for taint in untolerated(spec, taints_of(node), ("NoSchedule", "NoExecute")):
         if not taint["key"].startswith("node.kubernetes.io/"):
-            yield f"tolerate the taint {taint['key']}", None
+            yield Message("tolerate the taint {key}", key=taint["key"]), None
         elif taint["key"] != TAINT_UNSCHEDULABLE:
-            yield f"repair the node ({taint['key']})", None
+            yield Message("repair the node ({key})", key=taint["key"]), None
     for key, value in (spec.get("nodeSelector") or {}).items():
         if labels.get(key) != value:
             meant = key if key in labels else closest(key, labels)
             is_typo = meant and (labels[meant] == value or closest(value, [labels[meant]]))
             yield (
-                f"change the nodeSelector {key}={value}, or label the node",
+                Message("change the nodeSelector {key}={value}, or label the node", key=key, value=value),
                 partial(_select, key, meant, labels[meant]) if is_typo else None,
             )
     if not matches_affinity({"affinity": spec.get("affinity")}, node):
-        yield "change the node affinity, or label the node", None
+        yield Message("change the node affinity, or label the node"), None
 
 
 def _rules(error: str) -> Iterator[Step]:
     if "existing pods anti-affinity" in error:
-        yield "remove the pod whose anti-affinity rule excludes this one, or add a node", None
+        yield Message("remove the pod whose anti-affinity rule excludes this one, or add a node"), None
     for words, kind in (("pod anti-affinity rules", "podAntiAffinity"), ("pod affinity rules", "podAffinity")):
         if words in error:
-            yield f"make the {kind} preferred instead of required, or add a node", None
+            yield Message("make the {kind} preferred instead of required, or add a node", kind=kind), None
     if "missing required label" in error:
-        yield "add the topologyKey's label to the nodes, or use whenUnsatisfiable: ScheduleAnyway", None
+        yield Message("add the topologyKey's label to the nodes, or use whenUnsatisfiable: ScheduleAnyway"), None
     elif "topology spread" in error:
-        yield "use whenUnsatisfiable: ScheduleAnyway", None
+        yield Message("use whenUnsatisfiable: ScheduleAnyway"), None
 
 
 async def _resources(pod: Object, node: Object, view: View) -> list[Step]:
@@ -94,14 +94,14 @@ async def _resources(pod: Object, node: Object, view: View) -> list[Step]:
     try:
         others = [each for each in await view.pods_on(name_of(node)) if not is_terminal(each)]
     except Unreadable:
-        return [("check the node's free resources", None)]
+        return [(Message("check the node's free resources"), None)]
     for name, each in (pair for other in others for pair in pod_requests(other).items()):
         used[name] += each
     allocatable = amounts(status_of(node).get("allocatable"))
-    steps: list[Step] = [("add a node", None)] if len(others) >= allocatable.get("pods", 0) else []
+    steps: list[Step] = [(Message("add a node"), None)] if len(others) >= allocatable.get("pods", 0) else []
     for name, asked in pod_requests(pod).items():
         if asked > allocatable.get(name, 0) - used[name]:
-            steps.append((f"request less {name}, or add a node", None))
+            steps.append((Message("request less {name}, or add a node", name=name), None))
     return steps
 
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds import authorization, rbac
 from kajitori.api.meta import Object, namespace_of, status_of
+from kajitori.kit.translations import Message
 from kajitori.why.view import Unreadable, View
 
 DENIAL = re.compile(
@@ -120,5 +121,5 @@ async def review(request: Request, view: View, *, is_own: bool = False) -> Objec
         return status_of(await view.client.create(kind, body))
     except StatusError as error:
         if error.status_code >= 500 or error.status_code == 429:
-            raise view.record_failure(f"an access review failed: {error.message}") from None
-        raise Unreadable(f"the permission was not verified: {error.message}") from None
+            raise view.record_failure(Message("an access review failed: {message}", message=error.message)) from None
+        raise Unreadable(Message("the permission was not verified: {message}", message=error.message)) from None

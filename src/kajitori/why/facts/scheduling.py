@@ -1,8 +1,11 @@
 """The scheduler's messages and decisions about a pod."""
 
+from collections.abc import Sequence
+
 from kajitori.api.errors import StatusError
 from kajitori.api.meta import Object, condition_of, name_of, namespace_of, uid_of
 from kajitori.api.objects.pods import is_terminal, node_name
+from kajitori.kit.translations import Message, join
 from kajitori.why.explanation import Cause, Evidence
 from kajitori.why.reader import Reader, without_scheduler
 from kajitori.why.view import Unreadable, View
@@ -20,7 +23,9 @@ def rejection_of(pod: Object) -> str:
 
 
 def rejection_evidence(pod: Object) -> Evidence:
-    return Evidence("condition PodScheduled", without_noise(rejection_of(pod)).partition(" preemption:")[0])
+    return Evidence(
+        Message("condition {type}", type="PodScheduled"), without_noise(rejection_of(pod)).partition(" preemption:")[0]
+    )
 
 
 def without_noise(message: str) -> str:
@@ -32,12 +37,12 @@ async def ask_scheduler(pod: Object, view: View) -> Object | None:
     """None, with a note, if it cannot be asked."""
 
     async def read() -> Object:
-        view.spend("decisions of the scheduler", _QUERIES_MAX)
+        view.spend(Message("decisions of the scheduler"), _QUERIES_MAX)
         try:
             return await Reader(view.client, []).ask_scheduler(namespace_of(pod), {"pod": name_of(pod)})
         except StatusError as error:
-            what = "no scores" if node_name(pod) else "no details from the scheduler"
-            raise Unreadable(f"{what}: {without_scheduler(error)}") from None
+            what = Message("no scores") if node_name(pod) else Message("no details from the scheduler")
+            raise Unreadable(what + ": " + without_scheduler(error)) from None
 
     return None if view.is_offline else await view.once_or_note(("scheduler", uid_of(pod)), read)
 
@@ -52,7 +57,7 @@ async def decision_of(pod: Object, view: View) -> Object | None:
     record: Object | None = response["record"]
     if record and (record["result"], record["node"]) == ("scheduled", node_name(pod)):
         return record
-    view.note("no scores: the pod was assigned without this scheduler process, or its record has expired")
+    view.note(Message("no scores: the pod was assigned without this scheduler process, or its record has expired"))
     return None
 
 
@@ -60,18 +65,27 @@ def smallest_change(decision: Object) -> str:
     """The change that would make the pod of a decision without a node fit."""
     if nearest := next(iter(decision["nearMisses"]), None):
         fixes = dict.fromkeys(each["fix"] for each in nearest["obstacles"] if each["fix"])
-        return f"to fit on {nearest['node']}, {'; and '.join(fixes)}" if fixes else ""
-    return "" if decision["nodes"] else "add a node"
+        return word_fixes(nearest["node"], list(fixes))
+    return "" if decision["nodes"] else Message("add a node")
+
+
+def word_fixes(node: str, fixes: Sequence[str]) -> str:
+    """Return one sentence with all the changes that let a pod fit on a node; empty without any."""
+    return Message("to fit on {node}, {fixes}", node=node, fixes=join(Message("; and "), fixes)) if fixes else ""
 
 
 def decision_causes(decision: Object) -> list[Cause]:
     """The causes in the decision about a pod on trial."""
     if decision["result"] == "error":
-        return [Cause("scheduling", "SchedulerError", decision["message"], "see the scheduler's log")]
+        return [Cause("scheduling", "SchedulerError", decision["message"], Message("see the scheduler's log"))]
     causes = [Cause("scheduling", "Unschedulable", decision["message"], smallest_change(decision))]
     if node := decision["node"]:
         victims = f" ({', '.join(decision['victims'])})" if decision["victims"] else ""
         causes.append(
-            Cause("scheduling", "Preempting", f"the pod can preempt pods of lower priority on {node}{victims}")
+            Cause(
+                "scheduling",
+                "Preempting",
+                Message("the pod can preempt pods of lower priority on {node}{victims}", node=node, victims=victims),
+            )
         )
     return causes

@@ -13,6 +13,7 @@ from kajitori.api.objects.listeners import Listener, parse_listeners
 from kajitori.client.interface import Disconnected
 from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import within
+from kajitori.kit.translations import Message
 from kajitori.why.exec_stream import output_of
 from kajitori.why.explanation import Evidence
 from kajitori.why.facts.containers import containers, declared_ports
@@ -54,7 +55,7 @@ def _summarize(listeners: Sequence[Listener], pod: str) -> Sockets:
     local = frozenset(port for port, _ in tcp) - reachable
     udp = frozenset(each["port"] for each in listeners if each["protocol"] == "UDP")
     text = ", ".join(with_port(host, port) for port, host in tcp) or "none"
-    return Sockets(reachable, local, Evidence(f"listening TCP sockets of {pod}", text), udp)
+    return Sockets(reachable, local, Evidence(Message("listening TCP sockets of {pod}", pod=pod), text), udp)
 
 
 def find_announcements(log: Log) -> list[re.Match[str]]:
@@ -89,15 +90,17 @@ async def _read_with_cat(pod: Object, view: View) -> Sockets | None:
         return None
 
     async def read() -> Sockets | None:
-        view.spend("listening ports of pods", _PODS_MAX)
+        view.spend(Message("listening ports of pods"), _PODS_MAX)
         query = urlencode({"container": running[0], "command": ("cat", *_TABLES), "stdout": "true"}, doseq=True)
         path = f"{core.POD.path(namespace_of(pod), name_of(pod), 'exec')}?{query}"
         try:
             output = await within(view.clock, TIMEOUT_S, output_of(upgrade, path))
         except Forbidden:
-            raise Unreadable("listening ports were not read: this needs the permission to use pods/exec") from None
+            raise Unreadable(
+                Message("listening ports were not read: this needs the permission to use pods/exec")
+            ) from None
         except (Disconnected, TimeoutError, TooManyRequests) as error:
-            raise await report_failure("listening ports", pod, str(error) or "timed out", view) from None
+            raise await report_failure(Message("listening ports"), pod, str(error) or "timed out", view) from None
         except StatusError:  # simulated nodes run no commands
             return None
         return parse_sockets(output.decode(errors="replace"), name_of(pod))

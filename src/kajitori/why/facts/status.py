@@ -1,5 +1,7 @@
 """Whether an object has reached the state that it asks for, by its own status. Pure."""
 
+from typing import NamedTuple
+
 from kajitori.api.kinds import apps, batch, core
 from kajitori.api.meta import Object, condition_is, is_deleting, status_of
 from kajitori.api.objects.pods import is_ready, node_name, phase
@@ -7,12 +9,32 @@ from kajitori.api.resource import Resource
 from kajitori.api.services import load_balancer_addresses
 from kajitori.api.times import parse_timestamp
 from kajitori.api.values.durations import human_duration
+from kajitori.kit.translations import Message
 from kajitori.why.explanation import Evidence
 from kajitori.why.kinds import is_a, workload_kind
 from kajitori.why.reader import last_seen
 
 GRACE_S = 60
 """The time that a step without an error may take before it counts as a failure."""
+_VOLUME_PHASES = {
+    "Pending": Message("is pending"),
+    "Bound": Message("is bound"),
+    "Available": Message("is available"),
+    "Released": Message("is released"),
+    "Lost": Message("is lost"),
+    "Failed": Message("is failed"),
+}
+
+
+class Summary(NamedTuple):
+    """What the status of an object says."""
+
+    is_settled: bool
+    """The object has what it wants."""
+    text: str
+    """It follows the object's name, and is empty if the kind has none."""
+    is_negative: bool = False
+    """The text already says that something is lacking."""
 
 
 def age_s(obj: Object, now_s: float) -> float:
@@ -50,7 +72,7 @@ def describe_age(seconds: float) -> str:
 
 
 def quoted(event: Object) -> Evidence:
-    return Evidence(f"event {event.get('reason', '')}", (event.get("message") or "").strip())
+    return Evidence(Message("event {reason}", reason=event.get("reason", "")), (event.get("message") or "").strip())
 
 
 def is_healthy(pod: Object) -> bool:
@@ -68,59 +90,80 @@ def partition_of(statefulset: Object) -> int:
     return int((strategy.get("rollingUpdate") or {}).get("partition") or 0)
 
 
-def summary_of(obj: Object) -> tuple[bool, str]:
-    """Whether the object has what it wants, and a summary. That is empty if the kind has none."""
+def summary_of(obj: Object) -> Summary:
     if is_deleting(obj):
-        return False, "is terminating"
+        return Summary(False, Message("is terminating"))
     if is_a(obj, core.POD):
-        return is_healthy(obj), _of_pod(obj)
+        return Summary(is_healthy(obj), _of_pod(obj))
     if resource := workload_kind(obj):
         return state_of(resource, obj)
     if is_a(obj, core.SERVICE):
-        return True, _of_service(obj)
+        return _of_service(obj)
     if is_a(obj, core.NODE):
-        cordoned = " and is cordoned" if obj["spec"].get("unschedulable") else ""
-        return True, ("is ready" if condition_is(obj, "Ready") else "is not ready") + cordoned
+        return _of_node(obj)
     if is_a(obj, core.PERSISTENT_VOLUME_CLAIM, core.PERSISTENT_VOLUME):
-        return True, f"is {status_of(obj).get('phase', 'Pending').lower()}"
-    return True, ""
+        reached = status_of(obj).get("phase", "Pending")
+        text = _VOLUME_PHASES.get(reached, f"is {reached.lower()}")
+        return Summary(True, text, is_negative=reached == "Pending")
+    return Summary(True, "")
 
 
 def _of_pod(pod: Object) -> str:
-    where = f" on {node_name(pod)}" if node_name(pod) else ""
-    return {
-        "Succeeded": f"completed{where}",
-        "Failed": f"failed{where}",
-        "Running": f"is running{where}" + ("" if is_healthy(pod) else ", but is not ready"),
-    }.get(phase(pod), f"is scheduled{where}, but has not started" if where else "is pending")
+    node = node_name(pod)
+    if phase(pod) == "Succeeded":
+        return Message("completed on {node}", node=node) if node else Message("completed")
+    if phase(pod) == "Failed":
+        return Message("failed on {node}", node=node) if node else Message("failed")
+    if phase(pod) == "Running":
+        running = Message("is running on {node}", node=node) if node else Message("is running")
+        return running if is_healthy(pod) else running + Message(", but is not ready")
+    return Message("is scheduled on {node}, but has not started", node=node) if node else Message("is pending")
 
 
-def _of_service(service: Object) -> str:
+def _of_service(service: Object) -> Summary:
     spec, external = service["spec"], ", ".join(load_balancer_addresses(service))
     if spec.get("type") == "ExternalName":
-        return f"is an alias of {spec.get('externalName')}"
+        return Summary(True, Message("is an alias of {name}", name=spec.get("externalName")))
     if spec.get("type") == "LoadBalancer" and not external:
-        return "has no external address"
-    return "is headless" if spec.get("clusterIP") == "None" else f"has the address {external or spec.get('clusterIP')}"
+        return Summary(True, Message("has no external address"), is_negative=True)
+    if spec.get("clusterIP") == "None":
+        return Summary(True, Message("is headless"))
+    return Summary(True, Message("has the address {address}", address=external or spec.get("clusterIP")))
 
 
-def state_of(resource: Resource, obj: Object) -> tuple[bool, str]:
-    """Whether the workload has what it wants, and a summary."""
+def _of_node(node: Object) -> Summary:
+    is_cordoned = node["spec"].get("unschedulable")
+    if condition_is(node, "Ready"):
+        return Summary(True, Message("is ready and is cordoned") if is_cordoned else Message("is ready"))
+    text = Message("is not ready and is cordoned") if is_cordoned else Message("is not ready")
+    return Summary(True, text, is_negative=True)
+
+
+def _of_job(job: Object) -> Summary:
+    spec, status = job["spec"], status_of(job)
+    if condition_is(job, "Complete"):
+        return Summary(True, Message("completed"))
+    counts = {name: status.get(name) or 0 for name in ("active", "ready", "succeeded", "failed")}
+    pods = Message(" (pods: {active} active, {ready} ready, {succeeded} succeeded, {failed} failed)", **counts)
+    is_running = 0 < counts["active"] == counts["ready"] and not counts["failed"]
+    parallel = min(spec.get("parallelism", 1), spec.get("completions", 2**31) - counts["succeeded"])
+    outcome = Message("failed") if condition_is(job, "Failed") else Message("has not completed")
+    return Summary(is_running and counts["active"] >= parallel, outcome + pods, is_negative=True)
+
+
+def state_of(resource: Resource, obj: Object) -> Summary:
+    """Return the summary of a workload."""
     spec, status = obj["spec"], status_of(obj)
     if resource is batch.CRON_JOB:
-        return not spec.get("suspend"), f"was last scheduled: {status.get('lastScheduleTime') or 'never'}"
+        time = status.get("lastScheduleTime")
+        text = Message("was last scheduled: {time}", time=time) if time else Message("was last scheduled: never")
+        return Summary(not spec.get("suspend"), text)
     if resource is batch.JOB:
-        counts = ", ".join(f"{status.get(name) or 0} {name}" for name in ("active", "ready", "succeeded", "failed"))
-        if condition_is(obj, "Complete"):
-            return True, "completed"
-        is_running = 0 < (status.get("active") or 0) == status.get("ready") and not status.get("failed")
-        parallel = min(spec.get("parallelism", 1), spec.get("completions", 2**31) - (status.get("succeeded") or 0))
-        verb = "failed" if condition_is(obj, "Failed") else "has not completed"
-        return is_running and status["active"] >= parallel, f"{verb} (pods: {counts})"
+        return _of_job(obj)
     if resource is apps.DAEMON_SET:
         wanted, ready = status.get("desiredNumberScheduled") or 0, status.get("numberReady") or 0
         if not wanted:
-            return False, "has no eligible node"
+            return Summary(False, Message("has no eligible node"))
         updated = status.get("updatedNumberScheduled") or 0
     else:
         wanted, ready = spec.get("replicas", 1), status.get("readyReplicas") or 0
@@ -129,6 +172,9 @@ def state_of(resource: Resource, obj: Object) -> tuple[bool, str]:
             is_manual = (spec.get("updateStrategy") or {}).get("type") == "OnDelete"
             if not is_manual and (status.get("updatedReplicas") or 0) < wanted - partition_of(obj):
                 updated = status.get("updatedReplicas") or 0
-    outdated = f", {updated} up to date" if updated < wanted else ""
+    if updated < wanted:
+        counts = {"ready": ready, "wanted": wanted, "updated": updated}
+        return Summary(False, Message("has {ready} of {wanted} pods ready, {updated} up to date", **counts))
     is_surging = resource is apps.DEPLOYMENT and (status.get("replicas") or 0) > wanted
-    return ready >= wanted and not outdated and not is_surging, f"has {ready} of {wanted} pods ready{outdated}"
+    text = Message("has {ready} of {wanted} pods ready", ready=ready, wanted=wanted)
+    return Summary(ready >= wanted and not is_surging, text)

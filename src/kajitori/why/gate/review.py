@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from kajitori.api.meta import Object
+from kajitori.kit.translations import Message
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.managers import manager_of
 from kajitori.why.facts.names import listed
@@ -38,7 +39,7 @@ class Advice:
 async def review_fix(proposal: Proposal, mask: Mask, view: View) -> Advice:
     owner = _describe_owner(proposal)
     if proposal.risk or not proposal.commands:
-        return Advice(risk=str(proposal.risk or ""), owner=owner)
+        return Advice(risk=Message(proposal.risk or ""), owner=owner)
     try:
         risk = await _judge_nature(proposal, mask, view) or (Risk.MANAGED if owner else None)
         if not risk and not view.is_offline:
@@ -46,7 +47,7 @@ async def review_fix(proposal: Proposal, mask: Mask, view: View) -> Advice:
     except Unreadable:
         risk = Risk.UNVERIFIED
     if risk or view.is_offline:
-        return Advice(risk=str(risk or ""), owner=owner)
+        return Advice(risk=Message(risk or ""), owner=owner)
     return Advice(command_line(proposal.commands, view.kubectl))
 
 
@@ -77,9 +78,14 @@ def _describe_owner(proposal: Proposal) -> str:
     for each in proposal.commands:
         if each.before and each.after and (manager := manager_of(each.before)):
             fields = listed(field.path for field in changed_fields(each.before, each.after))
-            return f"{manager} manages {Ref.of(each.before)}: change {fields} there"
+            return Message(
+                "{manager} manages {before}: change {fields} there",
+                manager=manager,
+                before=Ref.of(each.before),
+                fields=fields,
+            )
     created = [each.after for each in proposal.commands if each.verb == "create"]
     for obj in (*created, proposal.subject) if created or not proposal.commands else ():
         if obj and (manager := manager_of(obj)):
-            return f"{manager} manages {Ref.of(obj)}: make any change to it there"
+            return Message("{manager} manages {name}: make any change to it there", manager=manager, name=Ref.of(obj))
     return ""

@@ -4,6 +4,8 @@ from enum import StrEnum
 
 
 class Risk(StrEnum):
+    """Each value is the id of a message."""
+
     TRAFFIC = "this changes where traffic goes, and may publish what is not meant to be reached"
     REPETITION = "the Job would run again, and may repeat work that it has done"
     DELETION = "the object has to be deleted for this, with its files and logs"

@@ -14,6 +14,7 @@ from kajitori.client.interface import Disconnected
 from kajitori.client.verbs import error_of
 from kajitori.client.wire import WireResponse
 from kajitori.kit.clock import within
+from kajitori.kit.translations import Message
 from kajitori.why.admission import QuotaBudget, is_unauthorized
 from kajitori.why.facts.creation import max_unavailable, owned_by, pods_of_workload, pods_wanted
 from kajitori.why.gate.risks import Risk
@@ -69,7 +70,7 @@ def _keeps_serving(workload: Object) -> bool:
 
 async def _admit(workload: Object, patch: bytes, view: View) -> Object | None:
     """The new pod as admission leaves it. None if admission rejects it or the patch."""
-    view.spend("results of dry runs", _TRIALS_MAX)
+    view.spend(Message("results of dry runs"), _TRIALS_MAX)
     resource, namespace, template = workload_kind(workload), namespace_of(workload), template_of(workload)
     assert resource is not None
     metadata = template["metadata"] | {"name": "", "generateName": f"{name_of(workload)}-", "namespace": namespace}
@@ -80,7 +81,7 @@ async def _admit(workload: Object, patch: bytes, view: View) -> Object | None:
     except (StatusError, Disconnected, TimeoutError) as error:
         if isinstance(error, StatusError) and error.status_code in (400, 403, 422) and not is_unauthorized(error):
             return None
-        raise Unreadable(f"a dry run failed: {error}") from None
+        raise Unreadable(Message("a dry run failed: {error}", error=error)) from None
 
 
 async def _dry_run(method: str, path: str, body: bytes, view: View) -> Object:

@@ -17,6 +17,7 @@ from kajitori.client.discovery import discover
 from kajitori.client.interface import Client
 from kajitori.client.verbs import error_of
 from kajitori.client.wire import WireResponse, warnings_in
+from kajitori.kit.translations import Message
 from kajitori.why.explanation import Ref
 from kajitori.why.facts.services import WEBHOOKS
 from kajitori.why.kinds import has_pod_spec, is_a
@@ -56,14 +57,14 @@ class Applier:
             ref, version = Ref.of(each.obj), each.obj["apiVersion"]
             others = sorted(one for one, kind in served if kind == ref.kind)
             if is_a(each.obj, apiregistration.API_SERVICE):
-                self.leave_out("they need a real server", ref)
+                self.leave_out(Message("they need a real server"), ref)
             elif resource := served.get((version, ref.kind)):
                 await self._apply(each, resource)
             elif "." not in ref.group or ref.group in BUILT_IN_GROUPS:
                 hint = f"; it has {', '.join(others)}" if others else ""
                 self.rejected.append(Rejection(ref, each, f'the server has no kind {ref.kind} in "{version}"{hint}'))
             else:
-                self.leave_out("their CRD is missing", ref)
+                self.leave_out(Message("their CRD is missing"), ref)
                 self.without_crd[ref._replace(namespace=ref.namespace or self.namespace)] = each
 
     async def _apply(self, manifest: Manifest, resource: Resource) -> None:
@@ -122,11 +123,14 @@ class Applier:
         if has_pod_spec(obj) or is_a(obj, autoscaling.HORIZONTAL_POD_AUTOSCALER):
             spec = obj["spec"]["jobTemplate"]["spec"] if is_a(obj, batch.CRON_JOB) else obj["spec"]
             if spec.get("replicas") == 0 or spec.get("paused") or spec.get("suspend"):
-                self.leave_out("they start no pods", Ref.of(obj))
+                self.leave_out(Message("they start no pods"), Ref.of(obj))
             for name in ("replicas", "parallelism", "minReplicas"):
                 if (spec.get(name) or 0) > self.replicas_max:
                     spec[name] = self.replicas_max
-                    self.leave_out(f"only {self.replicas_max} of their pods were started", Ref.of(obj))
+                    self.leave_out(
+                        Message("only {replicas_max} of their pods were started", replicas_max=self.replicas_max),
+                        Ref.of(obj),
+                    )
 
     async def _start_job(self, cron_job: Object) -> None:
         owner = {"apiVersion": cron_job["apiVersion"], "kind": cron_job["kind"], "name": name_of(cron_job)}

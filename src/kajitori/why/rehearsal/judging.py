@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from kajitori.api.kinds import rbac
 from kajitori.api.meta import Object, labels_of
+from kajitori.kit.translations import Message
 from kajitori.why.check import checks_for
 from kajitori.why.decision import state_outside_rehearsal
 from kajitori.why.explanation import Cause, Explanation, Ref
@@ -18,6 +19,7 @@ from kajitori.why.rehearsal.applying import Applier, Rejection
 from kajitori.why.rehearsal.custom_resources import derived_prefixes
 from kajitori.why.rehearsal.stand_ins import WasRead, is_granted
 from kajitori.why.repairs import template_of
+from kajitori.why.translations import as_clause
 
 OF_MANIFESTS = frozenset(
     {
@@ -75,7 +77,11 @@ class Judge:
             if self._counts(cause, subject):
                 causes.append(self._place(cause, subject))
             else:
-                reason = f"a controller or the real cluster may resolve what [{cause.check}] found ({cause.message})"
+                reason = Message(
+                    "a controller or the real cluster may resolve what [{check}] found ({message})",
+                    check=cause.check,
+                    message=as_clause(cause.message),
+                )
                 self._applier.leave_out(reason, subject)
         has_gap = found.state == "unknown" and not found.root_causes()
         children = list(map(self.judge, found.children))
@@ -125,7 +131,12 @@ def describe_warnings(applier: Applier) -> Iterator[str]:
     for ref, manifest in applier.applied.items():
         for warning in applier.warnings.get(ref, ()):
             text = Mask().with_values_of(manifest.obj).hide(warning)
-            yield f"the API server warns about {ref} at {manifest.locate()}: {text.rstrip('.')}"
+            yield Message(
+                "the API server warns about {object} at {place}: {warning}",
+                object=ref,
+                place=manifest.locate(),
+                warning=text.rstrip("."),
+            )
 
 
 def explain_rejection(rejection: Rejection) -> Explanation:
@@ -134,6 +145,6 @@ def explain_rejection(rejection: Rejection) -> Explanation:
     values = re.findall(r'(?:value:|found:| in) "([^"]+)"', error)
     location = manifest.locate([*values[:1], *map("".join, fields)])
     message = Mask().with_values_of(manifest.obj).hide(error)
-    fix = "correct the manifest"
+    fix = Message("correct the manifest")
     cause = Cause("admission", "Rejected", message, fix, "creation-rejected", "other", root=ref, location=location)
     return Explanation(*ref[1:], causes=[cause], state="broken")

@@ -9,6 +9,7 @@ from kajitori.api.kinds import apiextensions, core
 from kajitori.api.meta import name_of, namespace_of
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock
+from kajitori.kit.translations import Message
 from kajitori.why.check import checks_for
 from kajitori.why.decision import Scope
 from kajitori.why.examination import Examination
@@ -27,7 +28,7 @@ from kajitori.why.view import View
 OBJECTS_MAX, _PODS_MAX, _REPLICAS_MAX = 2000, 1000, 50
 _SETTLING_S = 120
 
-_RUNNING = "not checked: what only a running container shows, such as its image, command, probes and log"
+_RUNNING = Message("not checked: what only a running container shows, such as its image, command, probes and log")
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,12 +62,15 @@ async def rehearse(
             metadata = {"name": ref.name, "namespace": ref.namespace, "uid": str(ref)}
             found.append(judge.judge(await examination.explain({**manifest.obj, "metadata": metadata})))
     view.notes = [*describe_warnings(applier), _RUNNING]
-    view.notes += [f"not checked, because {why}: {listed(refs)}" for why, refs in applier.left_out.items()]
+    view.notes += [
+        Message("not checked, because {why}: {refs}", why=why, refs=listed(refs))
+        for why, refs in applier.left_out.items()
+    ]
     selecting, ignoring = Matcher(select, await view.kinds()), Matcher(ignore, await view.kinds())
     scan = group_findings(found, view, "", selecting, ignoring)
     reported = {each.cause.root for each in scan.findings if each.cause.reason == "Rejected"}
     invalid = [each.ref for each in applier.rejected if each.is_invalid and each.ref in reported]
-    return replace(scan, subject="the manifests", invalid=invalid)
+    return replace(scan, subject=Message("the manifests"), invalid=invalid)
 
 
 async def _run(manifests: Sequence[Manifest], namespace: str, stage: Stage) -> Applier:
@@ -80,7 +84,7 @@ async def _run(manifests: Sequence[Manifest], namespace: str, stage: Stage) -> A
     await stage.advance(1)
     await applier.apply([each for each in manifests if each not in first and not has_pod_spec(each.obj)])
     for ref in await add_stand_ins([each.obj for each in manifests], applier, stage.was_read):
-        applier.leave_out("a controller or the real cluster may provide them", ref)
+        applier.leave_out(Message("a controller or the real cluster may provide them"), ref)
     await stage.advance(1)
     await applier.apply(workloads)
     await stage.advance(5)

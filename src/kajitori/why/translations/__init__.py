@@ -1,118 +1,81 @@
-"""The texts of findings in other languages. A text without a translation stays in English.
+"""The findings in other languages. `findings.LANGUAGE.json` has a message and a fix for each `check/case`.
 
-`findings.LANGUAGE.json` has a message and a fix for each `check/case`. `sentences.LANGUAGE.json` has the texts that are
-composed at run time, by their English form, in which `{0}` to `{9}` stand for any text. The first match applies.
-`requests.LANGUAGE.json` has the same form, for the reasons why a simulated request fails, and so have
-`hops.LANGUAGE.json` for the hops of a request, `notes.LANGUAGE.json` for the notes of a result,
-`summaries.LANGUAGE.json` for the clauses of its first line,
-`obstacles.LANGUAGE.json` for what keeps a pod from a node, and
-`gaps.LANGUAGE.json` for what the playground does not simulate.
+All other texts of `why` are messages of `kit.translations`.
 """
 
 import json
-import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from functools import cache
 from importlib.resources import files
-from typing import Any
+from typing import Literal
 
 from kajitori.api.meta import Object
-
-LANGUAGES = ("ja",)
-_PLACEHOLDER = re.compile(r"\{(\w+)\}")
-_STEPS = re.compile(r"(to fit on \S+, |; and )")
+from kajitori.kit.translations import LANGUAGES, Message, fill, translate
 
 
-def translate_sentence(text: str, language: str) -> str:
-    """A fix of several steps is translated only if all of them are known."""
-    steps = [_translate_step(each, language) for each in _STEPS.split(text) if each]
-    return "".join(steps) if all(steps) else text
+@cache
+def read_findings(language: str) -> Mapping[str, Mapping[str, str]]:
+    """Return the `message` and the `fix` of each `check/case`."""
+    table = json.loads((files(__name__) / f"findings.{language}.json").read_bytes())
+    return {name: {"message": message, "fix": fix} for name, (message, fix) in table.items()}
 
 
-def translate_summary(text: str, language: str) -> str:
-    """Translate what follows an object's name in the first line of a result, if all of its clauses are known."""
-    clauses = [_translate_step(each, language, "summaries") for each in re.split("(?=, but )", text)]
-    return "".join(clauses) if all(clauses) else translate_sentence(text, language)
+def word_finding(case: str, part: Literal["message", "fix"], english: str, parameters: Mapping[str, str]) -> Message:
+    """Fill a template of a `check/case` in every language. Without a translation, the template stays in English."""
+    text = Message(english, **parameters)
+    text.translations = {
+        language: fill(template, {name: translate(value, language) for name, value in parameters.items()})
+        for language in LANGUAGES
+        if (template := read_findings(language).get(case, {}).get(part))
+    }
+    return text
 
 
-def translate_reason(text: str, language: str) -> str:
-    return _translate_step(text, language, "requests") or text
+def omits_detail(message: str, language: str) -> bool:
+    """Whether the translation of a finding's message leaves out one of its parameters, such as a quoted error."""
+    if not isinstance(message, Message):
+        return False
+    shown = (value for name, value in message.fields.items() if f"{{{name}}}" in message.id)
+    return any(translate(value, language) not in translate(message, language) for value in shown)
 
 
-def translate_hop(text: str, language: str, causes: Iterable[Object] = ()) -> str:
-    """A hop may have the message of one of its chain's `causes`."""
-    if cause := next((each for each in causes if each["message"] == text), None):
-        return translate_finding(cause, language)["message"]
-    return _translate_step(text, language, "hops") or translate_reason(text, language)
-
-
-def translate_note(text: str, language: str) -> str:
-    return _translate_step(text, language, "notes") or text
-
-
-def translate_obstacle(text: str, language: str) -> str:
-    return _translate_step(text, language, "obstacles") or text
-
-
-def translate_gap(text: str, language: str) -> str:
-    return _translate_step(text, language, "gaps") or text
-
-
-def translate_finding(finding: Object, language: str) -> dict[str, str]:
-    """The `message`, `fix`, `risk` and `owner` of the document of a cause.
-
-    `original` is the English message if it has a detail that the translation leaves out, such as a quoted error.
-    """
-    texts = {name: translate_sentence(finding.get(name, ""), language) for name in ("fix", "risk", "owner")}
-    message, fix = read_table("findings", language).get(f"{finding.get('check')}/{finding.get('case')}", ("", ""))
-    texts["message"] = _fill(message, finding["parameters"]) if message else finding["message"]
-    details = (each for each in finding.get("parameters", {}).values() if each in finding["message"])
-    texts["original"] = "" if all(each in texts["message"] for each in details) else finding["message"]
-    if fix and finding["fix"]:
-        texts["fix"] = _fill(fix, finding["parameters"])
-    return texts
+def as_clause(message: str) -> Message:
+    """Return the message of a finding for use within a sentence. It stays in English where a detail would be lost."""
+    clause = Message("{message}", message=message)
+    clause.translations = {
+        language: message if omits_detail(message, language) else translate(message, language).removesuffix("。")
+        for language in LANGUAGES
+    }
+    return clause
 
 
 def add_translations(document: Object) -> Object:
-    """Gives a result, and each of its causes and hops, a field for each language."""
+    """Give a result, and each of its causes, hops and obstacles, a field for each language."""
+    _add_fields(document, "summary")
     for language in LANGUAGES:
-        document[language] = {
-            "summary": translate_summary(document.get("summary", ""), language),
-            "notes": [translate_note(each, language) for each in document.get("notes", ())],
-        }
+        document[language]["notes"] = [translate(note, language) for note in document.get("notes", ())]
     for name in ("causes", "findings", "progressing"):
         for finding in document.get(name, ()):
-            finding |= {language: translate_finding(finding, language) for language in LANGUAGES}
+            _add_to_finding(finding)
     for hop in document.get("hops", ()):
-        for language in LANGUAGES:
-            message = translate_hop(hop["message"], language, document["causes"])
-            hop[language] = {"message": message, "fix": translate_sentence(hop["fix"], language)}
+        _add_fields(hop, "message", "fix")
+    for miss in (document.get("decision") or {}).get("nearMisses", ()):
+        for obstacle in miss["obstacles"]:
+            _add_fields(obstacle, "problem")
     for child in document.get("children", ()):
         add_translations(child)
     return document
 
 
-@cache
-def read_table(name: str, language: str) -> Mapping[str, Any]:
-    if language not in LANGUAGES:
-        return {}
-    return dict(json.loads((files(__name__) / f"{name}.{language}.json").read_bytes()))
+def _add_to_finding(finding: Object) -> None:
+    """`original` is the English message if the translation omits a detail of it."""
+    _add_fields(finding, "message", "fix", "risk", "owner")
+    for language in LANGUAGES:
+        finding[language]["original"] = finding["message"] if omits_detail(finding["message"], language) else ""
+    for evidence in finding["evidence"]:
+        _add_fields(evidence, "source")
 
 
-def _translate_step(text: str, language: str, table: str = "sentences") -> str:
-    for english, translation in _compile_sentences(table, language):
-        if match := english.fullmatch(text):
-            return _fill(translation, {str(number): each for number, each in enumerate(match.groups())})
-    return ""
-
-
-@cache
-def _compile_sentences(table: str, language: str) -> list[tuple[re.Pattern[str], str]]:
-    return [
-        (re.compile("(.*?)".join(map(re.escape, _PLACEHOLDER.split(english)[::2]))), translation)
-        for english, translation in read_table(table, language).items()
-    ]
-
-
-def _fill(text: str, values: Mapping[str, str]) -> str:
-    return _PLACEHOLDER.sub(lambda match: values.get(match[1], ""), text)
+def _add_fields(document: Object, *names: str) -> None:
+    for language in LANGUAGES:
+        document[language] = {name: translate(document.get(name, ""), language) for name in names}

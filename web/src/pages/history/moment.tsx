@@ -1,4 +1,5 @@
 /** A namespace as it was after one of its changes, chosen on a slider. */
+
 import { useState } from "preact/hooks";
 import { kindNamed, resourceOf } from "../../api/cluster";
 import { type Row, unpack } from "../../api/rows";
@@ -7,10 +8,11 @@ import { useCall } from "../../api/use-call";
 import { param, setParams } from "../../lib/router";
 import { clockTime, count, several, t } from "../../lib/text";
 import { Actor, Difference, describe } from "../../parts/change";
+import { Gaps } from "../../parts/gaps";
 import { Tree } from "../../parts/tree";
 import { Code } from "../../ui/code";
 import { Dialog, IconButton } from "../../ui/controls";
-import { Card, Empty, Notes } from "../../ui/layout";
+import { Card, Empty } from "../../ui/layout";
 import { Await } from "../../ui/status";
 
 const TICKS_MAX = 1000;
@@ -145,7 +147,7 @@ function Objects({ moment, revision, change }: { moment: Moment; revision: numbe
           {t("The namespace is too large to show in full.", "Namespaceが大きすぎるため、一部のみ表示しています。")}
         </p>
       )}
-      <Notes notes={moment.gaps.map((gap) => gap.message)} />
+      <Gaps gaps={moment.gaps} />
       {opened && <PastObject row={opened} revision={revision} onClose={() => open(null)} />}
     </>
   );

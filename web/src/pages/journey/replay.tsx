@@ -1,4 +1,5 @@
 /** The steps of one write on a time axis, which can be replayed one by one. */
+
 import { useCallback, useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { CLUSTER_SCOPE } from "../../api/cluster";
 import type { Journey, Step } from "../../api/types";
@@ -6,10 +7,11 @@ import { useCall } from "../../api/use-call";
 import { href, param, replace } from "../../lib/router";
 import { count, milliseconds, several, t } from "../../lib/text";
 import { describe } from "../../parts/change";
+import { Gaps } from "../../parts/gaps";
 import { IconButton } from "../../ui/controls";
 import { HealthBadge } from "../../ui/health";
 import { Icon } from "../../ui/icon";
-import { Card, Notes } from "../../ui/layout";
+import { Card } from "../../ui/layout";
 import { Await } from "../../ui/status";
 import { actorOf, iconOf, STAGES, StepDetail, stageName, summaryOf } from "./step";
 
@@ -98,7 +100,7 @@ function Player({ journey, show }: { journey: Journey; show(place: number): void
       <div class="with-detail">
         <Card title={t("Steps", "ステップ")}>
           <Waterfall steps={steps} place={place} isReplaying={isReplaying} show={show} />
-          <Notes notes={journey.gaps.map((gap) => gap.message)} />
+          <Gaps gaps={journey.gaps} />
         </Card>
         <StepDetail step={step} steps={journey.steps} />
       </div>

@@ -1,4 +1,5 @@
 /** A shell in a container, over the channels of `v4.channel.k8s.io`. */
+
 import { FitAddon } from "@xterm/addon-fit";
 import { Terminal as Xterm } from "@xterm/xterm";
 import { useEffect, useRef, useState } from "preact/hooks";
@@ -7,7 +8,7 @@ import { usePermissions } from "../../api/permissions";
 import type { Container, Ref } from "../../api/types";
 import { styleNonce } from "../../lib/preferences";
 import { param, setParams } from "../../lib/router";
-import { t } from "../../lib/text";
+import { t, translate } from "../../lib/text";
 import { CommandLine, Select } from "../../ui/controls";
 import { ProblemNote } from "../../ui/status";
 
@@ -74,7 +75,8 @@ function openShell(parent: HTMLElement, query: URLSearchParams, onEnd: (failure:
   socket.onmessage = ({ data }: MessageEvent<ArrayBuffer>) => {
     const bytes = new Uint8Array(data);
     if (bytes[0] !== STATUS) write(bytes.subarray(1));
-    else if (bytes.length > 1) failure = JSON.parse(new TextDecoder().decode(bytes.subarray(1))).message ?? "";
+    else if (bytes.length > 1)
+      failure = translate(JSON.parse(new TextDecoder().decode(bytes.subarray(1))).message ?? "");
   };
   socket.onclose = () => onEnd(failure);
   terminal.onData((text) => send(STDIN, text));

@@ -5,6 +5,7 @@ import posixpath
 import re
 from dataclasses import replace
 from fnmatch import fnmatchcase
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
@@ -18,6 +19,7 @@ from kajitori.images.dockerfile.plan import Inputs, plan
 from kajitori.images.dockerfile.syntax import parse
 from kajitori.images.platforms import Platform
 from kajitori.kit.errors import CommandError
+from kajitori.kit.translations import Message, rewrite
 from kajitori.learn.containers.bases import config_of, root_of, user_named
 from kajitori.learn.containers.docker.host import Host, place_of
 from kajitori.learn.containers.image_store import PLACEHOLDER_CONTENT, describe_image, full_name
@@ -31,6 +33,7 @@ from kajitori.learn.shell.utilities import options
 
 _OPTIONS = "t,tag= f,file= build-arg= target= platform= q,quiet no-cache pull rm load progress="
 """There is no cache, and a simulated image runs on every platform."""
+_NEEDS_BUILDAH = re.compile("cannot be built with buildah 0.0(.*), or install .*")
 _GAP = re.compile("not simulated|exit code: 127")
 _PLATFORM = Platform("linux", "amd64")
 
@@ -67,7 +70,7 @@ def _matching(files: FileSystem, source: str) -> list[str]:
             else ["/"]
         )
     if not (found or has_wildcards(source)):
-        raise Rejected(f'"{source}" not found: check the build context and its .dockerignore')
+        raise Rejected(Message('"{source}" not found: check the build context and its .dockerignore', source=source))
     return found
 
 
@@ -89,14 +92,20 @@ class _Builder:
         except Failure:
             image = None
         if image is None or image.is_placeholder:
-            raise Rejected(f"the base image {name} is not simulated: use one such as node, nginx, postgres or alpine")
+            raise Rejected(
+                Message(
+                    "the base image {name} is not simulated: use one such as node, nginx, postgres or alpine", name=name
+                )
+            )
         return steps.Image(name, {"config": config_of(image)})
 
     async def build(self, stage: steps.Stage) -> _Built:
         if stage in self._stages:
             return self._stages[stage]
         if stage.base is None:
-            raise CommandError(f"{self._path}: FROM scratch needs a compiled program, which is not simulated")
+            raise CommandError(
+                Message("{path}: FROM scratch needs a compiled program, which is not simulated", path=self._path)
+            )
         if isinstance(stage.base, steps.Stage):
             base, image, root = await self.build(stage.base)
             built = _Built(base, image, root_of(replace(image, root=root)))
@@ -135,9 +144,9 @@ class _Builder:
                 origin.stat(source := origin.resolve(mount.options.get("source", "/")))
                 files.mounts[mount.target] = origin.locate(source)._replace(read_only=True)
             else:
-                raise Rejected(f"this mount of the type {mount.kind} is not simulated: use COPY")
+                raise Rejected(Message("this mount of the type {kind} is not simulated: use COPY", kind=mount.kind))
         if step.script:
-            raise Rejected("a heredoc with #! is not simulated: remove that line, or COPY the script")
+            raise Rejected(Message("a heredoc with #! is not simulated: remove that line, or COPY the script"))
         files.make_directories(step.directory)
         files.user = user_named(files, step.user)
         show = self._call.err
@@ -146,16 +155,18 @@ class _Builder:
         try:
             if code := await execute(call, step.command):
                 problem = f'process "{" ".join(step.command)}" did not complete successfully: exit code: {code}'
-                raise Rejected(problem + ", perhaps because of what is not simulated" * self._has_gaps)
+                raise Rejected(
+                    problem + (Message(", perhaps because of what is not simulated") if self._has_gaps else "")
+                )
         finally:
             await machine.halt()
 
 
 def _copy(step: steps.Copy, origin: FileSystem, files: FileSystem) -> None:
     if step.excluded or step.keeps_parents or not re.fullmatch("[0-7]*", step.chmod):
-        raise Rejected("--exclude, --parents and a symbolic --chmod are not simulated: remove the flag")
+        raise Rejected(Message("--exclude, --parents and a symbolic --chmod are not simulated: remove the flag"))
     if step.instruction.keyword == "ADD" and any(re.search(r"://|\.(tar(\.\w+)?|tgz)$", each) for each in step.sources):
-        raise Rejected("ADD of a URL or an archive is not simulated: COPY the files")
+        raise Rejected(Message("ADD of a URL or an archive is not simulated: COPY the files"))
     documents = FileSystem({"/": Mount(Volume(dict(step.documents)))}, files.now)
     sources = [(origin, path) for source in step.sources for path in _matching(origin, source)]
     for holder, path in (*sources, *((documents, f"/{name}") for name, _ in step.documents)):
@@ -192,17 +203,17 @@ async def _build_content(host: Host, call: Call, flags: Flags) -> str:
 async def build(host: Host, call: Call) -> int:
     flags = options("docker build", _OPTIONS, call.arguments, 1)
     if not (flags.words and (tags := flags.every("tag"))):
-        raise Failure("docker build needs a name and a directory here: docker build -t NAME:TAG .")
+        raise Failure(Message("docker build needs a name and a directory here: docker build -t NAME:TAG ."))
     try:
         content = await _build_content(host, replace(call, err=lambda _: None) if "quiet" in flags else call, flags)
     except CommandError as error:
-        reason = re.sub("cannot be built with buildah 0.0(.*), or install .*", r"is not simulated\1", str(error))
+        reason = rewrite(str(error), partial(_NEEDS_BUILDAH.sub, r"is not simulated\1"))
         is_gap, notices = bool(_GAP.search(reason)), host.shared.notices
         if not (is_gap and host.images.content(place_of(call), tags[0]) == PLACEHOLDER_CONTENT):
             offer = f"\n[{notices.text('offer', tags[0])}]" * is_gap
-            raise Failure(f"ERROR: failed to build: {reason}{offer}") from None
+            raise Failure("ERROR: failed to build: " + reason + offer) from None
         # The learner has accepted the offer, so a script that builds can go on.
-        call.err(f"WARN: {reason}\n[{notices.text('placeholder', tags[0])}]\n")
+        call.err("WARN: " + reason + f"\n[{notices.text('placeholder', tags[0])}]\n")
         content = PLACEHOLDER_CONTENT
     for tag in tags:
         image_id = host.images.put(place_of(call), tag, content)

@@ -5,6 +5,7 @@ from dataclasses import replace
 from functools import partial
 
 from kajitori.kit.tables import aligned
+from kajitori.kit.translations import Message
 from kajitori.learn.containers.bases import root_of
 from kajitori.learn.containers.docker import run
 from kajitori.learn.containers.docker.build import build
@@ -37,7 +38,7 @@ def _local(host: Host, call: Call, word: str) -> tuple[str, str]:
 def _format_image(template: str, repository: str, tag: str, image_id: str) -> str:
     line = template.replace("{{.Repository}}", repository).replace("{{.Tag}}", tag).replace("{{.ID}}", image_id)
     if "{{" in line or template.startswith(("table", "json")):
-        raise Failure("docker images: --format takes only {{.Repository}}, {{.Tag}} and {{.ID}} here", 2)
+        raise Failure(Message("docker images: --format takes only {{.Repository}}, {{.Tag}} and {{.ID}} here"), 2)
     return line.replace("\\t", "\t")
 
 
@@ -143,7 +144,7 @@ async def placeholder(host: Host, call: Call) -> int:
         real = [image for each in held if (image := host.images.open(each, name)) and not image.is_placeholder]
         # A built image may lack a package that it needs, so a placeholder can replace it.
         if host.shared.registry.find(name) or (real and "delete" in flags):
-            raise Failure(f"placeholder: the playground has the image {name} itself")
+            raise Failure(Message("placeholder: the playground has the image {name} itself", name=name))
         for place in Place:
             if "delete" in flags:
                 host.images.remove(place, name)

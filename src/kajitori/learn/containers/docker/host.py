@@ -94,6 +94,7 @@ class Host:
             pace=Pace(shared.clock, STEP_S, shared.turns),
             report_missing=report_missing,
             report_gap=partial(report, "gap"),
+            language=lambda: self.shared.notices.language,
             is_busybox=image.is_busybox,
             image=image,
             resources=Resources(),

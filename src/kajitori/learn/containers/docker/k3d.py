@@ -2,6 +2,7 @@
 
 import re
 
+from kajitori.kit.translations import Message
 from kajitori.learn.containers.docker.host import Host
 from kajitori.learn.containers.docker.kind import list_clusters, load_images, map_ports
 from kajitori.learn.shell.call import Call, Failure
@@ -21,7 +22,12 @@ def _context_name(words: list[str]) -> str:
 
 def _parse_port(mapping: str) -> tuple[int, int]:
     if not (found := re.fullmatch(r"([0-9]{1,5}):([0-9]{1,5})(/tcp)?(@.+)?", mapping)):
-        raise Failure(f"k3d: --port {mapping} is not available here: use HOST_PORT:NODE_PORT@loadbalancer", 2)
+        raise Failure(
+            Message(
+                "k3d: --port {mapping} is not available here: use HOST_PORT:NODE_PORT@loadbalancer", mapping=mapping
+            ),
+            2,
+        )
     return int(found[1]), int(found[2])
 
 

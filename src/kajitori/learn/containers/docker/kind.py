@@ -3,6 +3,7 @@
 from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import name_of
 from kajitori.api.yaml_documents import YamlError, load_yaml, yaml_problem
+from kajitori.kit.translations import Message
 from kajitori.learn.containers.docker.host import Host
 from kajitori.learn.containers.image_store import Place
 from kajitori.learn.shell.call import Call, Failure
@@ -52,7 +53,11 @@ async def _read_config(call: Call, path: str) -> tuple[str, dict[int, int]]:
         raise Failure(f"kind: {path}: invalid YAML: {yaml_problem(error)}") from None
     except (AttributeError, KeyError, OverflowError, TypeError, ValueError):
         shape = "nodes: [{extraPortMappings: [{containerPort: 30080, hostPort: 8080}]}]"
-        raise Failure(f"kind: {path} is not a cluster configuration: it should have the form `{shape}`") from None
+        raise Failure(
+            Message(
+                "kind: {path} is not a cluster configuration: it should have the form `{shape}`", path=path, shape=shape
+            )
+        ) from None
 
 
 async def _create_cluster(host: Host, call: Call, arguments: list[str]) -> None:

@@ -10,6 +10,7 @@ from kajitori.api.objects.components import is_component_pod
 from kajitori.api.objects.pods import node_name
 from kajitori.apiserver.streams.kubelets import node_host
 from kajitori.kit.tables import aligned
+from kajitori.kit.translations import Message
 from kajitori.kubelet.pods.state import reported_containers
 from kajitori.learn.containers.bases import root_of
 from kajitori.learn.containers.docker.host import Host
@@ -34,9 +35,9 @@ async def _crictl(host: Host, call: Call) -> int:
             rows = [("IMAGE", "STATE", "NAME", "POD", "NAMESPACE")]
             rows += [(each["image"], "Running", each["name"], name_of(pod), namespace_of(pod)) for pod, each in running]
         case _:
-            raise Failure("crictl: only `images` and `ps` are available here, without flags", 2)
+            raise Failure(Message("crictl: only `images` and `ps` are available here, without flags"), 2)
     call.out("".join(f"{line}\n" for line in aligned(rows)))
-    call.machine.report_gap("crictl: IDs, sizes, components, and pulled images that are not in use")
+    call.machine.report_gap(Message("crictl: IDs, sizes, components, and pulled images that are not in use"))
     return 0
 
 

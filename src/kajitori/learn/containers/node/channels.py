@@ -8,6 +8,7 @@ from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
 
+from kajitori.kit.translations import Message
 from kajitori.learn.containers.machine import machine_of, not_simulated
 from kajitori.learn.containers.network import ANY_ADDRESS, Loopback
 from kajitori.learn.shell.call import Call
@@ -25,7 +26,7 @@ _CODES: dict[Fault | None, str] = {
     Fault.TIMEOUT: "ETIMEDOUT",
     Fault.EMPTY: "ECONNRESET",
 }
-_CLOSED = failed(Fault.EMPTY, "the server has closed the connection")
+_CLOSED = failed(Fault.EMPTY, Message("the server has closed the connection"))
 _Pairs = list[list[str]]
 
 
@@ -49,7 +50,7 @@ class Channels:
 
     def _resources_of(self, number: int) -> ExitStack:
         if len(self._open) >= CHANNELS_MAX:
-            raise not_simulated(self._call, f"a process with more than {CHANNELS_MAX} connections")
+            raise not_simulated(self._call, Message("a process with more than {limit} connections", limit=CHANNELS_MAX))
         self.close(number)
         return self._open.setdefault(number, ExitStack())
 
@@ -86,7 +87,7 @@ class Channels:
             return Response(200)
         if request.url.scheme != scheme:
             fault = Fault.NOT_SIMULATED if scheme == "tcp" else Fault.EMPTY
-            return failed(fault, f"the server on this port does not speak {request.url.scheme}")
+            return failed(fault, Message("the server on this port does not speak {scheme}", scheme=request.url.scheme))
         if len(self._open) >= CHANNELS_MAX // 2:
             return _CLOSED
         number = next(self._numbers)
@@ -148,7 +149,9 @@ class Channels:
             self._post(number, "connect", self._machine.network.address_of(host))
             if not socket.peer.is_accepted:
                 if await socket.peer.read():
-                    self._machine.report_gap(f"raw TCP data for the server at {host}:{port}")
+                    self._machine.report_gap(
+                        Message("raw TCP data for the server at {host}:{port}", host=host, port=port)
+                    )
                 socket.close()
             await self._relay(number, socket)
 
@@ -170,7 +173,7 @@ class Channels:
             network = self._machine.network
             addresses = await network.resolve(host)
             if not addresses and network.is_outside(host):
-                self._machine.report_gap(f"the Internet ({host})")
+                self._machine.report_gap(Message("the Internet ({host})", host=host))
             self._post(number, "addresses", addresses)
 
         self._start(number, look_up)

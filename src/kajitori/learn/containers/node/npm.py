@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import partial
 
 from kajitori.api.meta import Object
+from kajitori.kit.translations import Message
 from kajitori.learn.containers.machine import not_simulated
 from kajitori.learn.containers.node.packages import NAMES, Package, find_package
 from kajitori.learn.shell.call import TERM, Call, Failure
@@ -44,7 +45,7 @@ async def run(call: Call) -> int:
         case ["cache", "clean"]:
             pass
         case ["config", "set", *_]:
-            call.err("npm warn the playground ignores npm's configuration\n")
+            call.err(Message("npm warn the playground ignores npm's configuration") + "\n")
         case _:
             raise not_simulated(call, " ".join((call.name, *flags.words)))
     return 0
@@ -88,7 +89,14 @@ def _install(call: Call, flags: Flags, named: list[str]) -> None:
         wanted.setdefault("body-parser", "")
     for name, version in wanted.items():
         if (package := find_package(name, str(version))) is None:
-            call.err(f"npm warn skipped {name}: it is not available in the playground, which has {', '.join(NAMES)}\n")
+            call.err(
+                Message(
+                    "npm warn skipped {name}: it is not available in the playground, which has {names}",
+                    name=name,
+                    names=", ".join(NAMES),
+                )
+                + "\n"
+            )
             continue
         _place(call, "/usr/local/lib/node_modules" if "global" in flags else "node_modules", package)
         call.out(f"added {name}@{package.version} (the playground's version)\n")

@@ -10,6 +10,7 @@ from functools import partial
 
 from kajitori.api.meta import Object
 from kajitori.kit.clock import within
+from kajitori.kit.translations import Message
 from kajitori.learn.containers.bases import version_of
 from kajitori.learn.containers.engine_process import EngineProcess, start_process
 from kajitori.learn.containers.machine import machine_of, not_simulated
@@ -68,7 +69,9 @@ class _Process:
     def _obey(self, reply: Object) -> None:
         self._ended_ms = self._machine.clock.now() * 1000
         if len(self._events) > _EVENTS_MAX:
-            raise not_simulated(self._call, f"a process with more than {_EVENTS_MAX} unhandled events")
+            raise not_simulated(
+                self._call, Message("a process with more than {limit} unhandled events", limit=_EVENTS_MAX)
+            )
         try:
             for name, *values in map(json.loads, reply["actions"]):
                 self._actions[name](*values)
@@ -96,10 +99,12 @@ class _Process:
         if number := signal_number(name):
             self._machine.processes[pid].signal(number)
 
-    def _gap(self, what: str) -> None:
-        if len(self._gaps) < _GAPS_MAX and (text := printable(what[:200])) not in self._gaps:
+    def _gap(self, what: str, name: str = "") -> None:
+        """`what` is the id of a message, whose only field is `name`."""
+        text = Message(printable(what[:200]), name=printable(name[:200]))
+        if len(self._gaps) < _GAPS_MAX and text not in self._gaps:
             self._gaps.add(text)
-            self._machine.report_gap(f"node: {text}")
+            self._machine.report_gap("node: " + text)
 
 
 def _describe_machine(call: Call) -> Object:
@@ -130,7 +135,7 @@ async def run(call: Call) -> int:
         return 0
     for name in ("NODE_OPTIONS", "TZ"):
         if call.env.get(name, "UTC") != "UTC":
-            machine.report_gap(f"node: the variable {name}")
+            machine.report_gap(Message("node: the variable {name}", name=name))
     words = flags.words
     if "eval" in flags or "print" in flags:
         start |= {"source": flags.text("eval", flags.text("print")), "prints": "print" in flags}
@@ -138,7 +143,7 @@ async def run(call: Call) -> int:
         words[0] = posixpath.normpath(call.path(words[0]))
         start |= {"source": None, "file": words[0]}
     elif isinstance(call.stdin, Keyboard):
-        raise not_simulated(call, "node without a file or -e (the REPL)")
+        raise not_simulated(call, Message("node without a file or -e (the REPL)"))
     else:
         start["source"] = await call.read()
     process = _Process(call)

@@ -3,6 +3,7 @@
 import secrets
 from base64 import b64decode, b64encode
 
+from kajitori.kit import translations
 from kajitori.learn.containers.engine_process import EngineProcess
 from kajitori.learn.containers.postgres.wire import Message, SqlError, identifier, join_texts, rows_of, split_messages
 from kajitori.learn.containers.volumes import PACKED
@@ -48,7 +49,8 @@ class Backend:
         reply = await self._engine.exchange({"op": "execute", "data": data})
         self.is_changed = reply["isChanged"]
         if reply["pieces"] is None:
-            raise SqlError("54000", "the playground returns at most 8 MiB for a query: add a LIMIT")
+            limit = translations.Message("the playground returns at most 8 MiB for a query: add a LIMIT")
+            raise SqlError("54000", translations.translate(limit, self._engine.language))
         return split_messages(b"".join(map(b64decode, reply["pieces"])))[0]
 
     async def query(self, *statements: str) -> list[list[str]]:

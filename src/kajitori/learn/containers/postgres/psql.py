@@ -1,5 +1,6 @@
 """`psql`. SQL goes to the server as it is written."""
 
+from kajitori.kit import translations
 from kajitori.learn.containers.machine import not_simulated
 from kajitori.learn.containers.postgres import catalog
 from kajitori.learn.containers.postgres.backend import MAJOR
@@ -39,7 +40,7 @@ class _Psql:
 
     def _set_variable(self, name: str, text: str) -> None:
         if name != "ON_ERROR_STOP":
-            raise not_simulated(self._call, f"psql: the variable {name}")
+            raise not_simulated(self._call, translations.Message("psql: the variable {name}", name=name))
         self.stops_on_error = text.lower() not in ("0", "off", "false")
 
     async def run_sql(self, sql: str, source: Input) -> bool:
@@ -173,7 +174,7 @@ async def run(call: Call) -> int:
         call.out(f"psql (PostgreSQL) {MAJOR} (simulated)\n")
         return 0
     if "command" in flags and "file" in flags:
-        raise not_simulated(call, "psql with both -c and -f")
+        raise not_simulated(call, translations.Message("psql with both -c and -f"))
     target = target_of(call, flags, *(flags.words or ["postgres"] * ("list" in flags)))
     if "password" in flags:
         target["password"] = await ask_password(call, "Password: ")

@@ -5,6 +5,7 @@ import time
 from contextlib import ExitStack
 from dataclasses import replace
 
+from kajitori.kit.translations import Message
 from kajitori.learn.containers.engine_process import start_process
 from kajitori.learn.containers.machine import machine_of, not_simulated
 from kajitori.learn.containers.postgres.backend import MAJOR, Backend
@@ -128,7 +129,7 @@ class _Server:
         names = self._machine.files.names(_SCRIPTS) if self._machine.files.kind(_SCRIPTS) else []
         for path in (f"{_SCRIPTS}/{name}" for name in names if name[0] != "."):
             if path.endswith((".sql.gz", ".sql.xz", ".sql.zst")):
-                raise not_simulated(call, f"the compressed script {path}")
+                raise not_simulated(call, Message("the compressed script {path}", path=path))
             runner = runners.get(path.rpartition(".")[2])
             call.out(f"/usr/local/bin/docker-entrypoint.sh: {'running' if runner else 'ignoring'} {path}\n")
             if runner and (code := await execute(call, [*runner, path])):
@@ -137,7 +138,9 @@ class _Server:
 
     async def _accept(self, request: Request) -> Response:
         if request.method != CONNECT:
-            return failed(Fault.EMPTY, f"the server on this port does not speak {request.url.scheme}")
+            return failed(
+                Fault.EMPTY, Message("the server on this port does not speak {scheme}", scheme=request.url.scheme)
+            )
         if request.socket:
             request.socket.is_accepted = True
             connection = Connection(request.socket)

@@ -10,6 +10,7 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 
+from kajitori.kit import translations
 from kajitori.learn.containers.postgres import wire
 from kajitori.learn.containers.postgres.backend import Backend
 from kajitori.learn.containers.postgres.passwords import is_correct
@@ -25,6 +26,12 @@ _REMEMBERED_MAX = 1000
 _CUSTOM_SETTING = re.compile(rb"(?i)\bset(?:\s+session)?(?:\s+|_config\s*\(\s*')(\w+\.\w+)")
 _TIMEOUT = re.compile(rb"\b(statement|transaction|session)_timeout\W+(?i:to\W+)?[1-9]")
 _HANGS = re.compile(r"(?i)\b(to|from)\s+program\s*e?'")
+_LOST = (
+    translations.Message("a temporary table"),
+    translations.Message("an advisory lock"),
+    translations.Message("a cursor WITH HOLD"),
+)
+"""What `_STATE` names in words."""
 _STATE = """
 SELECT 'setting', name, setting FROM pg_catalog.pg_settings WHERE source = 'session' AND name !~ '^transaction_'
 UNION ALL SELECT 'setting', name, current_setting(name, true) FROM unnest(ARRAY[{names}]) name
@@ -88,7 +95,7 @@ class Sessions:
         connection.socket.close()
 
     def _not_simulated(self, what: str) -> SqlError:
-        self._machine.report_gap(f"postgres: {what}")
+        self._machine.report_gap("postgres: " + what)
         return SqlError("0A000", f"not simulated in the playground: {what}")
 
     def _report_timeouts(self, message: Message) -> None:
@@ -102,7 +109,7 @@ class Sessions:
         words = Message(b"", first.body[4:]).texts
         given = {name: text for name, text in zip(words[::2], words[1::2], strict=False) if name}
         if first.body[:4] != wire.VERSION or given.keys() & {"options", "replication"}:
-            raise self._not_simulated("cancel requests, replication and connection options")
+            raise self._not_simulated(translations.Message("cancel requests, replication and connection options"))
         self._report_timeouts(first)
         if not (is_local and given.get("application_name") == ENTRYPOINT and self._backend.database):
             await self.is_ready.wait()
@@ -141,14 +148,16 @@ class Sessions:
         for each in (each for each in messages if each.kind in b"QP"):
             name, sql, *_ = (*[""] * (each.kind == b"Q"), *each.texts, "")
             if messages[-1].kind != b"c" and "stdin" in sql.lower() and any(map(reads_input, split_statements(sql))):
-                raise self._not_simulated("COPY FROM STDIN, except from psql")
+                raise self._not_simulated(translations.Message("COPY FROM STDIN, except from psql"))
             if _HANGS.search(sql):
-                raise self._not_simulated("COPY with PROGRAM")
+                raise self._not_simulated(translations.Message("COPY with PROGRAM"))
             self._report_timeouts(each)
             session.custom_names.update(found.decode() for found in _CUSTOM_SETTING.findall(each.body))
             session.prepared[name] = each
         if len(session.prepared) + len(session.custom_names) > _REMEMBERED_MAX:
-            raise self._not_simulated(f"more than {_REMEMBERED_MAX} prepared statements and settings")
+            raise self._not_simulated(
+                translations.Message("more than {limit} prepared statements and settings", limit=_REMEMBERED_MAX)
+            )
         return messages
 
     async def _run_transaction(self, session: _Session, messages: list[Message]) -> None:
@@ -184,7 +193,9 @@ class Sessions:
 
         def report_wait() -> None:
             if self._waits_for_client:
-                self._machine.report_gap("postgres: concurrent transactions (all wait for the open one)")
+                self._machine.report_gap(
+                    translations.Message("postgres: concurrent transactions (all wait for the open one)")
+                )
 
         timer = self._machine.clock.call_later(_BLOCKED_S, report_wait)
         async with self._lock:
@@ -219,6 +230,7 @@ class Sessions:
     async def _put_aside(self, session: _Session) -> None:
         rows = await self._backend.query(_STATE.format(names=", ".join(map(literal, (*session.custom_names, "role")))))
         if lost := next((what for kind, _, what in rows if kind == "lost"), ""):
-            raise self._not_simulated(f"{lost} while another connection is used")
+            what = next((each for each in _LOST if each == lost), lost)
+            raise self._not_simulated(translations.Message("{what} while another connection is used", what=what))
         session.settings = {name: text for kind, name, text in rows if kind == "setting"}
         session.parked = [session.prepared[name] for kind, name, _ in rows if kind == "prepared"]

@@ -4,6 +4,7 @@ import re
 from itertools import count, islice
 
 from kajitori.api.kinds.core import POD
+from kajitori.kit.translations import Message
 from kajitori.learn.containers import dns
 from kajitori.learn.containers.machine import machine_of, not_simulated
 from kajitori.learn.shell.call import Call, Failure
@@ -19,13 +20,13 @@ _DNS_TIMEOUT_S = 5
 async def _reach_dns(call: Call, host: str, server: str) -> None:
     network = machine_of(call).network
     if (server := server or network.dns_server) != dns.SERVER:
-        call.machine.report_gap(f"the DNS server {server}")
+        call.machine.report_gap(Message("the DNS server {server}", server=server))
     if server != dns.SERVER or not await network.reaches_dns():
         await call.machine.pace.sleep(_DNS_TIMEOUT_S)
         call.out(";; connection timed out; no servers could be reached\n\n")
         raise Failure("")
     if not network.address_of(host) and network.is_outside(host):
-        call.machine.report_gap(f"the Internet ({host})")
+        call.machine.report_gap(Message("the Internet ({host})", host=host))
 
 
 def _records(records: dns.Records) -> str:
@@ -93,7 +94,7 @@ async def getent(call: Call) -> int:
     network, host = machine_of(call).network, call.arguments[1]
     records, addresses = network.search(host) or dns.Records(host), await network.resolve(host)
     if not addresses and network.is_outside(host):
-        call.machine.report_gap(f"the Internet ({host})")
+        call.machine.report_gap(Message("the Internet ({host})", host=host))
     call.out("".join(f"{each:15} {records.alias or records.name}\n" for each in addresses))
     return 0 if addresses else 2
 
@@ -101,7 +102,7 @@ async def getent(call: Call) -> int:
 async def nc(call: Call) -> int:
     flags = options("nc", "z v n w= l p= k u", call.arguments)
     if flags.given.keys() - {"v", "n", "w"} != {"z"} or len(flags.words) != 2 or not flags.words[1].isdecimal():
-        raise not_simulated(call, "nc without -z HOST PORT")
+        raise not_simulated(call, Message("nc without -z HOST PORT"))
     host, port = flags.words[0], int(flags.words[1])
     request = Request(HttpRequest("tcp", host, port, "/", ""), CONNECT)
     [response] = await send(call, request, parse_seconds(call, flags.text("w", "0")))

@@ -3,6 +3,7 @@
 from ipaddress import ip_address
 
 from kajitori.kit.tables import aligned
+from kajitori.kit.translations import Message
 from kajitori.learn.containers.machine import machine_of, not_simulated
 from kajitori.learn.shell.call import Call
 
@@ -55,7 +56,7 @@ async def ss(call: Call) -> int:
     if not (letters <= set("-alnptu") and letters & set("al") and "t" in letters):
         raise not_simulated(call, f"ss {' '.join(call.arguments)}".strip())
     if "p" in letters:
-        call.machine.report_gap("ss: the processes of sockets")
+        call.machine.report_gap(Message("ss: the processes of sockets"))
     rows = [("Netid", "State", "Recv-Q", "Send-Q", "Local Address:Port", "Peer Address:Port")]
     ports = sorted(machine_of(call).network.listeners)
     rows += [("tcp", "LISTEN", "0", "511", f"0.0.0.0:{port}", "0.0.0.0:*") for port in ports]

@@ -1,5 +1,6 @@
 """`apt-get`, `apk` and `dnf`, which can install the programs that the playground has."""
 
+from kajitori.kit.translations import Message
 from kajitori.learn.containers.machine import machine_of, not_simulated
 from kajitori.learn.shell.call import Call
 from kajitori.learn.shell.processes import STUB
@@ -30,7 +31,7 @@ async def run(call: Call) -> int:
         call.out(f"Nothing is downloaded. The simulated packages are: {' '.join(sorted(_PACKAGES))}\n")
     for name in () if verb == "clean" else names:
         if name not in _PACKAGES:
-            call.err(f"W: skipped {name}: it is not available in the playground\n")
+            call.err(Message("W: skipped {name}: it is not available in the playground", name=name) + "\n")
             machine_of(call).report_gap(f"{call.name} {verb} {name}")
             continue
         for program in _PACKAGES[name]:

@@ -11,6 +11,7 @@ from fnmatch import fnmatchcase
 from functools import partial
 from urllib.parse import parse_qsl, unquote
 
+from kajitori.kit.translations import Message
 from kajitori.learn.containers.bases import version_of
 from kajitori.learn.containers.images import expand
 from kajitori.learn.containers.machine import machine_of, not_simulated
@@ -52,13 +53,15 @@ async def accept(call: Call, respond: Listener, scheme: str, request: Request) -
     if request.method == CONNECT:
         return Response(200)
     if request.url.scheme != scheme:
-        return failed(Fault.EMPTY, f"the server on this port does not speak {request.url.scheme}")
+        return failed(
+            Fault.EMPTY, Message("the server on this port does not speak {scheme}", scheme=request.url.scheme)
+        )
     if not request.headers.get("user-agent", "").startswith("kube-"):
         await machine.compute(machine.image.server.request_cpu_s)
     with suppress(Failure, BrokenPipe, OSError):
         if call.pid in machine.processes:
             return await respond(request)
-    return failed(Fault.EMPTY, "the server has closed the connection")
+    return failed(Fault.EMPTY, Message("the server has closed the connection"))
 
 
 async def until_stopped(call: Call) -> None:
@@ -160,7 +163,9 @@ class _Described:
                 self._settings["port"] = str(port)
                 scheme = "http" if server.root or server.responses else ""
                 if not scheme:
-                    self._machine.report_gap(f"{server.name} (it only accepts connections on port {port})")
+                    self._machine.report_gap(
+                        Message("{name} (it only accepts connections on port {port})", name=server.name, port=port)
+                    )
                 stack.enter_context(self._machine.listening(port, partial(accept, call, self._respond, scheme)))
             call.out(as_lines(expand(server.logs, self._variables())))
             await until_stopped(call)

@@ -2,6 +2,7 @@
 
 import math
 
+from kajitori.kit.translations import Message
 from kajitori.learn.containers.machine import machine_of, not_simulated
 from kajitori.learn.shell.call import Call, Failure
 from kajitori.learn.shell.file_programs import account_names
@@ -55,7 +56,7 @@ async def clear(_call: Call) -> int:
 async def sudo(call: Call) -> int:
     """Only for root, so it changes nothing."""
     if call.machine.files.user.uid:
-        raise not_simulated(call, "sudo for other users than root")
+        raise not_simulated(call, Message("sudo for other users than root"))
     words = leading_options(call, "E i s").words
     return await become(call, ["bash"] if words in ([], ["su"], ["su", "-"]) else words)
 
@@ -91,7 +92,7 @@ async def df(call: Call) -> int:
     """The sizes are the playground's own limits."""
     flags, files = options("df", "h k", call.arguments), call.machine.files
     points = [_mount_point(files, call.path(word)) for word in flags.words] or list(files.mounts)
-    call.machine.report_gap("df: the sizes of disks and volumes")
+    call.machine.report_gap(Message("df: the sizes of disks and volumes"))
     call.out(f"Filesystem {'Size' if 'h' in flags else '1K-blocks':>10}       Used  Available Use% Mounted on\n")
     for point in points:
         total, used = (volume := files.mounts[point].volume).size_max >> 10, volume.size >> 10

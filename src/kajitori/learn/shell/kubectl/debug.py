@@ -6,6 +6,7 @@ from copy import deepcopy
 from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object, uid_of
 from kajitori.api.values.go_text import quoted
+from kajitori.kit.translations import Message
 from kajitori.learn.shell.kubectl.command import STRATEGIC, Kubectl, Target
 from kajitori.learn.shell.kubectl.errors import Error
 from kajitori.learn.shell.kubectl.streams import attach_when_started, attaches, select_one
@@ -50,9 +51,15 @@ def _profile(k: Kubectl) -> str:
 def _check_flags(k: Kubectl, target: Target) -> None:
     flags, is_copy = k.flags, "copy-to" in k.flags
     if target.kind.kind not in ("Pod", "Node") or (is_copy and target.kind.kind == "Node"):
-        raise Error(f"debugging a {target.kind.kind} in this way is not available here")
+        raise Error(Message("debugging a {kind} in this way is not available here", kind=target.kind.kind))
     if _profile(k) not in _PROFILES:
-        raise Error(f"the profile {quoted(_profile(k))} is not available here: choose from {', '.join(_PROFILES)}")
+        raise Error(
+            Message(
+                "the profile {k} is not available here: choose from {profiles}",
+                k=quoted(_profile(k)),
+                profiles=", ".join(_PROFILES),
+            )
+        )
     for name in ("replace", "same-node", "set-image"):
         if name in flags and not is_copy:
             raise Error(f"--{name} may only be used with --copy-to.")

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from kajitori.api.errors import Invalid, StatusError, Unauthorized
 from kajitori.api.values.go_text import quoted
 from kajitori.client.interface import Disconnected
+from kajitori.kit import translations
 
 
 class Error(Exception):
@@ -20,15 +21,17 @@ class _Unavailable(Error):
 
     def __init__(self, english: str, japanese: str) -> None:
         super().__init__(english)
-        self.japanese = japanese or english
+        self.japanese = japanese
 
 
-def unavailable(what: str, fix: str = "", *, ja: str = "") -> Error:
+def unavailable(what: str, fix: str = "", *, ja: str) -> Error:
     return _Unavailable(f"{what} is not available here" + (f": {fix}" if fix else ""), ja)
 
 
 def translate(error: Exception, language: str) -> Exception:
-    return Error(error.japanese if language == "ja" else str(error)) if isinstance(error, _Unavailable) else error
+    if isinstance(error, _Unavailable):
+        return Error(error.japanese if language == "ja" else str(error))
+    return Error(translations.translate(str(error), language)) if type(error) is Error else error
 
 
 def from_source(error: StatusError, action: str, source: str) -> StatusError:

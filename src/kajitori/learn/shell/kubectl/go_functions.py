@@ -10,6 +10,7 @@ from typing import Any
 from urllib.parse import quote_plus
 
 from kajitori.api.values.go_text import TYPES, go_text, quoted
+from kajitori.kit.translations import Message
 
 _VERB = re.compile(r"%([-+0]*)([0-9]{0,3})(?:\.([0-9]{1,2}))?(.?)", re.DOTALL)
 _VERBS = {str: "sqv", bool: "tv", int: "dv", float: "fev", type(None): "v"}
@@ -81,7 +82,7 @@ def _printf(layout: str, *values: Any) -> str:
         if verb[4] == "%":
             return "%"
         if verb[4] not in tuple("sqvtdfe"):
-            raise ValueError(f"the verb {verb[0]} is not available here")
+            raise ValueError(Message("the verb {verb} is not available here", verb=verb[0]))
         return _format_value(verb, rest.pop(0)) if rest else f"%!{verb[4]}(MISSING)"
 
     text = _VERB.sub(replace, layout)

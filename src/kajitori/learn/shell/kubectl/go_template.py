@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from kajitori.api.values.go_text import TYPES, go_text, quoted
+from kajitori.kit.translations import Message
 from kajitori.learn.shell.kubectl.go_functions import FUNCTIONS
 
 STEPS_MAX, CHARACTERS_MAX = 500_000, 16 << 20
@@ -118,7 +119,7 @@ def _parse_operand(token: str) -> _Operand:
     if token in (*FUNCTIONS, "and", "or"):
         return _Operand("function", token)
     if token in ("define", "template", "block", "call", "html", "js"):
-        raise TemplateError(f"{quoted(token)} is not available here")
+        raise TemplateError(Message("{token} is not available here", token=quoted(token)))
     if token.isidentifier():
         raise TemplateError(f"function {quoted(token)} not defined")
     if (reference := _REFERENCE.fullmatch(token)) is not None:
@@ -236,4 +237,4 @@ def _call(name: str, arguments: Iterator[Any]) -> Any:
     except TypeError:
         raise TemplateError(f"wrong number or type of args for {name}") from None
     except ValueError as error:
-        raise TemplateError(f"error calling {name}: {error}") from None
+        raise TemplateError(f"error calling {name}: " + str(error)) from None

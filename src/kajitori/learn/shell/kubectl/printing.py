@@ -115,13 +115,13 @@ def _go_template(text: str) -> Printer:
     try:
         template = Template(text)
     except TemplateError as error:
-        raise Error(f"error parsing template {text}, template: output:1: {error}\n") from None
+        raise Error(f"error parsing template {text}, template: output:1: " + str(error) + "\n") from None
 
     def execute(obj: Object) -> str:
         try:
             return template.execute(obj)
         except TemplateError as error:
-            raise Error(f"error executing template {quoted(text)}: {error}") from None
+            raise Error(f"error executing template {quoted(text)}: " + str(error)) from None
 
     return execute
 

@@ -6,6 +6,7 @@ from contextlib import aclosing
 from kajitori.api.errors import StatusError
 from kajitori.api.meta import Object, name_of
 from kajitori.api.values.regexes import BadPattern, compiled, matches
+from kajitori.kit.translations import Message
 from kajitori.learn.shell.call import Call, Failure
 from kajitori.learn.shell.kubectl.auth import log_in
 from kajitori.learn.shell.kubectl.command import Kubectl, Target
@@ -79,7 +80,7 @@ async def _parse_query(k: Kubectl) -> tuple[str, str]:
 
 async def _tail(k: Kubectl) -> None:
     if len(k.flags.every("namespace")) > 1:
-        raise Error("several namespaces are not available here: give one, or -A")
+        raise Error(Message("several namespaces are not available here: give one, or -A"))
     note_other_kubeconfig(k.call)
     await log_in(k)
     pattern, selector = await _parse_query(k)
@@ -114,5 +115,5 @@ async def run(call: Call) -> int:
     try:
         await _tail(Kubectl(call, "logs", flags))
     except (Error, BadPattern) as error:
-        raise Failure(f"stern: {error}") from None
+        raise Failure("stern: " + str(error)) from None
     return 0

@@ -9,6 +9,7 @@ from typing import Any
 
 from kajitori.api.meta import Object, ObjectKey, spec_of
 from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
+from kajitori.kit.translations import Message
 from kajitori.network.addresses import is_port
 from kajitori.network.envoy.resources.retries import Retry, retry_policy
 from kajitori.network.envoy.resources.scripts import STATE
@@ -109,12 +110,12 @@ def find_upstream(
     key = ObjectKey(backend.namespace, backend.service)
     service = service_at(key)
     if service is None:
-        return f"Service {key} does not exist"
+        return Message("Service {key} does not exist", key=key)
     spec = spec_of(service)
     transport = "UDP" if settings.protocol == "UDP" else "TCP"
     port = _port_of(spec, backend.port, transport)
     if port is None:
-        return f"Service {key} has no {transport} port {backend.port}"
+        return Message("Service {key} has no {transport} port {port}", key=key, transport=transport, port=backend.port)
     name, external, fixed_port = f"{key}/{port['port']}", "", 0
     if spec.get("type") == "ExternalName":
         number = port["targetPort"] if is_port(port.get("targetPort")) else port["port"]
@@ -165,11 +166,11 @@ def _follow(
         inside = service_named(name, domain)
         if inside is None:
             if is_own_machine(name):
-                return f"Service {key} points to {name}, the node itself"
+                return Message("Service {key} points to {name}, the node itself", key=key, name=name)
             return name, outside(name), {"port": number}, number
         service = service_at(inside)
         if service is None:
-            return f"Service {key} points to Service {inside}, which does not exist"
+            return Message("Service {key} points to Service {inside}, which does not exist", key=key, inside=inside)
         spec = spec_of(service)
         if spec.get("type") == "ExternalName":
             continue
@@ -177,8 +178,14 @@ def _follow(
             return "", inside, {"port": number}, number
         if port := _port_of(spec, str(number), transport):
             return "", inside, port, 0
-        return f"Service {inside}, to which {key} points, has no {transport} port {number}"
-    return f"Service {key} points to a cycle of ExternalName Services"
+        return Message(
+            "Service {inside}, to which {key} points, has no {transport} port {port}",
+            inside=inside,
+            key=key,
+            transport=transport,
+            port=number,
+        )
+    return Message("Service {key} points to a cycle of ExternalName Services", key=key)
 
 
 def service_named(name: str, domain: str = CLUSTER_DOMAIN) -> ObjectKey | None:

@@ -1,0 +1,106 @@
+"""Texts that can be shown in another language.
+
+    fix = Message("tolerate the taint {taint}", taint=key)
+
+As in gettext, the English template is the id. `LANGUAGE.json` has the translation of each id, with the same fields.
+A field may be a message too. Any other text stays as it is, and so does a message that has become a plain string
+again, as in an f-string: compose messages with fields, `+` and `join`, and change them with `rewrite`.
+"""
+
+import json
+import re
+from collections.abc import Callable, Iterable, Mapping
+from functools import cache
+from pathlib import Path
+from typing import Any, Self
+
+LANGUAGES = ("ja",)
+"""Those besides English."""
+FIELD = re.compile(r"\{(\w+)\}")
+
+
+class Message(str):
+    """The English text, which also knows its id and its fields."""
+
+    id: str
+    fields: Mapping[str, str]
+    translations: Mapping[str, str] = {}
+    """By language, for a text that has its own table, as a finding of `why` does."""
+
+    def __new__(cls, id: str, /, **fields: object) -> Self:
+        texts = {name: str(value) for name, value in fields.items()}
+        message = super().__new__(cls, fill(id, texts))
+        message.id, message.fields = id, texts
+        return message
+
+    def __getnewargs_ex__(self) -> tuple[tuple[str], dict[str, str]]:
+        return (self.id,), dict(self.fields)
+
+    def __str__(self) -> str:
+        """So `str(error)` is still a message if the error was raised with one."""
+        return self
+
+    def __add__(self, other: str) -> "Message":
+        return Message("{first}{second}", first=self, second=other)
+
+    def __radd__(self, other: str) -> "Message":
+        return Message("{first}{second}", first=other, second=self)
+
+
+def fill(template: str, fields: Mapping[str, str]) -> str:
+    """Unlike `str.format`, this leaves all other braces as they are."""
+    return FIELD.sub(lambda field: fields.get(field[1], field[0]), template)
+
+
+def join(separator: str, texts: Iterable[str]) -> Message:
+    fields = {f"text{number}": text for number, text in enumerate(texts)}
+    return Message("{separator}".join(f"{{{name}}}" for name in fields), separator=separator, **fields)
+
+
+def translate(text: str, language: str) -> str:
+    """Return a message in this language, and any other text as it is."""
+    if not isinstance(text, Message):
+        return text
+    if language in text.translations:
+        return text.translations[language]
+    template = read_catalogue(language).get(text.id, text.id)
+    return fill(template, {name: translate(value, language) for name, value in text.fields.items()})
+
+
+def in_all_languages(text: str) -> str | dict[str, str]:
+    """Return the form in which the page gets a text: by language, unless it is the same in all."""
+    translations = {language: translate(text, language) for language in LANGUAGES}
+    return text if set(translations.values()) == {text} else {"en": text, **translations}
+
+
+def rewrite(text: str, change: Callable[[str], str]) -> str:
+    """Return `change(text)`. It is still a message if the same change of the fields has the same result, so that no
+    translation shows what the change has removed."""
+    changed = change(text)
+    if changed == text:
+        return text
+    if isinstance(text, Message):
+        message = Message(text.id, **{name: rewrite(value, change) for name, value in text.fields.items()})
+        if message == changed:
+            return message
+    return changed
+
+
+def encode_message(text: str) -> Any:
+    """Return the form in which JSON carries a message to another process."""
+    if not isinstance(text, Message):
+        return text
+    return {"id": text.id, "fields": {name: encode_message(value) for name, value in text.fields.items()}}
+
+
+def decode_message(document: Any) -> str:
+    if isinstance(document, str):
+        return document
+    return Message(document["id"], **{name: decode_message(value) for name, value in document["fields"].items()})
+
+
+@cache
+def read_catalogue(language: str) -> Mapping[str, str]:
+    if language not in LANGUAGES:
+        return {}
+    return dict(json.loads(Path(__file__).with_name(f"{language}.json").read_bytes()))
