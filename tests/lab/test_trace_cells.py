@@ -11,6 +11,7 @@ TENANT = {"arrival": "t", "tenant": "u"}
 @pytest.mark.parametrize(
     ("name", "codec", "encoding"),
     [
+        ("Müller", "cp1252", "Windows-1252"),
         ("研究室①", "cp932", "Shift_JIS"),
         ("チーム", "cp932", "shift-jis"),
         ("学", "cp932", "Windows-31J"),
@@ -23,42 +24,20 @@ TENANT = {"arrival": "t", "tenant": "u"}
 )
 def test_a_legacy_encoding_is_rejected_until_it_is_named(tmp_path, name, codec, encoding):
     saved = f"t,u\r\n0,plain\r\n1,{name}\r\n".encode(codec)
-    with pytest.raises(lab.BadConfiguration, match=rf"t\.csv:3: the file is not in UTF-8; .*'{name}' in .*`encoding"):
+    with pytest.raises(lab.BadConfiguration, match=r"t\.csv:3: this line is not in UTF-8 or UTF-16: .*`encoding"):
         load_trace(tmp_path, saved, columns=TENANT)
     assert read_jobs(tmp_path, saved, columns=TENANT, encoding=encoding)[1].tenant == name.replace("①", "1")
 
 
-def test_gbk_that_is_also_valid_utf_8_is_rejected_or_noted(tmp_path):
-    saved = "t,u\n0,谢伟\n1,郑伟\n".encode("gbk")
-    with pytest.raises(lab.BadConfiguration, match=r"t\.csv:2: the file has .* in UTF-8, or '谢伟' in GBK"):
-        load_trace(tmp_path, saved, columns=TENANT)
-    assert [job.tenant for job in read_jobs(tmp_path, saved, columns=TENANT, encoding="GBK")] == ["谢伟", "郑伟"]
-    assert len(read_jobs(tmp_path, saved, columns=TENANT, encoding="UTF-8")) == 2
-    assert "or '毛' in GBK" in load_trace(tmp_path, "t,u\n0,毛\n".encode("gbk"), columns=TENANT).notes[0]
-
-
-@pytest.mark.parametrize(("name", "has_note"), [("José Größe groß süß", False), ("研究室 λ", False), ("отдел", True)])
-def test_utf_8_is_read_as_it_is(tmp_path, name, has_note):
-    experiment = load_trace(tmp_path, f"t,u\n0,{name}\n".encode(), columns=TENANT)
-    assert (jobs_of(experiment)[0].tenant, "GBK" in str(experiment.notes)) == (name, has_note)
-
-
-def test_windows_1252_is_read_with_a_note(tmp_path):
-    experiment = load_trace(tmp_path, "t,u\n0,Müller\n1,ação größe\n".encode("cp1252"), columns=TENANT)
-    assert [job.tenant for job in jobs_of(experiment)] == ["Müller", "ação größe"]
-    assert "read as Windows-1252" in experiment.notes[0]
-
-
-def test_text_that_is_not_used_needs_no_encoding(tmp_path):
-    experiment = load_trace(tmp_path, "一覧\nt,u,memo\n0,a,研究室\n".encode("cp932"), columns=TENANT)
-    assert jobs_of(experiment)[0].columns == {}
-    assert "column 3 is not passed to policies" in experiment.notes[0]
+@pytest.mark.parametrize("encoding", [{}, {"encoding": "UTF-8"}])
+def test_utf_8_is_read_as_it_is(tmp_path, encoding):
+    experiment = load_trace(tmp_path, "\ufefft,u\n0,José 研究室 отдел\n".encode(), columns=TENANT, **encoding)
+    assert (jobs_of(experiment)[0].tenant, list(experiment.notes)) == ("José 研究室 отдел", [])
 
 
 @pytest.mark.parametrize(
     ("saved", "encoding", "message"),
     [
-        ("t,u\n0,研究室\n".encode(), "GBK", "is in UTF-8: remove `encoding`"),
         (b"t,u\n0,a\n0,\x81\n", "Shift_JIS", r"t\.csv:3: this line is not in cp932"),
         (b"t,u\n0,a\n", "base64", "must be an encoding"),
     ],
@@ -66,15 +45,6 @@ def test_text_that_is_not_used_needs_no_encoding(tmp_path):
 def test_a_wrong_encoding_is_rejected(tmp_path, saved, encoding, message):
     with pytest.raises(lab.BadConfiguration, match=message):
         load_trace(tmp_path, saved, columns=TENANT, encoding=encoding)
-
-
-def test_only_the_comments_of_an_experiment_may_be_in_a_legacy_encoding(tmp_path):
-    path = tmp_path / "e.yaml"
-    path.write_bytes("nodes: [{}]  # 実験\nworkload: [{}]\n".encode("cp932"))
-    assert len(lab.load(path).nodes) == 1
-    path.write_bytes("nodes: [{}]\nworkload:\n- tenant: 実験\n".encode("cp932"))
-    with pytest.raises(lab.BadConfiguration, match=r"e\.yaml:3: .*'実験' in Shift_JIS.*save it as UTF-8"):
-        lab.load(path)
 
 
 def second_arrival_s(tmp_path, first, second, **entry):

@@ -29,7 +29,7 @@ def pods_of(tmp_path, content, *columns, nodes=None, **entry):
         ALIBABA.replace(",", ";"),
         ALIBABA.replace(",", "\t").encode("utf-16"),
         "\ufeff" + ALIBABA.replace("\n", "\r\n").rstrip(),
-        "Pods of März, exported\n\n".encode("cp1252") + ALIBABA.encode(),
+        "Pods of März, exported\n\n" + ALIBABA,
         "sep=;\n" + ALIBABA.replace(",", " ; ").replace("\n", ";\n") + ";;;\n",
         ALIBABA.replace("cpu_milli,memory_mib", '"CPU Milli",MEMORY_MIB').replace("6000", "6000.0"),
     ],

@@ -6,6 +6,7 @@ from typing import Any
 
 from kajitori.api.meta import Object
 from kajitori.api.yaml_documents import load_yaml_documents
+from kajitori.kit.encodings import NotText, read_text
 
 Manifests = str | Path | Mapping[str, Any] | Iterable["Manifests"]
 """YAML or JSON text, the path of a file or a directory, one object, or a list of any of these."""
@@ -20,7 +21,7 @@ def objects_in(manifests: Manifests) -> Iterator[Object]:
     if isinstance(manifests, Mapping):
         yield from _of_document(dict(manifests))
     elif isinstance(manifests, Path):
-        yield from objects_in(_files_in(manifests)) if manifests.is_dir() else _of_text(manifests.read_text("utf-8"))
+        yield from objects_in(_files_in(manifests)) if manifests.is_dir() else _of_file(manifests)
     elif isinstance(manifests, str):
         yield from objects_in(Path(manifests)) if _is_path(manifests) else _of_text(manifests)
     else:
@@ -39,6 +40,14 @@ def _files_in(directory: Path) -> list[Path]:
     if found := sorted(path for path in directory.iterdir() if path.suffix in _SUFFIXES and path.is_file()):
         return found
     raise ValueError(f"{directory} contains no manifests: file names must end with {', '.join(_SUFFIXES)}")
+
+
+def _of_file(path: Path) -> Iterator[Object]:
+    try:
+        text = read_text(path)
+    except NotText as error:
+        raise ValueError(f"{path}: {error}") from error
+    return _of_text(text)
 
 
 def _of_text(text: str) -> Iterator[Object]:

@@ -10,6 +10,8 @@ import binascii
 import contextlib
 import math
 import re
+from dataclasses import dataclass
+from itertools import chain
 from typing import Any, NamedTuple
 
 import orjson
@@ -20,10 +22,13 @@ from kajitori.api.schema import duplicate_fields
 
 YamlError = yaml.YAMLError
 
-DEPTH_MAX = 1000
+DEPTH_MAX = 128
+"""For a file. Most code that walks an object is recursive, and needs several of Python's 1,000 frames for a level."""
+BODY_DEPTH_MAX = 1000
+"""For the body of a request, whose handler turns a RecursionError into a response."""
 ALIASED_MAX = 3 * 1024 * 1024
-"""The largest addition by all aliases of a document, in characters of their strings. No body could hold more without
-aliases."""
+"""The largest addition by all aliases of a file or a body, in characters of their strings. No body could hold more
+without aliases."""
 _NODE_COST = 8
 """The cost of a node in characters. It allows 400,000 nodes, as many as go-yaml does."""
 
@@ -104,6 +109,14 @@ def yaml_problem(error: yaml.YAMLError) -> str:
     return f"line {line}: {_problem(error)}" + (f" ({error.context} from line {began})" if began != line else "")
 
 
+@dataclass(slots=True)
+class Budget:
+    """The limits of one file or body. Whoever splits a file passes the same budget for all its documents."""
+
+    depth_max: int = DEPTH_MAX
+    aliased: int = 0
+
+
 class _Read(NamedTuple):
     value: Any
     repeated: list[str]
@@ -127,12 +140,12 @@ class _Open:
 class _Builder:
     """A document from its events."""
 
-    def __init__(self) -> None:
+    def __init__(self, budget: Budget) -> None:
         self.repeated: list[str] = []
         self.root: Any = None
         self._open: list[_Open] = []
         self._anchored: dict[str, Any] = {}
-        self._aliased = 0
+        self._budget = budget
 
     def take(self, event: Any) -> None:
         kind = type(event)
@@ -141,8 +154,8 @@ class _Builder:
         if kind is events.ScalarEvent:
             self._scalar(event)
         elif kind is events.MappingStartEvent or kind is events.SequenceStartEvent:
-            if len(self._open) >= DEPTH_MAX:
-                raise YamlError(f"{_line(event)}: exceeded max depth of {DEPTH_MAX}")
+            if len(self._open) >= self._budget.depth_max:
+                raise YamlError(f"{_line(event)}: exceeded max depth of {self._budget.depth_max}")
             if self._awaits_key():
                 raise YamlError(f"{_line(event)}: a key must be a scalar")
             self._open.append(_Open({} if kind is events.MappingStartEvent else [], event.anchor))
@@ -192,7 +205,7 @@ class _Builder:
                 if not isinstance(mapping, dict):
                     raise YamlError("map merge requires map or sequence of maps as the value")
                 for key in mapping.keys() - ended.value.keys():
-                    ended.value[key] = self._copy(mapping[key])
+                    ended.value[key] = self._copy(mapping[key], len(self._open) + 1)
         if ended.anchor is not None:
             self._anchored[ended.anchor] = ended.value
         self._place(ended.value)
@@ -204,20 +217,23 @@ class _Builder:
         if self._awaits_key():
             self._open[-1].key = _key(value, event)
         else:
-            self._place(self._copy(value))
+            self._place(self._copy(value, len(self._open)))
 
-    def _copy(self, value: Any) -> Any:
-        self._aliased += _NODE_COST + (len(value) if isinstance(value, str) else 0)
-        if self._aliased > ALIASED_MAX:
+    def _copy(self, value: Any, depth: int) -> Any:
+        """`depth` is the number of collections around the copy."""
+        if depth >= self._budget.depth_max and isinstance(value, dict | list):
+            raise YamlError(f"exceeded max depth of {self._budget.depth_max}")
+        self._budget.aliased += _NODE_COST + (len(value) if isinstance(value, str) else 0)
+        if self._budget.aliased > ALIASED_MAX:
             raise YamlError("document contains excessive aliasing")
         if isinstance(value, dict):
-            return {key: self._copy(item) for key, item in value.items() if self._count(key)}
+            return {key: self._copy(item, depth + 1) for key, item in value.items() if self._count(key)}
         if isinstance(value, list):
-            return [self._copy(item) for item in value]
+            return [self._copy(item, depth + 1) for item in value]
         return value
 
     def _count(self, key: str) -> bool:
-        self._aliased += len(key)
+        self._budget.aliased += len(key)
         return True
 
 
@@ -284,9 +300,9 @@ def _key(value: Any, event: Any) -> str:
     raise YamlError(f"{_line(event)}: a key must be a scalar other than null")
 
 
-def _read(text: bytes | str) -> _Read:
+def _read(text: bytes | str, budget: Budget) -> _Read:
     """Read the first document. Raises YamlError."""
-    parser, builder = _Parser(text), _Builder()
+    parser, builder = _Parser(text), _Builder(budget)
     try:
         while True:
             event = parser.get_event()
@@ -294,7 +310,7 @@ def _read(text: bytes | str) -> _Read:
                 return _Read(builder.root, builder.repeated)
             builder.take(event)
     except RecursionError:
-        raise YamlError(f"exceeded max depth of {DEPTH_MAX}") from None
+        raise YamlError(f"exceeded max depth of {budget.depth_max}") from None
     except UnicodeError as error:
         raise YamlError(str(error)) from None
     finally:
@@ -309,20 +325,43 @@ def _as_json(text: bytes | str) -> Any:
     return None
 
 
-def load_yaml(text: bytes | str) -> Any:
-    """The first document; None when there is none. Raises YamlError."""
+def _is_deeper(document: Any, depth_max: int) -> bool:
+    level = [document]
+    for _ in range(depth_max):
+        values = chain.from_iterable(each.values() if type(each) is dict else each for each in level)
+        if not (level := [each for each in values if type(each) is dict or type(each) is list]):
+            return False
+    return True
+
+
+def load_yaml(text: bytes | str, budget: Budget | None = None) -> Any:
+    """The first document of a file; None when there is none. Raises YamlError."""
+    budget = budget or Budget()
     document = _as_json(text)
-    return _read(text).value if document is None else document
+    if document is None:
+        return _read(text, budget).value
+    if _is_deeper(document, budget.depth_max):
+        raise YamlError(f"exceeded max depth of {budget.depth_max}")
+    return document
 
 
-def load_yaml_documents(text: str, *, lines_before: int = 0, rejects_repeated_keys: bool = False) -> list[Any]:
+def load_yaml_body(body: bytes) -> Any:
+    """The same for the body of a request or a response."""
+    document = _as_json(body)
+    return _read(body, Budget(BODY_DEPTH_MAX)).value if document is None else document
+
+
+def load_yaml_documents(
+    text: str, *, lines_before: int = 0, rejects_repeated_keys: bool = False, budget: Budget | None = None
+) -> list[Any]:
     """All documents of a file, without the empty ones. Raises YamlError, which names a line of the whole file."""
-    documents, lines = [], lines_before
+    documents, lines, budget = [], lines_before, budget or Budget()
     for part in _BETWEEN_DOCUMENTS.split(text):
         try:
-            document = load_yaml(part)
+            document = load_yaml(part, budget)
         except YamlError:
-            document = load_yaml("\n" * lines + part)  # fails again; padding every part would take quadratic time
+            # It fails again, with the line of the file. Padding every part would take quadratic time.
+            document = load_yaml("\n" * lines + part, budget)
         if rejects_repeated_keys and repeated_keys(part.encode()):
             raise YamlError(repeated_keys(("\n" * lines + part).encode())[0])
         if document is not None:
@@ -336,7 +375,7 @@ def repeated_keys(text: bytes) -> list[str]:
     document = _as_json(text)
     if document is not None and not duplicate_fields(text, document):
         return []
-    return _read(text).repeated
+    return _read(text, Budget(BODY_DEPTH_MAX)).repeated
 
 
 class _Dumper(_BaseDumper):  # type: ignore[misc]  # its base is C or Python

@@ -10,6 +10,7 @@ from typing import Any
 
 from kajitori.api.yaml_documents import YamlError, dump_yaml, load_yaml_documents
 from kajitori.kit.console import warn
+from kajitori.kit.encodings import NotText, read_text
 from kajitori.kit.errors import CommandError
 from kajitori.kit.files import replace_file
 from kajitori.kit.system.files import is_writable
@@ -25,10 +26,10 @@ LOCK_ATTEMPTS, LOCK_RETRY_S = 20, 0.1
 def read_document(path: Path) -> Document:
     """The file's content; empty if the file is missing or empty. Raises CommandError, OSError."""
     try:
-        documents = load_yaml_documents(path.read_text("utf-8"))
+        documents = load_yaml_documents(read_text(path))
     except FileNotFoundError:
         return {}
-    except (YamlError, UnicodeDecodeError) as error:
+    except (YamlError, NotText) as error:
         raise _invalid(path, str(error)) from error
     document = documents[0] if documents else {}
     if len(documents) > 1 or not isinstance(document, dict) or document.get("kind", "Config") != "Config":

@@ -1,6 +1,5 @@
 """Finds the objects, logs and times in the content of a dump's file. Pure."""
 
-import codecs
 import json
 import re
 from collections.abc import Iterator
@@ -11,9 +10,10 @@ from typing import Any
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.api.times import parse_timestamp
-from kajitori.api.yaml_documents import YamlError, load_yaml_documents, yaml_problem
+from kajitori.api.yaml_documents import Budget, YamlError, load_yaml_documents, yaml_problem
 from kajitori.clone.internal_lists import convert_internal_list
 from kajitori.clone.source import GroupKind, LogKey, group_kind
+from kajitori.kit.encodings import NotText, decode_text
 
 LOG_BYTES_MAX = 64 << 10
 """The end of a log that is kept."""
@@ -52,10 +52,10 @@ class Contents:
 
 
 def to_utf8(data: bytes) -> bytes:
-    """Windows PowerShell redirects output as UTF-16."""
-    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        return data.decode("utf-16", "replace").encode()
-    return data.removeprefix(codecs.BOM_UTF8)
+    """The sections with logs may have any bytes. `parse_contents` rejects such bytes elsewhere."""
+    with suppress(NotText):
+        return decode_text(data).encode()
+    return data
 
 
 def tail_of(log: bytes, size_bytes: int) -> bytes:
@@ -82,9 +82,9 @@ def split_logs(data: bytes) -> tuple[bytes, dict[LogKey, bytes]]:
 def parse_contents(data: bytes, expected: Resource | None) -> Contents:
     """`expected` is the kind of the items of a list that names none. Raises Unreadable."""
     try:
-        text = data.decode().replace("\r\n", "\n")
-    except UnicodeError:
-        raise Unreadable("is not text in UTF-8 or UTF-16") from None
+        text = decode_text(data)
+    except NotText as error:
+        raise Unreadable(f"is not text in UTF-8 or UTF-16 (line {error.line})") from None
     contents = Contents()
     for document in _parse_documents(text):
         _add_document(contents, document, expected)
@@ -105,9 +105,9 @@ def _parse_documents(text: str) -> list[Any]:
 
 
 def _documents(text: str) -> Iterator[Any]:
-    lines = 0
+    lines, budget = 0, Budget()
     for part in [text] if text.startswith("[") else _APPENDED.split(text):
-        yield from load_yaml_documents(part, lines_before=lines)
+        yield from load_yaml_documents(part, lines_before=lines, budget=budget)
         lines += part.count("\n")
 
 

@@ -3,13 +3,13 @@
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
+from itertools import islice, pairwise
 from pathlib import Path
 
 import yaml
 
 from kajitori.api.yaml_documents import YamlError, load_yaml, repeated_keys
-from kajitori.configuration.section import BadConfiguration, Section, read_file
-from kajitori.kit.encodings import decoded, detected, readings
+from kajitori.configuration.section import BadConfiguration, Section
 
 
 def line_of(text: str, place: str) -> int:
@@ -50,16 +50,6 @@ def with_lines(path: Path, text: str) -> Iterator[None]:
         raise BadConfiguration(f"{path}:{line}: {rest}") from None
 
 
-def read_text(path: Path) -> str:
-    """The text of a YAML file in Unicode or Windows-1252. Comments may be in any encoding. Raises BadConfiguration."""
-    data = read_file(path)
-    text = decoded(data, codec := detected(data))
-    if not codec and not re.sub(r"(?m)(^|[ \t])#.*", "", text).isascii():
-        line, why = readings(data)
-        raise BadConfiguration(f"{path}:{line}: {why}: save it as UTF-8")
-    return text
-
-
 def octal_notes(text: str) -> list[str]:
     """Remarks on the numbers of a valid YAML text that a leading zero has changed."""
     words = (each for each in yaml.scan(text) if isinstance(each, yaml.ScalarToken) and each.plain)
@@ -71,22 +61,28 @@ def octal_notes(text: str) -> list[str]:
     ]
 
 
+def _find_second_document(text: str) -> int:
+    """Return the line of the first further document that is not empty, or 0. Nothing after its start is parsed."""
+    events = pairwise(yaml.parse(text, yaml.SafeLoader))
+    roots = (event for before, event in events if isinstance(before, yaml.DocumentStartEvent))
+    return next((root.start_mark.line + 1 for root in islice(roots, 1, None) if getattr(root, "value", True)), 0)
+
+
 def read_yaml(path: Path, text: str) -> Section:
     """The single mapping in the text of a file. Raises BadConfiguration, which names the line."""
     try:
         document, repeated = load_yaml(text), repeated_keys(text.encode())
-        others = [part for part in list(yaml.compose_all(text, yaml.SafeLoader))[1:] if part.value]
+        second = _find_second_document(text)
     except YamlError as error:
         mark = getattr(error, "problem_mark", None)
         problem = getattr(error, "problem", None) or " ".join(str(error).split())
         where = f"{path}:{mark.line + 1}" if mark else str(path)
-        raise BadConfiguration(
-            f"{where}: invalid YAML: {problem}: check the indentation (spaces, no tabs), brackets and quotes"
-        ) from None
+        advice = ": check the indentation (spaces, no tabs), brackets and quotes" if mark else ""
+        raise BadConfiguration(f"{where}: invalid YAML: {problem}{advice}") from None
     if repeated:
         raise BadConfiguration(f"{path}: {repeated[0]}: keep one of them")
-    if others:
-        raise BadConfiguration(f"{path}:{others[0].start_mark.line + 1}: this is a second YAML document: keep one")
+    if second:
+        raise BadConfiguration(f"{path}:{second}: this is a second YAML document: keep one")
     if not isinstance(document, dict):
         raise BadConfiguration(f"{path}:1: the file must be a YAML mapping: begin it with `nodes:`")
     return Section(path, "", document)

@@ -15,6 +15,7 @@ from typing import Any
 
 from kajitori.api.meta import Object
 from kajitori.api.values.go_durations import duration_ns
+from kajitori.kit.encodings import NotText, decode_text, read_bytes
 from kajitori.kit.syntax_errors import literal
 from kajitori.kit.translations import Message
 
@@ -29,9 +30,25 @@ class BadConfiguration(Exception):
 def read_file(path: Path) -> bytes:
     """Raises BadConfiguration."""
     try:
-        return path.read_bytes()
+        with path.open("rb") as file:
+            return read_bytes(file)
     except OSError as error:
         raise BadConfiguration(f"{path}: {error.strerror}: specify a readable file") from error
+    except NotText as error:
+        raise BadConfiguration(f"{path}: {error}") from error
+
+
+def decode_file(path: Path, data: bytes) -> str:
+    """`path` only appears in messages. Raises BadConfiguration."""
+    try:
+        return decode_text(data)
+    except NotText as error:
+        raise BadConfiguration(f"{path}: " + str(error)) from error
+
+
+def read_text(path: Path) -> str:
+    """Raises BadConfiguration."""
+    return decode_file(path, read_file(path))
 
 
 def duration_s(text: str) -> float | None:
@@ -50,14 +67,14 @@ def long_duration_s(text: str) -> float | None:
     return None if rest is None else rest + (86400 * float(days[1]) if days else 0.0)
 
 
-def _further_kinds(data: bytes) -> list[str]:
+def _further_kinds(text: str) -> list[str]:
     """The kinds of the documents after the first."""
     from kajitori.api.yaml_documents import YamlError, load_yaml_documents
 
     try:
-        others = load_yaml_documents(data.decode(errors="replace"))[1:]
+        others = load_yaml_documents(text)[1:]
     except YamlError:
-        return []  # UTF-16, or text after the first document that is not YAML
+        return []  # text after the first document that is not YAML
     return [str(each.get("kind", "a mapping")) if isinstance(each, dict) else "a value" for each in others]
 
 
@@ -83,9 +100,10 @@ class Section:
         """Like `read`; `path` only appears in messages."""
         from kajitori.api.yaml_documents import YamlError, load_yaml, repeated_keys
 
+        text = decode_file(path, data)
         try:
-            document, repeated = load_yaml(data), repeated_keys(data)
-        except (YamlError, UnicodeDecodeError) as error:
+            document, repeated = load_yaml(text), repeated_keys(text.encode())
+        except YamlError as error:
             raise BadConfiguration(f"{path}: not YAML: {' '.join(str(error).split())}") from error
         document = {} if document is None and may_be_empty else document
         if not isinstance(document, dict):
@@ -93,7 +111,7 @@ class Section:
         section = Section(path, "", document, lenient)
         for key in repeated:
             section._strictly(BadConfiguration(f"{path}: {key}: " + Message("keep one of them")))
-        if others := _further_kinds(data):
+        if others := _further_kinds(text):
             log.warning("%s: only the first document is read; ignored: %s", path, ", ".join(others))
         return section
 

@@ -24,6 +24,7 @@ from kajitori.images.cache import cache_key
 from kajitori.images.dockerfile.errors import Rejected
 from kajitori.images.dockerfile.ignore import parse_ignore_line
 from kajitori.images.sources import Copy, Sources
+from kajitori.kit.encodings import NotText, read_text
 from kajitori.kit.errors import CommandError
 
 _KEYS: dict[str, type] = {"name": str, "packages": list, "suite": str, "files": dict, "config": dict, "run": list}
@@ -118,10 +119,12 @@ class _Float(str):
 
 def _load(path: Path) -> dict[str, Any]:
     try:
-        text = path.read_text("utf-8-sig")
+        text = read_text(path)
         document = tomllib.loads(text, parse_float=_Float)
-    except UnicodeDecodeError as error:
-        raise CommandError(f"{path} is not UTF-8: save it as UTF-8 text") from error
+    except NotText as error:
+        raise CommandError(f"{path}: {error}") from error
+    except RecursionError:
+        raise CommandError(f"{path}: its values are nested too deeply: remove some brackets") from None
     except OSError as error:
         raise CommandError(f"{path} cannot be read: {error}") from error
     except tomllib.TOMLDecodeError as error:

@@ -18,8 +18,8 @@ from kajitori.api.objects.gpus import GPU, GPU_MILLI, GPU_MODEL, GPUS_MAX, WHOLE
 from kajitori.api.objects.machines import SIMULATED_PREFIX
 from kajitori.api.values.quantity import canonical, milli
 from kajitori.api.well_known import LABEL_ZONE
-from kajitori.configuration.lines import read_text, read_yaml, with_lines
-from kajitori.configuration.section import Section
+from kajitori.configuration.lines import read_yaml, with_lines
+from kajitori.configuration.section import Section, read_text
 from kajitori.sim.devices import read_devices
 
 NAME_PREFIX = SIMULATED_PREFIX

@@ -15,6 +15,7 @@ from urllib.parse import urlsplit
 from kajitori.api.yaml_documents import YamlError, load_yaml
 from kajitori.client.kubeconfig_paths import home_kubeconfig, listed_kubeconfigs
 from kajitori.cluster.datadir.locations import default_data_dir
+from kajitori.kit.encodings import read_text
 
 Address = tuple[str, int]
 
@@ -32,7 +33,7 @@ def other_servers(environment: Mapping[str, str]) -> set[Address]:
     for file in files:
         # A file that cannot be read leads no client anywhere.
         with suppress(OSError, RuntimeError, ValueError, YamlError, LookupError, TypeError, AttributeError):
-            for entry in load_yaml(file.expanduser().read_bytes())["clusters"]:
+            for entry in load_yaml(read_text(file.expanduser()))["clusters"]:
                 found.add(_address(entry["cluster"].get("server", "")))
     host, port = environment.get("KUBERNETES_SERVICE_HOST", ""), environment.get("KUBERNETES_SERVICE_PORT", "443")
     if host and port.isdecimal():

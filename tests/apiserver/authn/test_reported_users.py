@@ -115,5 +115,5 @@ def test_headers_of_a_proxy_may_be_repeated_and_are_utf_8():
 
 def test_token_file_must_be_utf_8(tmp_path):
     (tmp_path / "tokens").write_bytes("t,é,1".encode("latin-1"))
-    with pytest.raises(BadConfiguration, match="not UTF-8"):
+    with pytest.raises(BadConfiguration, match="line 1: the file is not in UTF-8"):
         StaticTokens.read(tmp_path / "tokens")

@@ -89,7 +89,7 @@ def test_unusable_files_are_rejected_or_reported(tmp_path):
     with pytest.raises(BadConfiguration, match="has no lessons"):
         list(lesson_files([tmp_path]))
     (tmp_path / "a.yaml").write_text(lesson_text(), "shift_jis")
-    with pytest.raises(BadConfiguration, match=r"not in UTF-8; it has '課題' in Shift_JIS.*: save it as UTF-8"):
+    with pytest.raises(BadConfiguration, match=r"line \d+: the file is not in UTF-8 or UTF-16: save it as UTF-8"):
         read_lessons(lesson_files([tmp_path]))
     problems, valid = [], lesson_text().encode()
     assert len(read_lessons([(Path("1"), valid), (Path("2"), valid), (Path("3"), b"")], problems)) == 1

@@ -62,10 +62,10 @@ def _document(body: bytes) -> Object:
 
 def _yaml(body: bytes) -> Any:
     # imported late, because hardly any webhook responds in YAML
-    from kajitori.api.yaml_documents import YamlError, load_yaml
+    from kajitori.api.yaml_documents import YamlError, load_yaml_body
 
     try:
-        return load_yaml(body)
+        return load_yaml_body(body)
     except YamlError as error:
         raise Unreadable(str(error)) from None
 

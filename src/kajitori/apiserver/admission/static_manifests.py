@@ -12,6 +12,7 @@ from kajitori.api.resource import Resource
 from kajitori.api.schema.conform import conform
 from kajitori.configuration.section import BadConfiguration, read_file
 from kajitori.kit.clock import Clock
+from kajitori.kit.encodings import decode_text
 from kajitori.upstream.features import enabled
 
 log = logging.getLogger(__name__)
@@ -101,9 +102,9 @@ def _documents(data: bytes) -> list[Any]:
     from kajitori.api.yaml_documents import YamlError, load_yaml_documents
 
     try:
-        return load_yaml_documents(data.decode("utf-8-sig"), rejects_repeated_keys=True)
-    except (YamlError, UnicodeDecodeError) as error:
-        raise ValueError(f"not YAML in UTF-8: {' '.join(str(error).split())}") from error
+        return load_yaml_documents(decode_text(data), rejects_repeated_keys=True)
+    except YamlError as error:
+        raise ValueError(f"not YAML: {' '.join(str(error).split())}") from error
 
 
 def _items(documents: list[Any]) -> Iterator[Object]:

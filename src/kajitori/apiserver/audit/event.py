@@ -162,9 +162,9 @@ def _parsed(body: bytes, content_type: str = "") -> Any:
 
             return decode_protobuf(body)
         if "yaml" in content_type:
-            from kajitori.api.yaml_documents import load_yaml
+            from kajitori.api.yaml_documents import load_yaml_body
 
-            return load_yaml(body)
+            return load_yaml_body(body)
         return orjson.loads(body)
     except Exception:  # A client's document may make a parser fail in any way.
         return None

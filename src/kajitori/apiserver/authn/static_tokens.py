@@ -6,7 +6,7 @@ import logging
 from pathlib import Path
 
 from kajitori.apiserver.requests.interfaces import User
-from kajitori.configuration.section import BadConfiguration, read_file
+from kajitori.configuration.section import BadConfiguration, read_text
 
 log = logging.getLogger("kajitori.authn")
 
@@ -23,10 +23,7 @@ class StaticTokens:
     @staticmethod
     def read(path: Path) -> "StaticTokens":
         """Reads the CSV file. Raises BadConfiguration."""
-        try:
-            text = read_file(path).decode("utf-8-sig")
-        except UnicodeDecodeError as error:
-            raise BadConfiguration(f"{path}: not UTF-8: save it as UTF-8 text") from error
+        text = read_text(path)
         users: dict[bytes, User] = {}
         import csv
 

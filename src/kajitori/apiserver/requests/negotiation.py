@@ -11,7 +11,7 @@ from kajitori.api.document_size import LIST_OBJECTS_MAX, check_list_objects, ind
 from kajitori.api.errors import BadRequest, NotAcceptable, UnsupportedMediaType
 from kajitori.api.objects.forwarded_ports import HostAddresses
 from kajitori.api.protobuf.encoding import encode_protobuf
-from kajitori.api.yaml_documents import YamlError, dump_yaml, load_yaml, yaml_error
+from kajitori.api.yaml_documents import YamlError, dump_yaml, load_yaml_body, yaml_error
 from kajitori.kit.lenient_json import json_document
 from kajitori.kit.media_types import alternatives_of
 from kajitori.kit.syntax_errors import json_error
@@ -252,7 +252,7 @@ def within_limits(document: Any, body: bytes) -> Any:
 
 def _decode_yaml(body: bytes) -> Any:
     try:
-        return load_yaml(body)
+        return load_yaml_body(body)
     except YamlError as error:
         raise Malformed(yaml_error(error)) from None
 

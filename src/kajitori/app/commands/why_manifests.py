@@ -21,6 +21,7 @@ from kajitori.clone.settings import CONTROLLERS
 from kajitori.clone.source import CloneError, Source
 from kajitori.controllers.names import Choice
 from kajitori.kit.clock import VirtualClock
+from kajitori.kit.encodings import decode_text, read_bytes, read_text
 from kajitori.kit.errors import CommandError
 from kajitori.kit.translations import Message
 from kajitori.sim.groups import shapes_of
@@ -114,10 +115,10 @@ def _read_files(paths: Sequence[Path], namespace: str) -> list[Manifest]:
 def _read(path: Path) -> list[Manifest]:
     try:
         if str(path) == "-":
-            return list(read_manifests("<stdin>", sys.stdin.read()))
+            return list(read_manifests("<stdin>", decode_text(read_bytes(sys.stdin.buffer))))
         if path.is_dir():
             files = (each for each in sorted(path.iterdir()) if each.suffix in _SUFFIXES and each.is_file())
             return [each for file in files for each in _read(file)]
-        return list(read_manifests(str(path), path.read_text("utf-8")))
+        return list(read_manifests(str(path), read_text(path)))
     except (ValueError, YamlError, OSError) as error:
         raise CommandError(f"{path}: {error}") from error

@@ -21,6 +21,7 @@ from kajitori.cluster.sandbox.network import RANGE
 from kajitori.configuration.feature_gates import read_features
 from kajitori.configuration.section import BadConfiguration, Section
 from kajitori.kit.addresses import with_port
+from kajitori.kit.encodings import NotText, read_bytes
 from kajitori.kubelet.node_files import normalize
 from kajitori.network.layout import USUAL_PODS, USUAL_SERVICES
 from kajitori.upstream.release import RELEASE, RELEASES
@@ -51,7 +52,7 @@ def load_config(file: str) -> Section:
     """`file` is empty for the defaults, and `-` for standard input."""
     if not file:
         return Section(Path("kind"), "", {})
-    top = Section.parse(Path("standard input"), sys.stdin.buffer.read()) if file == "-" else Section.read(Path(file))
+    top = _read_standard_input() if file == "-" else Section.read(Path(file))
     fields = ("name", "nodes", "networking", "featureGates", "runtimeConfig", *PATCHES, *CONTAINERD_PATCHES)
     return top.of_kind("Cluster", "kind.x-k8s.io", ("v1alpha4",)).only("kind", "apiVersion", *fields)
 
@@ -225,3 +226,10 @@ def _read_port_mapping(plan: Plan, node: Node, mapping: Section) -> None:
         plan.warnings.append("extraPortMappings without a listenAddress listen only on the loopback")
     port = _read_port(mapping, "hostPort")
     plan.add("publish", f"{with_port(address, port) if address else port}:{node_port}/{protocol}@{node.name}")
+
+
+def _read_standard_input() -> Section:
+    try:
+        return Section.parse(Path("standard input"), read_bytes(sys.stdin.buffer))
+    except NotText as error:
+        raise BadConfiguration(f"standard input: {error}") from error

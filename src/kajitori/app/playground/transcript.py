@@ -10,6 +10,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from kajitori.kit.encodings import NotText, read_text
 from kajitori.kit.errors import CommandError
 
 if TYPE_CHECKING:
@@ -105,8 +106,8 @@ def with_exit_code(output: str, code: int) -> str:
 def transcribe(site: Path, commands: Path) -> Iterator[str]:
     """Raises CommandError."""
     try:
-        lines = commands.read_text("utf-8-sig").splitlines()
-    except (OSError, UnicodeDecodeError) as error:
-        raise CommandError(f"cannot read {commands} as UTF-8 text: {error}") from error
+        lines = read_text(commands).splitlines()
+    except (OSError, NotText) as error:
+        raise CommandError(f"cannot read {commands}: {error}") from error
     with opened(site) as page:
         yield from type_lines(page, lines)

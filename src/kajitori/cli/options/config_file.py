@@ -10,6 +10,7 @@ from kajitori.api.yaml_documents import YamlError, load_yaml_documents, repeated
 from kajitori.app.flags.number_or_file import NumberOrFile
 from kajitori.app.flags.table import FileName
 from kajitori.cluster.datadir.node_options import with_absolute_path
+from kajitori.kit.encodings import NotText, read_text
 from kajitori.kit.errors import CommandError
 
 
@@ -39,9 +40,11 @@ def read_config(file: Path, context: click.Context) -> dict[str, Any]:
 
 def _document(file: Path) -> dict[str, Any]:
     try:
-        text = file.read_text("utf-8")
+        text = read_text(file)
         documents, repeated = load_yaml_documents(text), repeated_keys(text.encode())
-    except (YamlError, UnicodeDecodeError) as error:
+    except NotText as error:
+        raise CommandError(f"{file}: {error}") from error
+    except YamlError as error:
         raise CommandError(f"{file}: invalid YAML: {error}") from error
     if repeated:
         raise CommandError(f"{file}: {repeated[0]}; use a list for an option that is repeatable")

@@ -5,8 +5,8 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from kajitori.api.meta import Object
-from kajitori.configuration.lines import read_text, read_yaml, with_lines
-from kajitori.configuration.section import Section
+from kajitori.configuration.lines import read_yaml, with_lines
+from kajitori.configuration.section import Section, read_text
 from kajitori.lab.calibration.costs import Costs
 from kajitori.lab.calibration.documents import with_costs
 from kajitori.lab.calibration.measurements import Measurement

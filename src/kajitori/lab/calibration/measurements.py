@@ -8,8 +8,7 @@ from statistics import fmean, median_high
 from typing import NamedTuple
 
 from kajitori.api.well_known import NAME_ALPHABET
-from kajitori.configuration.section import BadConfiguration, read_file
-from kajitori.kit.encodings import decoded, detected
+from kajitori.configuration.section import BadConfiguration, read_text
 from kajitori.lab.services.service import Service
 
 _GENERATED = f"[{NAME_ALPHABET}]"
@@ -61,8 +60,7 @@ def read_measurement(rate: float, path: Path, services: Sequence[Service]) -> Me
 
 def _read_rows(path: Path) -> Iterator[_Reading]:
     """Yield the rows of a file, without its headers and empty lines. Raises BadConfiguration."""
-    data = read_file(path)
-    for line, written in enumerate(decoded(data, detected(data)).split("\n"), start=1):
+    for line, written in enumerate(read_text(path).split("\n"), start=1):
         text = written.removeprefix("\ufeff").strip()  # joined files have a byte order mark each
         if not text or _HEADER.fullmatch(text):
             continue

@@ -10,8 +10,8 @@ from types import ModuleType
 from typing import Any
 
 from kajitori.api.formats import label_errors
-from kajitori.configuration.lines import octal_notes, read_text, read_yaml, with_lines
-from kajitori.configuration.section import BadConfiguration, Section
+from kajitori.configuration.lines import octal_notes, read_yaml, with_lines
+from kajitori.configuration.section import BadConfiguration, Section, read_text
 from kajitori.lab.inputs import sweeps, values
 from kajitori.lab.inputs.arrivals import Source, Workload, generator, on_tick
 from kajitori.lab.inputs.code import Code

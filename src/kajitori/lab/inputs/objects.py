@@ -15,9 +15,9 @@ from kajitori.api.resource import Resource
 from kajitori.api.schema import conform
 from kajitori.api.schema.gated_fields import drop_gated_fields, unsupported_fields
 from kajitori.api.validation.names import label_errors, name_errors
-from kajitori.api.yaml_documents import YamlError, load_yaml
-from kajitori.configuration.lines import line_of, read_text, read_yaml
-from kajitori.configuration.section import BadConfiguration
+from kajitori.api.yaml_documents import Budget, YamlError, load_yaml
+from kajitori.configuration.lines import line_of, read_yaml
+from kajitori.configuration.section import BadConfiguration, read_text
 
 Complain = Callable[[str, str], BadConfiguration]
 """Makes the error for a field's path and a message."""
@@ -41,12 +41,13 @@ def read_manifests(path: Path) -> Iterator[Manifest]:
     """The objects of a file or of a directory's files, with the items of Lists."""
     is_manifest = re.compile(r".*\.(ya?ml|json)").fullmatch
     for file in sorted(each for each in path.iterdir() if is_manifest(each.name)) if path.is_dir() else [path]:
-        lines = 0
+        lines, budget = 0, Budget()
         for text in re.split(r"(?m)^---(?:[ \t].*)?$", read_text(file)):
             try:
-                document = load_yaml(text)
-            except YamlError:
-                document = read_yaml(file, "\n" * lines + text).fields
+                document = load_yaml(text, budget)
+            except YamlError as error:
+                read_yaml(file, "\n" * lines + text)  # names the line of a mistake in this document alone
+                raise BadConfiguration(f"{file}:{lines + 1}: invalid YAML: {error}") from None
             if isinstance(document, dict) and str(document.get("kind")).endswith("List") and "items" in document:
                 for number, item in enumerate(document["items"] or ()):
                     yield _manifest(item, _complaint(file, text, lines, f"items[{number}]."))

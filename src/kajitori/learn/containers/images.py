@@ -11,7 +11,7 @@ from kajitori.api.meta import Object
 from kajitori.api.values.images import full_repository, parse_image
 from kajitori.api.values.quantity import value
 from kajitori.api.yaml_documents import YamlError, load_yaml_documents, yaml_problem
-from kajitori.configuration.section import BadConfiguration, Section
+from kajitori.configuration.section import BadConfiguration, Section, decode_file
 from kajitori.learn.shell.filesystem import Volume
 
 FILE = "images.yaml"
@@ -180,9 +180,7 @@ def read_images(path: Path, content: bytes) -> tuple[Image, ...]:
     if len(content) > FILE_BYTES_MAX:
         raise BadConfiguration(f"{path}: it is larger than {FILE_BYTES_MAX >> 20} MiB")
     try:
-        documents = load_yaml_documents(content.decode("utf-8-sig"))
-    except UnicodeDecodeError:
-        raise BadConfiguration(f"{path}: it is not UTF-8: save it with that encoding") from None
+        documents = load_yaml_documents(decode_file(path, content))
     except YamlError as error:
         raise BadConfiguration(f"{path}: invalid YAML: {yaml_problem(error)}") from None
     if documents[1:] or not all(isinstance(each, dict) for each in documents):

@@ -6,8 +6,7 @@ from functools import cache
 from pathlib import Path
 
 from kajitori.api.yaml_documents import load_yaml
-from kajitori.configuration.section import BadConfiguration, read_file
-from kajitori.kit import encodings
+from kajitori.configuration.section import BadConfiguration, decode_file, read_file
 from kajitori.kit.translations import Message
 from kajitori.learn.course import markdown
 from kajitori.learn.course.lesson import Lesson, parse_lesson, read_lesson
@@ -63,19 +62,12 @@ def _is_lesson(file: Path) -> bool:
     return file.suffix.lower() in _SUFFIXES and file.name[0] != "." and file.name.split(".")[0].upper() != "README"
 
 
-def _decoded(file: Path, content: bytes) -> str:
-    if codec := encodings.detected(content):
-        return encodings.decoded(content, codec)
-    line, reason = encodings.readings(content)
-    raise BadConfiguration(f"{file}: line {line}: {reason}: save it as UTF-8")
-
-
 def read_lessons(files: Iterable[tuple[Path, bytes]], problems: list[str] | None = None) -> list[Lesson]:
     """Raises BadConfiguration, or with `problems` adds the messages there and leaves those files out."""
     found: dict[str, Lesson] = {}
     for file, content in files:
         try:
-            lesson = read_lesson(file, _decoded(file, content))
+            lesson = read_lesson(file, decode_file(file, content))
             if other := found.get(lesson.name):
                 raise BadConfiguration(
                     f"{file}: "

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from kajitori.api.manifests import objects_in
 from kajitori.api.meta import Object, name_of
-from kajitori.api.yaml_documents import load_yaml_documents
+from kajitori.api.yaml_documents import Budget, load_yaml_documents
 
 _DOCUMENT_START = re.compile(r"(?m)^(?=---(?:[ \t].*)?$)")
 _REFERENCE = r"(?:(?:claim|secret|Account)Name|(?:Ref|configMap|service)\W+(?:.*\n\s*){0,2}?name)\W+"
@@ -40,9 +40,9 @@ class Manifest:
 
 def read_manifests(file: str, text: str) -> Iterator[Manifest]:
     """Raises ValueError and YamlError."""
-    lines = 0
+    lines, budget = 0, Budget()
     for part in _DOCUMENT_START.split(text):
-        for document in load_yaml_documents(part, lines_before=lines):
+        for document in load_yaml_documents(part, lines_before=lines, budget=budget):
             for obj in objects_in(document if isinstance(document, dict) else f"{part}\n"):
                 names = (obj["apiVersion"], obj["kind"], name_of(obj), obj["metadata"].get("namespace") or "")
                 if not all(isinstance(each, str) for each in names):

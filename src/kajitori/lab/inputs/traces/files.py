@@ -1,54 +1,27 @@
-"""The text of a trace file, which may be compressed and in any encoding."""
+"""The text of a trace file, which may be compressed."""
 
-import re
 from contextlib import closing
 from itertools import islice
 from pathlib import Path, PurePosixPath
-from typing import NamedTuple
 
 from kajitori.configuration.section import BadConfiguration
-from kajitori.kit.encodings import WESTERN, decoded, detected, doubtful_words, is_garbled, readings
+from kajitori.kit.encodings import NotText, decode_text
 from kajitori.kit.packed_files import FILE_BYTES_MAX, CannotUnpack, files_of, unpacking
 
-
-class Text(NamedTuple):
-    content: str
-    undecodable: str = ""
-    """If the encoding is unknown: the error for any use of the characters that are not ASCII."""
-    note: str = ""
+_NAME_ENCODING = "not in UTF-8 or UTF-16: name the encoding, such as `encoding: Shift_JIS`, or save the file as UTF-8"
 
 
-def read_trace(path: Path, codec: str) -> Text:
+def read_trace(path: Path, codec: str) -> str:
     """`codec` is empty if the user named no encoding. Raises BadConfiguration."""
-    data = _unpack(path)
-    found = detected(data)
-    if codec and found.startswith("utf") and not codec.startswith("utf"):
-        is_marked = found != "utf-8"
-        if is_marked or re.search(rb"[\xe0-\xf4]", data):  # three-byte characters are not valid UTF-8 by chance
-            raise BadConfiguration(f"{path}:1: the file is in {found.removesuffix('-sig').upper()}: remove `encoding`")
     try:
-        content = decoded(data, codec or found)
-    except UnicodeError as error:
-        line = len(data[: getattr(error, "start", 0) + 1].splitlines())
-        raise BadConfiguration(f"{path}:{line}: this line is not in {codec}: correct `encoding`") from None
-    if (at := content.find("\0")) >= 0:
-        line, column = content.count("\n", 0, at) + 1, at - content.rfind("\n", 0, at)
+        text = decode_text(_unpack(path), codec)
+    except NotText as error:
+        fix = f"not in {codec}: correct `encoding`" if codec else _NAME_ENCODING
+        raise BadConfiguration(f"{path}:{error.line}: this line is {fix}") from None
+    if (at := text.find("\0")) >= 0:
+        line, column = text.count("\n", 0, at) + 1, at - text.rfind("\n", 0, at)
         raise BadConfiguration(f"{path}:{line}: character {column} is a NUL: remove it, or export the file as CSV")
-    if not codec and found == "utf-8" and (words := doubtful_words(content)):
-        word = max(words, key=is_garbled)
-        both = f"{word!r} in UTF-8, or {word.encode().decode('gb18030')!r} in GBK"
-        if not is_garbled(word):
-            return Text(content, note=f"read as UTF-8; it has {both}: set `encoding` to choose")
-        line = content.count("\n", 0, content.find(word)) + 1
-        return Text(
-            decoded(data, ""), f"{path}:{line}: the file has {both}: name its encoding, such as `encoding: GBK`"
-        )
-    if codec or found.startswith("utf"):
-        return Text(content)
-    if found == WESTERN:
-        return Text(content, note="read as Windows-1252: set `encoding` if it is another")
-    line, why = readings(data)
-    return Text(content, f"{path}:{line}: {why}: name its encoding, such as `encoding: Shift_JIS`, or save it as UTF-8")
+    return text
 
 
 def _unpack(path: Path) -> bytes:

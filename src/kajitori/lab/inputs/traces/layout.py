@@ -14,7 +14,6 @@ import numpy as np
 
 from kajitori.configuration.section import BadConfiguration
 from kajitori.lab.inputs.traces.cells import decimal_mark
-from kajitori.lab.inputs.traces.files import Text
 from kajitori.lab.inputs.traces.table import Column, Table, interner, key_of, missing
 
 BLANKS = " "
@@ -41,31 +40,27 @@ class Layout:
     """The advice for a file that does not have this layout."""
 
 
-def read_table(path: Path, text: Text, layout: Layout) -> Table:
+def read_table(path: Path, text: str, layout: Layout) -> Table:
     """Raises BadConfiguration."""
-    try:
-        delimiter, header_line, header = (_header if layout.has_header else _no_header)(path, text.content, layout)
-        skipped: dict[str, tuple[int, int]] = {}
-        below = ((line, cells) for line, cells in _rows(path, text.content, delimiter) if line > header_line)
-        lines, columns = collect_columns(header, _data(path, below, header, delimiter, layout, skipped))
-    except BadConfiguration as error:
-        raise BadConfiguration(f"{text.undecodable}. Without that: {error}") if text.undecodable else error from None
+    delimiter, header_line, header = (_header if layout.has_header else _no_header)(path, text, layout)
+    skipped: dict[str, tuple[int, int]] = {}
+    below = ((line, cells) for line, cells in _rows(path, text, delimiter) if line > header_line)
+    lines, columns = collect_columns(header, _data(path, below, header, delimiter, layout, skipped))
     if not lines and not skipped:
         raise BadConfiguration(f"{path}:{header_line or 1}: there are no rows below the header: add at least one")
     decimal = layout.decimal or decimal_mark(chain.from_iterable(column.cells for column in columns), delimiter)
-    notes = [text.note] if text.note else []
     numbers = np.array(lines, np.int32)
-    return Table(path, columns, numbers, delimiter, decimal, text.undecodable, layout.skips_invalid, notes, skipped)
+    return Table(path, columns, numbers, delimiter, decimal, layout.skips_invalid, skipped)
 
 
-def is_table(path: Path, text: Text, layout: Layout) -> bool:
+def is_table(path: Path, text: str, layout: Layout) -> bool:
     """Whether the file has a header with the required columns, and rows of its width below it.
 
     A start-up message such as `using the time zone UTC` would do as a header, but the lines below it are no rows.
     """
     try:
-        delimiter, header_line, header = _header(path, text.content, layout)
-        below = (cells for line, cells in _first_rows(path, text.content, delimiter) if line > header_line)
+        delimiter, header_line, header = _header(path, text, layout)
+        below = (cells for line, cells in _first_rows(path, text, delimiter) if line > header_line)
         widths = [len(cells) for cells in islice(below, TITLE_ROWS_MAX)]
     except BadConfiguration:
         return False

@@ -10,7 +10,6 @@ from typing import Any
 import numpy as np
 
 from kajitori.configuration.section import BadConfiguration
-from kajitori.lab.inputs.traces.files import Text
 from kajitori.lab.inputs.traces.layout import BLANKS, Layout, Rows, collect_columns, is_table
 from kajitori.lab.inputs.traces.table import Table
 
@@ -29,14 +28,14 @@ Split = Callable[[str], list[str]]
 """Returns the cells of a line. Raises ValueError with the reason."""
 
 
-def read_log(path: Path, text: Text, layout: Layout) -> Table | None:
+def read_log(path: Path, text: str, layout: Layout) -> Table | None:
     """None if the file is no such log, or the experiment describes it as a table. Raises BadConfiguration.
 
     A log may begin with other lines: a cut one in an excerpt, or a server's start-up messages.
     """
     if layout.names:
         return None
-    lines = text.content[:_SEARCHED].lstrip().split("\n")
+    lines = text[:_SEARCHED].lstrip().split("\n")
     if layout.delimiter == BLANKS and not layout.has_header and (access := next(filter(_ACCESS.match, lines), "")):
         width = max(_COMMON_WORDS, len(access.split()))
         return _table(path, text, layout, [str(each + 1) for each in range(width)], partial(_words, width))
@@ -61,11 +60,11 @@ def read_log(path: Path, text: Text, layout: Layout) -> Table | None:
     return None
 
 
-def _table(path: Path, text: Text, layout: Layout, header: Sequence[str], split: Split) -> Table:
+def _table(path: Path, text: str, layout: Layout, header: Sequence[str], split: Split) -> Table:
     skipped: dict[str, tuple[int, int]] = {}
 
     def rows() -> Rows:
-        for number, found in enumerate(re.finditer(r".*\n|.+", text.content), 1):
+        for number, found in enumerate(re.finditer(r".*\n|.+", text), 1):
             if not (line := found[0].strip()) or line.startswith("#"):
                 continue
             try:
@@ -77,8 +76,7 @@ def _table(path: Path, text: Text, layout: Layout, header: Sequence[str], split:
                 skipped[str(error)] = count + 1, first
 
     lines, columns = collect_columns(header, rows())
-    numbers, notes = np.array(lines, np.int32), [text.note] if text.note else []
-    return Table(path, columns, numbers, BLANKS, ".", text.undecodable, layout.skips_invalid, notes, skipped)
+    return Table(path, columns, np.array(lines, np.int32), BLANKS, ".", layout.skips_invalid, skipped)
 
 
 def _words(width: int, line: str) -> list[str]:

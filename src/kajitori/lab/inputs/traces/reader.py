@@ -173,9 +173,6 @@ def _others(table: Table, mapped: Collection[Column]) -> Columns:
     for column in table.columns:
         if not column.name or any(column is each for each in mapped):
             continue
-        if table.undecodable and not all(map(str.isascii, (column.name, *column.cells))):
-            table.notes.append(f"column {column.number} is not passed to policies: set `encoding` to read it")
-            continue
         name = column.name
         if name in (ESTIMATE, DEADLINE):
             table.notes.append(f"policies see the column {name} as trace_{name}: map it under `columns` to use it")

@@ -48,11 +48,10 @@ class Table:
     delimiter: str
     decimal: str
     """The decimal mark; empty if it is not known."""
-    undecodable: str
     skips_invalid: bool
-    notes: list[str]
     skipped: dict[str, tuple[int, int]]
     """For each reason, the number of skipped rows and the line of the first."""
+    notes: list[str] = field(default_factory=list)
     kept: Mask = field(init=False)
     total: int = field(init=False)
 
@@ -79,8 +78,6 @@ class Table:
         if not found:
             names = ", ".join(column.name for column in self.columns)[:400]
             raise BadConfiguration(f"{self.path}: has no column {reference}; it has {names}: correct the experiment")
-        if self.undecodable and not all(map(str.isascii, found[0].cells)):
-            raise BadConfiguration(self.undecodable)
         return found[0]
 
     def used_cells(self, column: Column) -> list[str]:

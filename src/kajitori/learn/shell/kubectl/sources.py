@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from kajitori.api.values.go_text import quoted
-from kajitori.api.yaml_documents import YamlError, load_yaml, yaml_error
+from kajitori.api.yaml_documents import Budget, YamlError, load_yaml, yaml_error
 from kajitori.learn.shell.addons import find_addon
 from kajitori.learn.shell.call import Call
 from kajitori.learn.shell.kubectl.command import Kubectl
@@ -63,9 +63,10 @@ def parse_documents(k: Kubectl, text: str, source: str) -> Iterator[Any]:
     """A list counts as its items. Raises Error."""
     k.hints += _find_lookalike(k, text, source)
     parts = re.split(r"(?m)(^---[ \t]*(?:#.*)?(?:\r?\n|\Z)|(?<=^\})\n(?=\{))", text)
+    budget = Budget()
     for place in range(0, len(parts), 2):
         try:
-            document = _load_like_go(parts[place])
+            document = _load_like_go(parts[place], budget)
         except YamlError as error:
             if place and (mark := getattr(error, "problem_mark", None)):  # kubectl counts from the document's start
                 line = "".join(parts[:place]).count("\n") + mark.line + 1
@@ -80,11 +81,11 @@ def parse_documents(k: Kubectl, text: str, source: str) -> Iterator[Any]:
             yield document
 
 
-def _load_like_go(text: str) -> Any:
+def _load_like_go(text: str, budget: Budget) -> Any:
     """Between double quotes, go-yaml takes a backslash before a single quote, and libyaml does not."""
     for _ in range(_ESCAPES_MAX):
         try:
-            return load_yaml(text)
+            return load_yaml(text, budget)
         except YamlError as error:
             if "unknown escape character" not in str(error):
                 raise
@@ -92,7 +93,7 @@ def _load_like_go(text: str) -> Any:
             if (start := text.find("\\'", place - 1, place + 2)) < 0:
                 raise
             text = text[:start] + text[start + 1 :]
-    return load_yaml(text)
+    return load_yaml(text, budget)
 
 
 def _find_lookalike(k: Kubectl, text: str, source: str) -> list[str]:
