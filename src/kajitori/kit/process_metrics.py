@@ -1,26 +1,26 @@
-"""process_*: the resources that this process uses, read at each scrape. Without /proc, some are left out."""
+"""process_*: the resources that this process uses, read at each scrape. Only Linux counts the traffic."""
 
 import asyncio
-import mmap
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from kajitori.kit.exposition import Family
-from kajitori.kit.system import resources
-
-_STATUS, _STAT, _FDS = Path("/proc/self/statm"), Path("/proc/self/stat"), Path("/proc/self/fd")
-_START_FIELD = 19
-"""Field of /proc/self/stat, counted after the name: the process's start, in clock ticks after the machine's."""
+from kajitori.kit.system import own_usage, resources
 
 
 def families() -> Iterator[Family]:
     metrics: tuple[tuple[str, str, str, Callable[[], float]], ...] = (
         ("process_cpu_seconds_total", "counter", "Processor time, user and system.", time.process_time),
-        ("process_resident_memory_bytes", "gauge", "Memory in use.", lambda: _memory_bytes(1)),
-        ("process_virtual_memory_bytes", "gauge", "Address space in use.", lambda: _memory_bytes(0)),
-        ("process_start_time_seconds", "gauge", "Start time of the process, in seconds since the epoch.", _started_s),
-        ("process_open_fds", "gauge", "Open file descriptors.", lambda: sum(1 for _ in _FDS.iterdir())),
+        ("process_resident_memory_bytes", "gauge", "Memory in use.", own_usage.resident_bytes),
+        ("process_virtual_memory_bytes", "gauge", "Address space in use.", own_usage.virtual_bytes),
+        (
+            "process_start_time_seconds",
+            "gauge",
+            "Start time of the process, in seconds since the epoch.",
+            own_usage.started_s,
+        ),
+        ("process_open_fds", "gauge", "Open file descriptors.", own_usage.open_files),
         ("process_virtual_memory_max_bytes", "gauge", "Maximum virtual memory size.", resources.address_space_limit),
         (
             "process_network_receive_bytes_total",
@@ -57,17 +57,7 @@ def _tasks() -> int:
     return len(asyncio.all_tasks())
 
 
-def _memory_bytes(field: int) -> int:
-    return int(_STATUS.read_text().split()[field]) * mmap.PAGESIZE
-
-
 def _network(field: int) -> int:
     """The sum over all interfaces in /proc/self/net/dev; `field` is counted after the interface's name."""
     lines = Path("/proc/self/net/dev").read_text().splitlines()[2:]
     return sum(int(line.partition(":")[2].split()[field]) for line in lines)
-
-
-def _started_s() -> float:
-    fields = _STAT.read_text().rpartition(")")[2].split()
-    booted = next(line for line in Path("/proc/stat").read_text().splitlines() if line.startswith("btime"))
-    return float(booted.split()[1]) + int(fields[_START_FIELD]) / resources.clock_ticks_per_second()

@@ -30,6 +30,8 @@ def _import_for_macos(name, scope=None, *more, **named):
 
 def _audit(event, arguments):
     if event in ("open", "os.listdir", "os.scandir") and str(arguments[0]).startswith(("/proc/", "/sys/")):
+        if sys._getframe(1).f_globals.get("__name__", "").startswith("psutil"):
+            return  # it stands for its own code for macOS
         raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), str(arguments[0]))
     if event == "ctypes.dlsym" and arguments[1] in _LINUX_CALLS:
         raise AttributeError(arguments[1])

@@ -10,6 +10,7 @@ A system that is neither Linux nor Windows gets the POSIX implementation, which 
 - `processes`, `children`, `foreground`, `workers`: other processes, supervised ones, a user's command, a function in a
   process of its own.
 - `inspection`: the state and the stacks of a process that does not respond.
+- `own_usage`: the memory and the open files of this process.
 - `process_trees`: ends a command with its descendants.
 - `libc`, `kernel32`: the calls that Python lacks.
 """

@@ -60,10 +60,13 @@ def read_usage(pid: int) -> Usage | None:
             state = RunState.PAUSED if _is_frozen(pid) else state_of_threads(_thread_letters(pid))
             return Usage(state, cpu_time_s(pid))
         elif sys.platform == "win32":
-            from kajitori.kit.system import kernel32
+            import psutil
 
-            return Usage(RunState.UNKNOWN, kernel32.cpu_time_s(pid))
+            with suppress(psutil.Error):
+                times = psutil.Process(pid).cpu_times()
+                return Usage(RunState.UNKNOWN, times.user + times.system)
         else:
+            # On macOS, psutil reports a sleeping process as running. The watchdog could then end no deadlock.
             command = ("/bin/ps", "-o", "stat=", "-o", "time=", "-p", str(pid))
             return parse_ps(
                 subprocess.run(command, capture_output=True, text=True, env={"LC_ALL": "C"}, timeout=PROGRAM_S).stdout

@@ -7,11 +7,13 @@ from contextlib import contextmanager
 from ctypes.wintypes import BOOL, DWORD, HANDLE, LPCWSTR, LPVOID
 from typing import Any
 
+import psutil
+
 assert sys.platform == "win32"
 
 import _winapi  # noqa: E402
 
-_TERMINATE, _MODIFY_EVENT, _SET_QUOTA, _QUERY = 0x1, 0x2, 0x100, 0x1000
+_TERMINATE, _MODIFY_EVENT, _SET_QUOTA = 0x1, 0x2, 0x100
 _INVALID_PARAMETER = 87
 _EXTENDED_LIMITS, _SILENT_BREAKAWAY, _KILL_ON_CLOSE = 9, 0x1000, 0x2000
 _library = ctypes.WinDLL("kernel32", use_last_error=True)
@@ -57,28 +59,9 @@ def _open_process(pid: int, access: int) -> int:
         raise
 
 
-def creation_time(pid: int) -> int:
-    """In units of 100 ns. Raises ProcessLookupError also for a process that has ended."""
-    return _times(pid)[0]
-
-
-def cpu_time_s(pid: int) -> float:
-    _, _, in_kernel, in_user_mode = _times(pid)
-    return (in_kernel + in_user_mode) / 1e7
-
-
-def _times(pid: int) -> list[int]:
-    handle = _open_process(pid, _QUERY | _winapi.SYNCHRONIZE)
-    with _closing(handle) as process:
-        if _winapi.WaitForSingleObject(handle, 0) != _winapi.WAIT_TIMEOUT:
-            raise ProcessLookupError(f"process {pid} has ended")
-        times = [ctypes.c_uint64() for _ in range(4)]
-        _call("GetProcessTimes", BOOL, process, *map(ctypes.byref, times))
-        return [each.value for each in times]
-
-
 def terminate(pid: int, exit_code: int) -> None:
-    creation_time(pid)  # for a process that has ended, Windows reports that access is denied
+    if not psutil.pid_exists(pid):  # for a process that has ended, Windows reports that access is denied
+        raise ProcessLookupError(f"process {pid} has ended")
     handle = _open_process(pid, _TERMINATE)
     with _closing(handle):
         _winapi.TerminateProcess(handle, exit_code)

@@ -2,30 +2,22 @@
 group, so it cannot be ended through a group of its own."""
 
 import asyncio
-import subprocess
 import sys
 from collections import defaultdict
-from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
 from kajitori.kit.system import signals
 from kajitori.kit.system.processes import signal_until_exit, start_time
-from kajitori.kit.waiting import PROGRAM_S
 
 
 async def end_tree(pid: int, limit_s: float) -> None:
     """Sends SIGTERM to all, and SIGKILL after the limit. Daemons and other users' processes are out of reach."""
-    if sys.platform == "win32":
-        await asyncio.to_thread(
-            subprocess.run, ["taskkill", "/F", "/T", "/PID", str(pid)], capture_output=True, timeout=PROGRAM_S
-        )
-    else:
-        roots = [pid]
-        for number in (signals.SIGTERM, signals.SIGKILL):
-            started = {each: start_time(each) for each in _with_descendants(roots)}
-            await asyncio.gather(*(_end(each, number, limit_s) for each in started))
-            roots = [each for each, time in started.items() if time is not None and start_time(each) == time]
+    roots = [pid]
+    for number in (signals.SIGTERM, signals.SIGKILL):
+        started = {each: start_time(each) for each in _with_descendants(roots)}
+        await asyncio.gather(*(_end(each, number, limit_s) for each in started))
+        roots = [each for each, time in started.items() if time is not None and start_time(each) == time]
 
 
 async def _end(pid: int, number: int, limit_s: float) -> None:
@@ -35,23 +27,18 @@ async def _end(pid: int, number: int, limit_s: float) -> None:
 
 def _with_descendants(roots: list[int]) -> list[int]:
     """Parents come first, so that a shell ends before it can start its next command."""
-    children = defaultdict(list)
-    for pid, parent in _read_parents():
-        children[parent].append(pid)
     found = list(roots)
-    for pid in found:
-        found.extend(children.pop(pid, ()))
-    return found
-
-
-def _read_parents() -> Iterator[tuple[int, int]]:
     if sys.platform == "linux":
+        children = defaultdict(list)
         for path in (each for each in Path("/proc").iterdir() if each.name.isdigit()):
             with suppress(OSError):
-                yield int(path.name), int((path / "stat").read_bytes().rpartition(b")")[2].split()[1])
+                children[int((path / "stat").read_bytes().rpartition(b")")[2].split()[1])].append(int(path.name))
+        for pid in found:
+            found.extend(children.pop(pid, ()))
     else:
-        printed = subprocess.run(
-            ("/bin/ps", "-A", "-o", "pid=", "-o", "ppid="), capture_output=True, check=True, timeout=PROGRAM_S
-        ).stdout
-        for pid, parent in map(bytes.split, printed.splitlines()):
-            yield int(pid), int(parent)
+        import psutil
+
+        for pid in roots:
+            with suppress(psutil.Error):
+                found += [child.pid for child in psutil.Process(pid).children(recursive=True)]
+    return found

@@ -6,7 +6,6 @@ Linux reports these events. On other systems they are polled.
 import asyncio
 import os
 import signal
-import subprocess
 import sys
 import threading
 import time
@@ -17,7 +16,6 @@ from pathlib import Path
 from kajitori.kit.linux import pidfd_open, pidfd_send_signal
 from kajitori.kit.system import signals
 from kajitori.kit.system.libc import libc
-from kajitori.kit.waiting import PROGRAM_S
 
 PARENT = "KAJITORI_PARENT_PID"
 """`children.spawn` sets this variable on Windows, where Wine lacks the call behind `os.getppid`."""
@@ -36,21 +34,14 @@ def start_time(pid: int) -> int | None:
         fields = stat.rpartition(")")[2].split()
         has_ended = fields[0] in "ZX" and int(fields[17]) <= 1
         return None if has_ended else int(fields[19])
-    elif sys.platform == "win32":
-        from kajitori.kit.system import kernel32
-
-        with suppress(ProcessLookupError, PermissionError):  # the pid may now belong to another user's process
-            return kernel32.creation_time(pid)
-        return None
     else:
-        from calendar import timegm
+        import psutil
 
-        command = ("/bin/ps", "-o", "stat=", "-o", "lstart=", "-p", str(pid))
-        printed = subprocess.run(
-            command, capture_output=True, text=True, env={"LC_ALL": "C", "TZ": "UTC0"}, timeout=PROGRAM_S
-        ).stdout
-        state, *started = printed.split() or ["Z"]
-        return None if state.startswith("Z") else timegm(time.strptime(" ".join(started)))
+        with suppress(psutil.Error):  # the pid may now belong to another user's process
+            process = psutil.Process(pid)
+            if process.status() != psutil.STATUS_ZOMBIE:
+                return int(process.create_time())
+        return None
 
 
 def cpu_time_s(pid: int) -> float:

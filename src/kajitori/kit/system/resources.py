@@ -36,9 +36,6 @@ if sys.platform == "win32" or sys.platform == "emscripten":
     def address_space_limit() -> float:
         return UNLIMITED
 
-    def clock_ticks_per_second() -> int:
-        return 10_000_000
-
 else:
     import resource
 
@@ -56,9 +53,6 @@ else:
     def address_space_limit() -> float:
         """In bytes."""
         return _soft_limit(resource.RLIMIT_AS)
-
-    def clock_ticks_per_second() -> int:
-        return os.sysconf("SC_CLK_TCK")
 
     def _soft_limit(kind: int) -> float:
         soft, _ = resource.getrlimit(kind)
