@@ -6,10 +6,11 @@ from pathlib import Path
 from typing import Any
 
 from kajitori.configuration.section import BadConfiguration
+from kajitori.kit.console import progress
 from kajitori.kit.installation import extra_command
+from kajitori.kit.terminal import printable
 from kajitori.lab.inputs.engines import REQUESTS
 from kajitori.lab.inputs.experiment import REAL, Experiment, loaded
-from kajitori.lab.progress import Progress
 from kajitori.lab.services.agents import Agent, PlacementAgent, QueueAgent, ReplicaAgent
 
 
@@ -44,5 +45,5 @@ def environment(
         raise BadConfiguration(f"{experiment.name}: the first policy has no queue to replace: pass policies=['fifo']")
     if experiment.engine == REQUESTS and "engine" not in experiment.given:
         note = "episodes simulate single requests; engine='formulas' is faster, but has no calls, limits or users"
-        Progress(0, enabled=True).notes([note])
+        progress(printable(f"note: {note}"))
     return Environment(experiment, agent, every)

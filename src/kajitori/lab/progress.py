@@ -1,48 +1,62 @@
 """Shows the progress of an experiment on standard error."""
 
 import sys
-import time
-from collections import deque
+import threading
 from collections.abc import Iterable
+
+from tqdm import tqdm
 
 from kajitori.kit.terminal import printable
 from kajitori.lab.output.run_result import RunFailure, RunResult
 
 LOG_EVERY_S = 10.0
 """The time between lines of progress if the output is not a terminal."""
-ESTIMATE_FROM_S = 60.0
-"""The time left follows from the speed in this period. Runs in the model are far faster than those in real time."""
+_REDRAW_EVERY_S = 0.2
+_ESTIMATE_FROM_S = 30.0
+"""The time left follows from the speed in about this period. Runs in the model are far faster than real ones."""
+
+
+class _Bar(tqdm):  # type: ignore[type-arg]
+    # The workers are forks of this process, and draw nothing. So it needs no thread, and no lock between processes.
+    monitor_interval = 0
+    _lock = threading.RLock()
+
+
+class _Lines(_Bar):
+    """For a log, in which nothing can be drawn over."""
+
+    def display(self, msg: str | None = None, pos: int | None = None) -> None:
+        if msg is None:
+            sys.stderr.write(f"{self}\n")
+
+    def clear(self, nolock: bool = False) -> None:
+        pass
 
 
 class Progress:
     def __init__(self, total: int, *, enabled: bool) -> None:
         self._total, self._enabled, self._finished = total, enabled, 0
-        self._shown_s = time.monotonic()
-        self._recent = deque([(self._shown_s, 0.0)])
-        """The time and the share of each recent line of progress, the oldest first."""
-        self._is_terminal = sys.stderr.isatty()
+        bar, every_s = (_Bar, _REDRAW_EVERY_S) if sys.stderr.isatty() else (_Lines, LOG_EVERY_S)
+        self._bar = bar(
+            total=1.0,
+            bar_format="{percentage:.0f}% done, {remaining} left",
+            disable=not enabled,
+            leave=False,
+            delay=every_s,
+            mininterval=every_s,
+            miniters=0,
+            smoothing=every_s / _ESTIMATE_FROM_S,
+        )
         self._warned: set[str] = set()
         """The policies whose warnings were shown."""
 
     def advanced(self, share: float) -> None:
-        now_s = time.monotonic()
-        if 0 < share < 1 and now_s - self._shown_s > (0.2 if self._is_terminal else LOG_EVERY_S):
-            self._show(f"{share:.0%} done{self._estimate(now_s, share)}", keep=not self._is_terminal)
-
-    def _estimate(self, now_s: float, share: float) -> str:
-        """The words for the time that is left; empty if there has been no recent progress."""
-        while len(self._recent) > 1 and self._recent[0][0] < now_s - ESTIMATE_FROM_S:
-            self._recent.popleft()
-        earlier_s, earlier_share = self._recent[0]
-        self._recent.append((now_s, share))
-        if share <= earlier_share:
-            return ""
-        left_s = (now_s - earlier_s) * (1 - share) / (share - earlier_share)
-        return f", about {left_s / 60:.0f} min left" if left_s > 120 else f", about {left_s:.0f} s left"
+        if 0 < share < 1:
+            self._bar.update(share - self._bar.n)
 
     def notes(self, notes: Iterable[str]) -> None:
         for note in notes:
-            self._show(f"note: {note}", keep=True)
+            self._show(f"note: {note}")
 
     def finished(self, run: RunResult | RunFailure, parameters: str) -> None:
         self._finished += 1
@@ -52,17 +66,17 @@ class Progress:
             else f"{run.metrics['pods']} pods, {run.cpu_s:.1f} s CPU"
         )
         which = ", ".join(filter(None, (parameters, run.policy, f"seed {run.seed}")))
-        self._show(f"[{self._finished}/{self._total}] {which}: {how}", keep=True)
+        self._show(f"[{self._finished}/{self._total}] {which}: {how}")
         if isinstance(run, RunResult) and run.warnings and run.policy not in self._warned:
             self._warned.add(run.policy)
             for warning in run.warnings:
-                self._show(f"warning: {run.policy}: {warning}", keep=True)
+                self._show(f"warning: {run.policy}: {warning}")
 
     def close(self) -> None:
-        self._show("", keep=False)
+        self._bar.close()
 
-    def _show(self, line: str, *, keep: bool) -> None:
-        self._shown_s = time.monotonic()
+    def _show(self, line: str) -> None:
+        """The next update draws the bar again."""
         if self._enabled:
-            sys.stderr.write(("\r\x1b[K" if self._is_terminal else "") + printable(line) + ("\n" if keep else ""))
-            sys.stderr.flush()
+            self._bar.clear()
+            sys.stderr.write(printable(line) + "\n")
