@@ -11,7 +11,7 @@ import pytest
 from kajitori.api.yaml_documents import dump_yaml
 from kajitori.apiserver.extension import ADMIN
 from kajitori.apiserver.http.listener import HttpServer
-from kajitori.kit.wrapping import display_width
+from kajitori.kit.tables import display_width
 from kajitori.testing.pool import ClusterPool
 from kajitori.testing.report import sections
 from kajitori.testing.simulated import simulated_cluster

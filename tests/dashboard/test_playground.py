@@ -106,7 +106,7 @@ def test_the_start_shows_progress_and_downloads_at_most_16_mb(started, site):
     licences = (site.directory / "licenses.txt").read_text().lower()
     assert [
         name
-        for name in ("pyodide", "numpy", "apsw", "pyyaml", "tzdata", "re2js", "pglite", "quickjs", "express")
+        for name in ("pyodide", "numpy", "apsw", "pyyaml", "tzdata", "wcwidth", "re2js", "pglite", "quickjs", "express")
         if name not in licences
     ] == []
 

@@ -12,6 +12,7 @@ from kajitori.explore.verdict.points import FaultPoint, FaultType
 from kajitori.explore.verdict.problems import Problem
 from kajitori.explore.verdict.results import Result, Verdict
 from kajitori.explore.verdict.usage import Usage
+from kajitori.kit.tables import aligned
 
 PROBLEMS_MAX = 12
 """The differences that are shown for one run."""
@@ -214,9 +215,7 @@ def _describe_coverage(report: Report) -> Iterator[str]:
 def _tabulate_coverage(report: Report) -> Iterator[str]:
     """What was checked, for each kind of fault."""
     rows = [_COLUMNS, *(_count_points(report, fault) for fault in report.faults)]
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    for fault, *counts in rows:
-        yield "  ".join((fault.ljust(widths[0]), *map(str.rjust, counts, widths[1:])))
+    yield from aligned(rows, numeric=True)
     objects = max((result.objects for result in report.results), default=0)
     yield f"The largest comparison covered {objects} of the objects that the operator wrote."
 

@@ -8,7 +8,6 @@ from kajitori.api.meta import Object
 from kajitori.kit.tables import aligned
 from kajitori.kit.terminal import printable
 from kajitori.kit.translations import Message, join, translate
-from kajitori.kit.wrapping import wrap
 from kajitori.why.explanation import Cause, Change, Explanation, Ref
 from kajitori.why.facts.names import listed
 from kajitori.why.translations import omits_detail
@@ -78,6 +77,8 @@ def _scan_lines(scan: "Scan", language: str) -> Iterator[str]:
 
 def wrap_sentences(text: str, columns: int, language: str) -> str:
     """Wrap the translated lines of a rendered result. Quotations, tables and commands stay as they are."""
+    from wcwidth import wrap  # slow to import
+
     verbatim = ("|", *(label_line(label, "", language) for label in (_RUN, _UNDO, _FILE)))
     lines = []
     for line in text.split("\n"):
@@ -85,7 +86,8 @@ def wrap_sentences(text: str, columns: int, language: str) -> str:
         if content.isascii() or content.startswith(verbatim):
             lines.append(line)
         else:
-            lines += wrap(line, columns, indent=" " * (len(line) - len(content) + 4))
+            indent = " " * (len(line) - len(content) + 4)
+            lines += wrap(line, columns, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False)
     return "\n".join(lines)
 
 

@@ -19,7 +19,7 @@ Files = dict[str, bytes]
 
 ABSENT = ("bcrypt", "cryptography", "google", "httptools", "jwt", "passlib", "psutil", "tomli_w", "wsproto")
 """Libraries that shipped modules import, but call only for keys, passwords, connections, Go clients and hosts."""
-COPIED = {"PyYAML": "yaml", "tzdata": "tzdata"}
+COPIED = {"PyYAML": "yaml", "tzdata": "tzdata", "wcwidth": "wcwidth"}
 """Dependencies that work without compiled code, and their packages."""
 
 _OWN_SHIPPED = re.compile(

@@ -180,7 +180,7 @@ def print_response(
     elif output == "junit" and isinstance(scan := response.rehearsal or response.result, Scan):
         click.echo(render_junit(scan, level))
     else:
-        # A terminal would break a Japanese sentence anywhere, even inside a command. English stays as scripts know it.
+        # A terminal would break a Japanese sentence anywhere, even inside a word. English stays as scripts know it.
         is_wrapped = language != "en" and (sys.stdout.isatty() or "COLUMNS" in os.environ)
         text = response.text(language)
         click.echo(wrap_sentences(text, shutil.get_terminal_size().columns, language) if is_wrapped else text)

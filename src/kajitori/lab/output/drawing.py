@@ -1,6 +1,5 @@
 """A figure as lines, polygons and texts, and its SVG. Lengths are in points, from the top left corner."""
 
-import unicodedata
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from html import escape
@@ -8,6 +7,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from kajitori.kit.tables import display_width
 from kajitori.lab.output.run_result import Floats
 
 _NARROW, _WIDE = frozenset("fijlrtI.,:;()[]|/-' "), frozenset("mwMW%@")
@@ -90,7 +90,7 @@ def _cut(points: Floats, depths: Floats, is_polygon: bool) -> list[Floats]:
 
 
 def _width_em(character: str) -> float:
-    if character in _WIDE or unicodedata.east_asian_width(character) in "WF":
+    if character in _WIDE or display_width(character) == 2:
         return 1.0
     return 0.37 if character in _NARROW else 0.72 if character.isupper() else 0.63
 

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import zip_longest
 
-from kajitori.kit.wrapping import display_width
+from kajitori.kit.tables import display_width
 
 _NUMERIC = {20, 21, 23, 26, 28, 29, 700, 701, 790, 1700}
 _LINE_MAX, _AFTER_CURSOR = 60, 10
