@@ -1,19 +1,12 @@
 """The host's containerd settings survive their way into the node's file."""
 
-import tomllib
-
 import pytest
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from kajitori.kubelet.runtime.ctr import major_version
-from kajitori.kubelet.runtime.host_containerd import RUNC, read_host_containerd, toml_tables
+from kajitori.kubelet.runtime.host_containerd import RUNC, read_host_containerd
 from kajitori.kubelet.runtime.registries.host_settings import has_certificates
 from tests.support.network.ingresses import key_pair
-
-
-def test_written_tables_are_read_back():
-    table = {"a.b": {"c": {"d": [{"e": True, "f": "\U0001f6a2"}, 1]}}, "g": '"'}
-    assert tomllib.loads("\n".join(toml_tables("", table))) == table
 
 
 @pytest.mark.parametrize("systemd", [False, True])

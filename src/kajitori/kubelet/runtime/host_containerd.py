@@ -5,7 +5,6 @@ Kata, NVIDIA), mirrors, private CAs and logins of registries are taken from the 
 /etc/containerd/config.toml with its imports, and /etc/containerd/certs.d.
 """
 
-import json
 import logging
 from collections.abc import Iterator, Mapping
 from copy import deepcopy
@@ -100,26 +99,3 @@ def _fitted(runtime: Table, *, systemd_cgroups: bool) -> Table:
     elif (found.get("options") or {}).get(BY_SYSTEMD):
         found["options"][BY_SYSTEMD] = False
     return found
-
-
-def toml_tables(place: str, table: Mapping[str, Any]) -> Iterator[str]:
-    """The lines of a table and of those within it; `place` is its name, or empty for a whole file."""
-    plain = {key: value for key, value in table.items() if not isinstance(value, dict)}
-    if place:
-        yield f"[{place}]"
-    yield from (f"{_quoted(key)} = {_value(value)}" for key, value in plain.items())
-    for key, value in table.items():
-        if isinstance(value, dict):
-            yield from toml_tables(f"{place}.{_quoted(key)}".removeprefix("."), value)
-
-
-def _quoted(text: str) -> str:
-    return json.dumps(text, ensure_ascii=False)
-
-
-def _value(value: Any) -> str:
-    if isinstance(value, list):
-        return f"[{', '.join(map(_value, value))}]"
-    if isinstance(value, dict):
-        return f"{{{', '.join(f'{_quoted(key)} = {_value(each)}' for key, each in value.items())}}}"
-    return _quoted(value) if isinstance(value, str) else str(value).lower()

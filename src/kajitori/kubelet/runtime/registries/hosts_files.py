@@ -5,8 +5,10 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
+import tomli_w
+
 from kajitori.kit.files import replace_file
-from kajitori.kubelet.runtime.host_containerd import Table, toml_tables
+from kajitori.kubelet.runtime.host_containerd import Table
 from kajitori.kubelet.runtime.registries.host_settings import DEFAULT_DIRECTORY
 from kajitori.kubelet.runtime.registries.model import ANY, BadRegistry, Endpoint, Registries
 
@@ -39,7 +41,7 @@ def _hosts_text(endpoints: Sequence[Endpoint]) -> str:
     document["host"] = {}  # containerd 1.6 rejects a file without it
     for mirror in mirrors:
         document["host"][mirror.url] = document["host"].get(mirror.url, {}) | _table(mirror)
-    return "\n".join(toml_tables("", document)) + "\n"
+    return tomli_w.dumps(document)
 
 
 def _table(endpoint: Endpoint) -> Table:
