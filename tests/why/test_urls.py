@@ -168,6 +168,15 @@ async def test_an_http_route_leads_to_pods_or_to_the_broken_link(cluster):
         assert await outline(cluster.client, url) == f"Gateway:Listening HTTPRoute:{expected}", url
     assert await outline(cluster.client, "http://shop.test:81/web") == "Ingress:NoRule!"
 
+    # The controller attaches no internal route to a public Gateway, so its longer path takes no request.
+    hidden = document(kinds.HTTP_ROUTE, "hidden", parentRefs=parents, rules=[rule("/web/admin", weight=0)])
+    hidden["metadata"]["annotations"] = {"kajitori.io/internal": "true"}
+    hidden["spec"]["hostnames"] = ["shop.test", "admin.test"]
+    await cluster.apply([hidden])
+    assert (await explain_url(cluster.client, "http://shop.test/web/admin")).hops[1].name == "own"
+    hop = (await explain_url(cluster.client, "http://admin.test/web/admin")).hops[1]
+    assert (hop.name, hop.reason, hop.fix) == ("hidden", "NotAllowed", "use an internal Gateway, or remove the mark")
+
 
 async def test_the_ingress_of_another_controller_is_unknown_until_it_has_an_address(cluster):
     other = {"apiVersion": "networking.k8s.io/v1", "kind": "IngressClass", "metadata": {"name": "traefik"}}

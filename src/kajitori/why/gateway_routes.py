@@ -1,18 +1,20 @@
 """Finds the listener and the HTTPRoute rule of a request, with the Gateway controller's hosts, matches and order."""
 
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from kajitori.api.gateway import kinds
 from kajitori.api.gateway.grants import ReferenceGrants
 from kajitori.api.kinds import core
-from kajitori.api.meta import Object, ObjectKey, condition_of, key_of, namespace_of, status_of
+from kajitori.api.meta import Object, ObjectKey, condition_of, key_of, status_of
+from kajitori.api.objects.exposure import is_internal
 from kajitori.kit.translations import Message
 from kajitori.network.envoy.resources.clusters import Backend
-from kajitori.network.gateway.hosts import common_hosts, covers, specificity
-from kajitori.network.gateway.listeners import admits
+from kajitori.network.gateway import attachments, model
+from kajitori.network.gateway.hosts import covers, specificity
+from kajitori.network.gateway.listeners import NamespaceAt, is_internal_gateway, new_listener, parent_of
 from kajitori.network.gateway.matches import http_match
 from kajitori.network.gateway.model import age
 from kajitori.network.gateway.virtual_hosts import Order, first_to_last
@@ -21,7 +23,6 @@ from kajitori.why.http_request import HttpRequest
 from kajitori.why.ingress_routes import USUAL_CLASSES, Entrance
 from kajitori.why.reader import Reader
 
-NamespaceAt = Callable[[ObjectKey], Object | None]
 _BACKENDS_MAX = 16
 
 
@@ -29,36 +30,43 @@ _BACKENDS_MAX = 16
 class Listening:
     """A listener of a Gateway. `owner` is the Gateway itself, or one of its ListenerSets."""
 
-    kind: str
+    gateway: Object
     owner: Object
-    listener: Object
+    listener: model.Listener
+    takes_internal_routes: bool = False
 
-    @property
-    def host(self) -> str:
-        return (self.listener.get("hostname") or "").lower()
+    def parents_of(self, route: Object, namespace_at: NamespaceAt) -> list[attachments.Parent]:
+        """Ask the controller's own code what becomes of a route at this listener."""
+        key = key_of(self.owner)
+        entrance = model.Entrance(self.gateway, key_of(self.gateway), [], is_internal=self.takes_internal_routes)
+        if self.owner is self.gateway:
+            entrance.listeners.append(self.listener)
+            return attachments.parents_of(route, kinds.HTTP_ROUTE.kind, namespace_at, {key: entrance}, {})
+        entrance.sets[key] = self.owner, [self.listener]
+        return attachments.parents_of(route, kinds.HTTP_ROUTE.kind, namespace_at, {}, {key: entrance})
 
 
 def listener_for(request: HttpRequest, gateway: Object, sets: Sequence[Object] = ()) -> Listening | None:
     owners = [(kinds.GATEWAY.kind, gateway), *((kinds.LISTENER_SET.kind, each) for each in sorted(sets, key=age))]
-    wanted = request.scheme.upper(), request.port
-    every = (Listening(kind, owner, each) for kind, owner in owners for each in owner["spec"]["listeners"])
-    fitting = (
-        each
-        for each in every
-        if (each.listener["protocol"], each.listener["port"]) == wanted and covers(each.host, request.host)
-    )
-    return max(fitting, key=lambda each: specificity(each.host), default=None)
+    fitting = []
+    for kind, owner in owners:
+        for document in owner["spec"]["listeners"]:
+            listener = new_listener((kind, key_of(owner)), document)
+            has_port = (listener.protocol, listener.port) == (request.scheme.upper(), request.port)
+            if has_port and covers(listener.host, request.host):
+                fitting.append(Listening(gateway, owner, listener))
+    return max(fitting, key=lambda each: specificity(each.listener.host), default=None)
 
 
 def rule_for(
     request: HttpRequest, at: Listening, routes: Sequence[Object], namespace_at: NamespaceAt
 ) -> tuple[Object, int] | None:
     """The route that takes the request, and the index of its rule."""
-    by_host: defaultdict[str, list[Object]] = defaultdict(list, {at.host: []})
+    by_host: defaultdict[str, list[Object]] = defaultdict(list, {at.listener.host: []})
     for route in routes:
-        if _names(route, at) and _is_allowed(route, at, namespace_at):
-            for host in common_hosts(at.host, route["spec"].get("hostnames") or ()):
-                by_host[host].append(route)
+        attached = (each for parent in at.parents_of(route, namespace_at) for each in parent.attached)
+        for host in dict.fromkeys(host for each in attached for host in each.hosts):
+            by_host[host].append(route)
     found: list[tuple[Order, Object]] = []
     for route in by_host[request.virtual_host(by_host) or ""]:
         for number, rule in enumerate(route["spec"].get("rules") or ()):
@@ -73,24 +81,6 @@ def rule_for(
     return route, order[2]
 
 
-def _names(route: Object, at: Listening) -> bool:
-    return any(
-        (each.get("group", kinds.GROUP), each.get("kind", kinds.GATEWAY.kind)) == (kinds.GROUP, at.kind)
-        and (each.get("namespace") or namespace_of(route), each["name"]) == key_of(at.owner)
-        and each.get("sectionName") in (None, "", at.listener["name"])
-        and each.get("port") in (None, at.listener["port"])
-        for each in route["spec"].get("parentRefs") or ()
-    )
-
-
-def _is_allowed(route: Object, at: Listening, namespace_at: NamespaceAt) -> bool:
-    allowed = at.listener.get("allowedRoutes") or {}
-    has_kind = not allowed.get("kinds") or any(each["kind"] == kinds.HTTP_ROUTE.kind for each in allowed["kinds"])
-    return has_kind and admits(
-        allowed.get("namespaces") or {}, namespace_of(at.owner), namespace_of(route), namespace_at
-    )
-
-
 async def through_gateways(reader: Reader, request: HttpRequest, namespace: str) -> list[Entrance]:
     """One entrance for each Gateway that listens for the request, those with a matching rule first."""
     gateways = await reader.visible(kinds.GATEWAY, namespace)
@@ -99,13 +89,17 @@ async def through_gateways(reader: Reader, request: HttpRequest, namespace: str)
     addressed = [each for each in gateways if any(one["value"] == request.host for one in _addresses(each))]
     sets = [each for each in await reader.visible(kinds.LISTENER_SET, namespace) if _problem(each, "Accepted") == ""]
     routes = await reader.visible(kinds.HTTP_ROUTE, namespace)
+    classes = await reader.visible(kinds.GATEWAY_CLASS, "") if any(map(is_internal, routes)) else []
     namespaces: dict[ObjectKey, Object] | None = None
     found = []
     for gateway in sorted(addressed or gateways, key=age):
-        at = listener_for(request, gateway, [each for each in sets if _parent(each) == key_of(gateway)])
+        at = listener_for(request, gateway, [each for each in sets if parent_of(each) == key_of(gateway)])
         if at is None:
             continue
-        choice = ((at.listener.get("allowedRoutes") or {}).get("namespaces") or {}).get("from")
+        is_built_in = gateway["spec"].get("gatewayClassName") in USUAL_CLASSES
+        # Only the built-in controller knows the mark of an internal route.
+        at = replace(at, takes_internal_routes=not is_built_in or is_internal_gateway(gateway, classes))
+        choice = ((at.listener.document.get("allowedRoutes") or {}).get("namespaces") or {}).get("from")
         if choice == "Selector" and namespaces is None:
             namespaces = {key_of(each): each for each in await reader.listed(core.NAMESPACE) or ()}
         namespace_at = (namespaces or {}).get
@@ -115,19 +109,13 @@ async def through_gateways(reader: Reader, request: HttpRequest, namespace: str)
         else:
             is_known = choice != "Selector" or bool(namespaces)
             hops.append(_unrouted(request, at, routes, namespace_at, "broken" if is_known else "unknown"))
-        names_host = bool(addressed or at.host or (matched and matched[0]["spec"].get("hostnames")))
-        is_built_in = gateway["spec"].get("gatewayClassName") in USUAL_CLASSES
+        names_host = bool(addressed or at.listener.host or (matched and matched[0]["spec"].get("hostnames")))
         found.append(Entrance(hops, backends, names_host or (not matched and bool(hops[-1].name)), is_built_in))
     return sorted(found, key=lambda each: (each.hops[1].reason in ("NoRule", "NotAllowed"), not each.is_specific))
 
 
 def _addresses(gateway: Object) -> list[Object]:
     return status_of(gateway).get("addresses") or []
-
-
-def _parent(listener_set: Object) -> ObjectKey:
-    parent = listener_set["spec"]["parentRef"]
-    return ObjectKey(parent.get("namespace") or namespace_of(listener_set), parent["name"])
 
 
 def _problem(holder: Object, kind: str) -> str:
@@ -137,7 +125,7 @@ def _problem(holder: Object, kind: str) -> str:
 
 
 def _gateway_hop(gateway: Object, at: Listening) -> Hop:
-    name, key = at.listener["name"], key_of(gateway)
+    name, key = at.listener.name, key_of(gateway)
     statuses = [each for each in status_of(at.owner).get("listeners") or () if each["name"] == name]
     problems = [_problem({"status": each}, "Programmed") for each in statuses] + [_problem(gateway, "Programmed")]
     if problem := next(filter(None, problems), ""):
@@ -156,7 +144,7 @@ def _gateway_hop(gateway: Object, at: Listening) -> Hop:
         *key,
         "ok",
         "Listening",
-        Message("the listener {name} has port {port} of {where}", name=name, port=at.listener["port"], where=where),
+        Message("the listener {name} has port {port} of {where}", name=name, port=at.listener.port, where=where),
     )
 
 
@@ -165,11 +153,17 @@ def _unrouted(
 ) -> Hop:
     for route in routes:
         hosts = route["spec"].get("hostnames") or [""]
-        is_meant = _names(route, at) and any(covers(host, request.host) for host in hosts)
-        if is_meant and not _is_allowed(route, at, namespace_at):
-            message = Message(
-                "the listener {name} does not allow HTTPRoutes of this namespace", name=at.listener["name"]
-            )
+        if not any(covers(host, request.host) for host in hosts):
+            continue
+        for parent in at.parents_of(route, namespace_at):
+            _, reason, _ = parent.accepted
+            if reason != attachments.NOT_ALLOWED:
+                continue
+            if parent.entrance.exposure_of(route):
+                message = Message("it is marked as internal, but Gateway {name} is not", name=key_of(at.gateway))
+                fix = Message("use an internal Gateway, or remove the mark")
+                return Hop("HTTPRoute", *key_of(route), state, "NotAllowed", message, fix)
+            message = Message("the listener {name} does not allow HTTPRoutes of this namespace", name=at.listener.name)
             return Hop("HTTPRoute", *key_of(route), state, "NotAllowed", message, Message("change its allowedRoutes"))
     message = Message(
         "no attached route matches a GET of {host}{merged_path} without headers (404)",

@@ -6,9 +6,10 @@ from dataclasses import dataclass
 from kajitori.api.gateway import kinds
 from kajitori.api.meta import Object, ObjectKey, namespace_of
 from kajitori.network.gateway.hosts import common_hosts
-from kajitori.network.gateway.listeners import admits
-from kajitori.network.gateway.model import Attached, Condition, Entrance, GatewayObjects, Listener
+from kajitori.network.gateway.listeners import NamespaceAt, admits
+from kajitori.network.gateway.model import Attached, Condition, Entrance, Listener
 
+NOT_ALLOWED = "NotAllowedByListeners"
 _ACCEPTED: Condition = ("True", "Accepted", "the route is attached")
 
 
@@ -25,7 +26,7 @@ class Parent:
 def parents_of(
     route: Object,
     kind: str,
-    world: GatewayObjects,
+    namespace_at: NamespaceAt,
     gateways: Mapping[ObjectKey, Entrance],
     by_set: Mapping[ObjectKey, Entrance],
 ) -> list[Parent]:
@@ -43,15 +44,15 @@ def parents_of(
         else:
             continue
         if exposure := entrance.exposure_of(route):
-            found.append(Parent(reference, entrance, ("False", "NotAllowedByListeners", exposure)))
+            found.append(Parent(reference, entrance, ("False", NOT_ALLOWED, exposure)))
             continue
-        accepted, attached = _attach(route, kind, reference, key.namespace, listeners, world)
+        accepted, attached = _attach(route, kind, reference, key.namespace, listeners, namespace_at)
         found.append(Parent(reference, entrance, accepted, attached))
     return found
 
 
 def _attach(
-    route: Object, kind: str, reference: Object, home: str, listeners: list[Listener], world: GatewayObjects
+    route: Object, kind: str, reference: Object, home: str, listeners: list[Listener], namespace_at: NamespaceAt
 ) -> tuple[Condition, tuple[Attached, ...]]:
     section, port = reference.get("sectionName"), reference.get("port")
     named = [each for each in listeners if section in (None, "", each.name) and port in (None, each.port)]
@@ -59,10 +60,10 @@ def _attach(
         wanted = " and ".join([f"name {section}"] * bool(section) + [f"port {port}"] * bool(port))
         return ("False", "NoMatchingParent", f"the parent has no listener with {wanted or 'any name'}"), ()
     namespace = namespace_of(route)
-    open_to_us = [each for each in named if kind in each.kinds and _admits(each, home, namespace, world)]
+    open_to_us = [each for each in named if kind in each.kinds and _admits(each, home, namespace, namespace_at)]
     if not open_to_us:
         said = f"no listener of the parent allows a {kind} from namespace {namespace} (allowedRoutes)"
-        return ("False", "NotAllowedByListeners", said), ()
+        return ("False", NOT_ALLOWED, said), ()
     hosts = route["spec"].get("hostnames") or ()
     attached = tuple(Attached(each, found) for each in open_to_us if (found := common_hosts(each.host, hosts)))
     if not attached:
@@ -71,6 +72,6 @@ def _attach(
     return _ACCEPTED, attached
 
 
-def _admits(listener: Listener, home: str, namespace: str, world: GatewayObjects) -> bool:
+def _admits(listener: Listener, home: str, namespace: str, namespace_at: NamespaceAt) -> bool:
     allowed = (listener.document.get("allowedRoutes") or {}).get("namespaces") or {}
-    return admits(allowed, home, namespace, world.namespace)
+    return admits(allowed, home, namespace, namespace_at)

@@ -94,7 +94,7 @@ class Compiler:
                 state = meta.get("uid"), meta.get("generation"), meta.get("annotations"), rejected
                 entry = known.get(name)
                 if entry is None or entry[0] != state:
-                    parents = parents_of(route, kind, world, entrances, by_set)
+                    parents = parents_of(route, kind, world.namespace, entrances, by_set)
                     entry = state, compile_route(route, kind, parents, backends, rejected)
                 self._known[name] = entry
         return {name: outcome for name, (_, outcome) in self._known.items() if outcome.parents}

@@ -7,13 +7,25 @@ from collections.abc import Callable, Iterable, Sequence
 
 from kajitori.api.errors import BadRequest
 from kajitori.api.gateway import kinds
-from kajitori.api.meta import Object, ObjectKey, key_of, labels_of
+from kajitori.api.meta import Object, ObjectKey, key_of, labels_of, name_of
 from kajitori.api.objects.exposure import is_internal
 from kajitori.api.selectors import from_label_selector
 from kajitori.network.envoy.resources.certificates import read_certificate
 from kajitori.network.gateway.client_certificates import read_own, read_validation
 from kajitori.network.gateway.grants import Grants
-from kajitori.network.gateway.model import KINDS_OF, RESOLVED, UDP, Condition, Entrance, GatewayObjects, Listener, age
+from kajitori.network.gateway.model import (
+    KINDS_OF,
+    RESOLVED,
+    UDP,
+    Condition,
+    Entrance,
+    GatewayObjects,
+    Listener,
+    Named,
+    age,
+)
+
+NamespaceAt = Callable[[ObjectKey], Object | None]
 
 _GATEWAY, _SET = kinds.GATEWAY.kind, kinds.LISTENER_SET.kind
 _PORT_TAKEN = "ProtocolConflict"
@@ -29,12 +41,11 @@ def our_gateways(world: GatewayObjects) -> list[Object]:
 def read_entrances(world: GatewayObjects, grants: Grants) -> dict[ObjectKey, Entrance]:
     """Our Gateways, each with its ListenerSets."""
     found = {}
-    internal_classes = {each["metadata"]["name"] for each in world.classes if is_internal(each)}
     for gateway in sorted(our_gateways(world), key=age):
         key = key_of(gateway)
         own = [_read(listener, (_GATEWAY, key), gateway, world, grants) for listener in gateway["spec"]["listeners"]]
         entrance = found[key] = Entrance(gateway, key, own)
-        entrance.is_internal = is_internal(gateway) or gateway["spec"]["gatewayClassName"] in internal_classes
+        entrance.is_internal = is_internal_gateway(gateway, world.classes)
         entrance.client_certificate, resolved = read_own(gateway, world, grants)
         if resolved:
             entrance.conditions["ResolvedRefs"] = resolved
@@ -55,6 +66,11 @@ def read_entrances(world: GatewayObjects, grants: Grants) -> dict[ObjectKey, Ent
     return found
 
 
+def is_internal_gateway(gateway: Object, classes: Iterable[Object]) -> bool:
+    own_class = (each for each in classes if name_of(each) == gateway["spec"]["gatewayClassName"])
+    return is_internal(gateway) or any(map(is_internal, own_class))
+
+
 def parent_of(listener_set: Object) -> ObjectKey:
     parent = listener_set["spec"]["parentRef"]
     return ObjectKey(parent.get("namespace") or listener_set["metadata"]["namespace"], parent["name"])
@@ -65,7 +81,7 @@ def may_join(gateway: Object, listener_set: Object, world: GatewayObjects) -> bo
     return admits(allowed, key_of(gateway).namespace, key_of(listener_set).namespace, world.namespace)
 
 
-def admits(allowed: Object, home: str, namespace: str, namespace_at: Callable[[ObjectKey], Object | None]) -> bool:
+def admits(allowed: Object, home: str, namespace: str, namespace_at: NamespaceAt) -> bool:
     """Whether a `namespaces` field, of an object in `home`, admits objects of another namespace."""
     choice = allowed.get("from") or "Same"
     if choice == "Selector":
@@ -80,10 +96,23 @@ def admits(allowed: Object, home: str, namespace: str, namespace_at: Callable[[O
     return choice == "All" or (choice == "Same" and home == namespace)
 
 
+def new_listener(owner: Named, document: Object) -> Listener:
+    """Return a listener with the kinds of routes that it takes. Its certificates are not read."""
+    listener = Listener(owner, document)
+    listener.kinds = KINDS_OF.get(listener.protocol, ())
+    if wanted := (document.get("allowedRoutes") or {}).get("kinds"):
+        listener.kinds = tuple(dict.fromkeys(each["kind"] for each in wanted if _is_supported(each, listener.kinds)))
+    return listener
+
+
+def _is_supported(route_kind: Object, known: Sequence[str]) -> bool:
+    return route_kind.get("group", kinds.GROUP) == kinds.GROUP and route_kind["kind"] in known
+
+
 def _read(
     document: Object, owner: tuple[str, ObjectKey], gateway: Object, world: GatewayObjects, grants: Grants
 ) -> Listener:
-    listener = Listener(owner, document)
+    listener = new_listener(owner, document)
     known = KINDS_OF.get(listener.protocol)
     if known is None:
         served = ", ".join(KINDS_OF)
@@ -91,14 +120,9 @@ def _read(
         listener.conditions["Accepted"] = "False", "UnsupportedProtocol", said
         return listener
     problems = []
-    wanted = (document.get("allowedRoutes") or {}).get("kinds")
-    listener.kinds = known
-    if wanted:
-        good = [k["kind"] for k in wanted if k.get("group", kinds.GROUP) == kinds.GROUP and k["kind"] in known]
-        listener.kinds = tuple(dict.fromkeys(good))
-        if len(good) < len(wanted):
-            said = f"a listener for {listener.protocol} supports only {', '.join(known)}"
-            problems.append(("False", "InvalidRouteKinds", said))
+    if not all(_is_supported(each, known) for each in (document.get("allowedRoutes") or {}).get("kinds") or ()):
+        said = f"a listener for {listener.protocol} supports only {', '.join(known)}"
+        problems.append(("False", "InvalidRouteKinds", said))
     if listener.terminates:
         problems += _read_certificates(listener, world, grants)
     if problems:
