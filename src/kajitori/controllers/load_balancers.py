@@ -28,6 +28,7 @@ from kajitori.api.meta import (
 from kajitori.api.objects.exposure import find_internal_mark, is_internal, is_private_address
 from kajitori.api.objects.forwarded_ports import FORWARDED, FORWARDED_PORTS, HostAddresses, Place
 from kajitori.api.objects.machines import SERVES_INGRESS, STREAM_PORTS, internal_ips, machine_addresses
+from kajitori.api.objects.services import is_endpoint_ready
 from kajitori.api.services import LOAD_BALANCER_CONDITION, load_balancer_addresses
 from kajitori.api.times import timestamp
 from kajitori.api.well_known import (
@@ -352,7 +353,7 @@ class LoadBalancerController(Controller):
         """The node of each ready endpoint of the Service."""
         for endpoint_slice in self.slices.by_index(_BY_SERVICE, str(key_of(service))):
             for endpoint in endpoint_slice.get("endpoints") or ():
-                if (endpoint.get("conditions") or {}).get("ready") is not False:
+                if is_endpoint_ready(endpoint):
                     yield endpoint.get("nodeName") or ""
 
     async def _write(

@@ -15,3 +15,8 @@ def cluster_ips(spec: Object) -> list[str]:
     if spec.get("type") == "ExternalName":
         return []
     return [ip for ip in cluster_ips_field(spec) if ip not in ("", "None")]
+
+
+def is_endpoint_ready(endpoint: Object) -> bool:
+    """Whether an endpoint of an EndpointSlice takes new traffic. The API defines a missing condition as true."""
+    return (endpoint.get("conditions") or {}).get("ready") is not False

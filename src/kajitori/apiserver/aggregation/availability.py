@@ -6,6 +6,7 @@ Source: the API reference of apiregistration.k8s.io/v1, "APIServiceCondition".
 from collections.abc import Iterable
 
 from kajitori.api.meta import Object
+from kajitori.api.objects.services import is_endpoint_ready
 
 PASSED: Object = {"type": "Available", "status": "True", "reason": "Passed", "message": "all checks passed"}
 LOCAL: Object = {
@@ -43,9 +44,6 @@ def missing_parts(reference: Object, service: Object | None, slices: Iterable[Ob
 
 
 def _has_ready(endpoint_slice: Object, port_name: str) -> bool:
-    ready = (
-        (endpoint.get("conditions") or {}).get("ready") is not False
-        for endpoint in endpoint_slice.get("endpoints") or ()
-    )
+    ready = map(is_endpoint_ready, endpoint_slice.get("endpoints") or ())
     ports = ((p.get("name") or "") == port_name and p.get("port") for p in endpoint_slice.get("ports") or ())
     return any(ready) and any(ports)

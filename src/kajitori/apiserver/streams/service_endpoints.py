@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from kajitori.api.errors import NotFound, ServiceUnavailable
 from kajitori.api.kinds import core, discovery
 from kajitori.api.meta import Object, labels_of, name_of, status_of
+from kajitori.api.objects.services import is_endpoint_ready
 from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.apiserver.requests.interfaces import Objects
 
@@ -65,7 +66,7 @@ def _ready(slices: Iterable[Object], port_name: str) -> list[tuple[Object, str, 
     for endpoint_slice in slices:
         ports = [p.get("port") for p in endpoint_slice.get("ports") or () if (p.get("name") or "") == port_name]
         for endpoint in endpoint_slice.get("endpoints") or ():
-            if ports and (endpoint.get("conditions") or {}).get("ready") is not False:
+            if ports and is_endpoint_ready(endpoint):
                 found += [(endpoint, address, str(ports[0])) for address in endpoint["addresses"]]
     return found
 

@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from kajitori.api.kinds import core, discovery
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of
+from kajitori.api.objects.services import is_endpoint_ready
 from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.apiserver.requests.interfaces import Objects
@@ -32,7 +33,7 @@ def _endpoints(objects: Objects, service: Object) -> Iterator[tuple[str, str]]:
     for each in objects.cached_list(discovery.ENDPOINT_SLICE, namespace_of(service)):
         if labels_of(each).get(LABEL_SERVICE_NAME) == name_of(service):
             for endpoint in each.get("endpoints") or ():
-                if (endpoint.get("conditions") or {}).get("ready") is not False:
+                if is_endpoint_ready(endpoint):
                     address = endpoint["addresses"][0]
                     yield endpoint.get("hostname") or address.replace(".", "-"), address
 

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from ipaddress import AddressValueError, IPv4Address, IPv6Address
 
 from kajitori.api.meta import Object
+from kajitori.api.objects.services import is_endpoint_ready
 from kajitori.network.addresses import canonical, is_ip, is_port
 
 ADDRESS_KINDS = ("IPv4", "IPv6")
@@ -28,7 +29,7 @@ def targets_of(piece: Object) -> Iterator[Target]:
         if is_port(port.get("port"))
     )
     for entry in piece.get("endpoints") or ():
-        if (entry.get("conditions") or {}).get("ready") is not False:
+        if is_endpoint_ready(entry):
             for ip in map(canonical, filter(is_ip, entry.get("addresses") or ())):
                 yield Target((entry.get("hostname") or dashed(ip)).lower(), ip, ports)
 

@@ -11,6 +11,7 @@ from operator import attrgetter
 from typing import Any, NamedTuple
 
 from kajitori.api.meta import Object, labels_of
+from kajitori.api.objects.services import is_endpoint_ready
 from kajitori.api.well_known import LABEL_HEADLESS
 from kajitori.network.addresses import is_port
 from kajitori.network.family import IPV4, IPFamily
@@ -147,7 +148,7 @@ def count_ready(slices: Iterable[Object], node: str, family: IPFamily = IPV4) ->
             continue
         for entry in each.get("endpoints") or ():
             # The API defines a missing `ready` condition as true.
-            is_ready = (entry.get("conditions") or {}).get("ready") is not False
+            is_ready = is_endpoint_ready(entry)
             if is_ready and entry.get("nodeName") == node and entry.get("addresses"):
                 ready_ips.add(entry["addresses"][0])
     return len(ready_ips)
@@ -207,9 +208,8 @@ def _of_entry(entry: dict[str, Any], port: int, family: IPFamily) -> _Candidate 
     hints = entry.get("hints") or {}
     return _Candidate(
         endpoint=Endpoint(family.written(address), port, entry.get("nodeName") or ""),
-        # The API defines a missing `ready` or `serving` condition as true.
-        ready=conditions.get("ready") is not False,
-        serving=conditions.get("serving") is not False,
+        ready=is_endpoint_ready(entry),
+        serving=conditions.get("serving") is not False,  # the API defines a missing condition as true
         terminating=bool(conditions.get("terminating")),
         hinted_nodes=_names(hints.get("forNodes")),
         hinted_zones=_names(hints.get("forZones")),

@@ -8,6 +8,7 @@ from kajitori.api.gateway import kinds as gateway
 from kajitori.api.kinds import admissionregistration, apiextensions, apiregistration, core, discovery, networking
 from kajitori.api.meta import Object, condition_is, is_deleting, key_of, labels_of, name_of, namespace_of, spec_of
 from kajitori.api.objects.pods import is_terminal
+from kajitori.api.objects.services import is_endpoint_ready
 from kajitori.api.well_known import LABEL_SERVICE_NAME
 from kajitori.why.facts.controllers import is_platform
 from kajitori.why.facts.names import closest, stem
@@ -123,7 +124,7 @@ async def slices_of(service: Object, view: View) -> list[Object]:
 
 async def ready_endpoints(service: Object, view: View) -> list[Object]:
     endpoints = (endpoint for each in await slices_of(service, view) for endpoint in each.get("endpoints") or ())
-    return [each for each in endpoints if (each.get("conditions") or {}).get("ready") is not False]
+    return [each for each in endpoints if is_endpoint_ready(each)]
 
 
 def port_of(service: Object, port: int | str, protocol: str = "") -> Object | None:

@@ -8,6 +8,7 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Any
 
 from kajitori.api.meta import Object, ObjectKey, spec_of
+from kajitori.api.objects.services import is_endpoint_ready
 from kajitori.api.values.cluster_domain import CLUSTER_DOMAIN
 from kajitori.kit.translations import Message
 from kajitori.network.addresses import is_port
@@ -356,10 +357,11 @@ def served_addresses(upstream: Upstream, slices: Iterable[Object]) -> list[Addre
 
 
 def ready_addresses(upstream: Upstream, slices: Iterable[Object]) -> Iterable[Address]:
-    return _addresses(upstream, slices, lambda conditions: conditions.get("ready") is not False)
+    return _addresses(upstream, slices, is_endpoint_ready)
 
 
-def _serves_while_terminating(conditions: Object) -> bool:
+def _serves_while_terminating(endpoint: Object) -> bool:
+    conditions = endpoint.get("conditions") or {}
     return bool(conditions.get("terminating")) and conditions.get("serving") is not False
 
 
@@ -374,7 +376,7 @@ def _addresses(upstream: Upstream, slices: Iterable[Object], is_usable: Callable
         if piece.get("addressType", "IPv4") == "FQDN":
             continue
         ports = [upstream.fixed_port] if upstream.fixed_port else _ports(piece, upstream.port_name)
-        usable = [each for each in piece.get("endpoints") or () if is_usable(each.get("conditions") or {})]
+        usable = [each for each in piece.get("endpoints") or () if is_usable(each)]
         yield from [(ip, port) for entry in usable for ip in entry.get("addresses") or () for port in ports]
 
 
