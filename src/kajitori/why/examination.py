@@ -14,12 +14,12 @@ from kajitori.why.facts.differences import compare_with_siblings, compare_with_t
 from kajitori.why.facts.network_log import note_failures
 from kajitori.why.facts.scheduling import decision_of, is_unscheduled
 from kajitori.why.facts.status import summary_of
-from kajitori.why.inspection import MALFORMED, Inspection, Record
+from kajitori.why.inspection import MALFORMED, Inspection, Record, describe_malformed
 from kajitori.why.kinds import is_a, workload_kind
 from kajitori.why.observations import Blocker
 from kajitori.why.related import can_do_without
 from kajitori.why.translations import as_clause
-from kajitori.why.view import View
+from kajitori.why.view import Noted, View
 
 
 class Examination:
@@ -51,18 +51,22 @@ class _Report:
         self._done: dict[Record, Explanation] = {}
 
     async def explain(self, record: Record) -> Explanation:
-        view, ref = self._view, record.subject.ref
-        if record not in self._done:
-            outer = view.notes, view.has_gaps
-            view.notes, view.has_gaps = list(record.notes), record.has_gaps
-            found = Explanation(*ref[1:], summary=Message("is malformed"), notes=view.notes, state="unknown")
-            try:
-                found = found if record.is_malformed else await self._explain(record)
-            except MALFORMED as error:
-                view.note(Message("{ref} could not be interpreted: {error}", ref=ref, error=repr(error)))
-            self._done[record] = found
-            view.notes, view.has_gaps = outer
-        return self._done[record]
+        if record in self._done:
+            return self._done[record]
+
+        # The explanation has the notes of the inspection, and those that arise while it is written.
+        noted = Noted(list(record.noted.notes), record.noted.has_gaps)
+        ref = record.subject.ref
+        found = Explanation(*ref[1:], summary=Message("is malformed"), notes=noted.notes, state="unknown")
+        if not record.is_malformed:
+            with self._view.noting(noted):
+                try:
+                    found = await self._explain(record)
+                except MALFORMED as error:
+                    self._view.note(describe_malformed(ref, error))
+
+        self._done[record] = found
+        return found
 
     async def _explain(self, record: Record) -> Explanation:
         view, obj, is_settled = self._view, record.obj, record.subject.is_settled

@@ -33,7 +33,7 @@ from kajitori.why.facts.status import is_healthy, summary_of
 from kajitori.why.kinds import is_a, workload_kind
 from kajitori.why.observations import Call, Hint, Observation, Symptom
 from kajitori.why.related import dependencies, is_operator_of, parts_of
-from kajitori.why.view import Unreadable, View
+from kajitori.why.view import Noted, Unreadable, View
 
 _CHILDREN_MAX, _SCANNED_CHILDREN_MAX, _DEPTH_MAX = 5, 100, 12
 MALFORMED = (LookupError, TypeError, AttributeError, ValueError)
@@ -49,11 +49,14 @@ class Record:
     checks: list[Check] = field(default_factory=list)
     children: list[tuple["Record", int]] = field(default_factory=list)
     """Its dependencies, each with the number of further pods in the same state."""
-    notes: list[str] = field(default_factory=list)
-    has_gaps: bool = False
+    noted: Noted = field(default_factory=Noted)
     is_malformed: bool = False
     is_notable: bool = False
     """Something was observed in or below it, or it lacks what it wants."""
+
+
+def describe_malformed(ref: Ref, error: Exception) -> str:
+    return Message("{ref} could not be interpreted: {error}", ref=ref, error=repr(error))
 
 
 class Inspection:
@@ -65,21 +68,23 @@ class Inspection:
         self._path: list[str] = []
 
     async def inspect(self, obj: Object) -> Record:
-        view, uid = self._view, uid_of(obj)
-        if uid not in self._done:
-            outer = view.notes, view.has_gaps
-            view.notes, view.has_gaps = [], False
-            self._path.append(uid)
+        uid = uid_of(obj)
+        if uid in self._done:
+            return self._done[uid]
+
+        noted = Noted()
+        self._path.append(uid)
+        with self._view.noting(noted):
             try:
                 record = await self._inspect(obj)
             except MALFORMED as error:
-                view.note(Message("{name} could not be interpreted: {error}", name=Ref.of(obj), error=repr(error)))
+                self._view.note(describe_malformed(Ref.of(obj), error))
                 record = Record(obj, Subject(Ref.of(obj)), is_malformed=True, is_notable=True)
-            record.notes, record.has_gaps = view.notes, view.has_gaps
-            self._done[uid] = record
-            self._path.pop()
-            view.notes, view.has_gaps = outer
-        return self._done[uid]
+        self._path.pop()
+
+        record.noted = noted
+        self._done[uid] = record
+        return record
 
     async def _inspect(self, obj: Object) -> Record:
         view = self._view

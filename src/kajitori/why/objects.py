@@ -19,7 +19,7 @@ from kajitori.why.facts.status import summary_of
 from kajitori.why.kinds import WORKLOADS, is_a
 from kajitori.why.related import failing_clients, fronts
 from kajitori.why.scan import examine_all
-from kajitori.why.view import View
+from kajitori.why.view import Noted, View
 
 
 async def explain(client: Client, kind: str, name: str, namespace: str, clock: Clock | None = None) -> Explanation:
@@ -73,9 +73,9 @@ async def _add_fronts(found: Explanation, obj: Object, examination: Examination,
     services = {name_of(each) for each in (obj, *objects) if is_a(each, core.SERVICE)}
     faulty = await _find_faulty(objects, services, examination)
     if not faulty and found.ok:
-        outer, view.notes = view.notes, []  # what cannot be read of other pods is no note about this object
-        faulty = await _find_faulty(await failing_clients(namespace_of(obj), services, view), services, examination)
-        view.notes = outer
+        with view.noting(Noted()):  # what cannot be read of other pods is no note about this object
+            clients = await failing_clients(namespace_of(obj), services, view)
+            faulty = await _find_faulty(clients, services, examination)
     known = found.root_causes()
     if faulty := [each for each in faulty if any(cause not in known for cause in each.causes)]:
         names = listed(f"{each.kind} {each.name}" for each in faulty)

@@ -2,8 +2,9 @@
 
 import asyncio
 from collections import Counter, defaultdict
-from collections.abc import Awaitable, Callable, Hashable, Iterable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Awaitable, Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
 from kajitori.api.errors import Forbidden, MethodNotAllowed, NotFound, StatusError, Unauthorized
@@ -32,6 +33,14 @@ READS_MAX = 16
 
 class Unreadable(Exception):
     """A check lacks something that it needs, so its result is unknown. The message is a note for the user."""
+
+
+@dataclass(slots=True)
+class Noted:
+    """What was not checked about one object. `has_gaps` says that a check needed it."""
+
+    notes: list[str] = field(default_factory=list)
+    has_gaps: bool = False
 
 
 class View:
@@ -64,6 +73,17 @@ class View:
         self._lists: dict[tuple[str, str], list[Object]] = {}
         self._indexes: dict[Hashable, Mapping[Hashable, list[Object]]] = {}
         self._spent: Counter[str] = Counter()
+
+    @contextmanager
+    def noting(self, noted: Noted) -> Iterator[None]:
+        """Within the block, notes and gaps belong to one object, and go to `noted`. Blocks may be nested."""
+        outer = Noted(self.notes, self.has_gaps)
+        self.notes, self.has_gaps = noted.notes, noted.has_gaps
+        try:
+            yield
+        finally:
+            noted.has_gaps = self.has_gaps
+            self.notes, self.has_gaps = outer.notes, outer.has_gaps
 
     def note(self, text: str) -> None:
         if (text := hide_credentials(text)) not in self.notes:

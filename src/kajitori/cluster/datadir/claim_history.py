@@ -2,6 +2,7 @@
 
 import errno
 import json
+from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import asdict, fields, replace
@@ -148,16 +149,37 @@ def with_earlier(history: History, earlier: History) -> list[Binding]:
 
 
 def pruned(history: History, directories: Collection[str]) -> list[Binding]:
-    """Return the history without the claims that have none of `directories`, and within `BINDINGS_MAX`."""
-    spare = {each.claim: BINDINGS_MAX for each in history if each.directory in directories}
+    """Return the history without what no longer matters. `directories` are those that exist, or have a volume.
+
+    A claim with none of these has no data to guard, and is forgotten. Any other keeps its essential bindings, and
+    `BINDINGS_MAX` of its newest other ones, by which `judge` recognizes a claim object that has returned.
+    """
+    essential = _find_essential(history, directories)
+    live_claims = {history[place].claim for place in essential}
+
     kept: list[Binding] = []
-    seen = set()
-    for each in reversed(history):
-        is_last_of_directory = each.directory in directories and (each.claim, each.directory, each.is_used) not in seen
-        seen.add((each.claim, each.directory, each.is_used))
-        if is_last_of_directory:
-            kept.append(each)
-        elif spare.get(each.claim):
-            spare[each.claim] -= 1
-            kept.append(each)
+    others = Counter[str]()
+    for place, binding in reversed(list(enumerate(history))):
+        if place in essential:
+            kept.append(binding)
+        elif binding.claim in live_claims and others[binding.claim] < BINDINGS_MAX:
+            others[binding.claim] += 1
+            kept.append(binding)
     return kept[::-1]
+
+
+def _find_essential(history: History, directories: Collection[str]) -> set[int]:
+    """Return the places of the bindings that must survive, however long the history is. There are at most two for each
+    claim and directory."""
+    last_used: dict[tuple[str, str], int] = {}
+    last_unused: dict[tuple[str, str], int] = {}
+    for place, binding in enumerate(history):
+        if binding.directory not in directories:
+            continue
+        if binding.is_used:
+            # Its place says how new the directory's data is. Without it, pods could start on older data.
+            last_used[binding.claim, binding.directory] = place
+        else:
+            # It may be the claim's present binding, or the owner's choice, before any pod has started.
+            last_unused[binding.claim, binding.directory] = place
+    return {*last_used.values(), *last_unused.values()}

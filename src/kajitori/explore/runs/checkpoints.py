@@ -6,6 +6,7 @@ soon as they are there. If they are not, it waits for the whole time of a recove
 
 from collections.abc import Awaitable
 from dataclasses import replace
+from enum import Enum
 
 from kajitori.explore.runs.activity import POLL_S, list_objects
 from kajitori.explore.runs.clusters import Cluster
@@ -30,6 +31,15 @@ PAUSE_S = 2 * POLL_S
 """The objects are compared with the expected ones whenever they have not changed for this long."""
 OVERLOAD_FACTOR = 3
 """On an overloaded machine, a wait for recovery takes at most this many times as long."""
+
+
+class Waited(Enum):
+    """How a wait for a recovery has ended. Each value is the report's words on why a difference proves nothing."""
+
+    SETTLED = ""
+    """The operator is idle, so the objects can be judged."""
+    STILL_BUSY = STILL_BUSY
+    OUT_OF_TIME = OUT_OF_TIME
 
 
 class Checkpoints:
@@ -111,7 +121,7 @@ class Checkpoints:
             if not self._plan.is_patient:
                 self.has_left_operator_behind = True
                 return
-            undecided = await self._wait_for_recovery(cluster, step)
+            undecided = (await self._wait_for_recovery(cluster, step)).value
             self._has_differed = not is_expected()
         place = replace(self._locate(step), has_differed=self._has_differed, undecided=undecided)
         self.taken.append(await self.take(cluster, place))
@@ -146,20 +156,27 @@ class Checkpoints:
         self.was_delayed = True
         await self._spend_extra_time(OVERLOAD_FACTOR * (START_S + working_s), wait())
 
-    async def _wait_for_recovery(self, cluster: Cluster, step: Step) -> str:
-        """Returns why the operator may yet recover."""
+    async def _wait_for_recovery(self, cluster: Cluster, step: Step) -> Waited:
+        """Give the operator its time for a recovery, or less if the objects become as expected."""
         recovery_s = self._options.choose_recovery_s(may_retry=self._injector.may_retry())
 
-        async def wait() -> None:
-            await self._activity.wait_until_idle(0.0, START_S)
-            await self._activity.wait_until_idle(
-                PAUSE_S, recovery_s, lambda: self.is_expected(cluster, self._locate(step))
-            )
+        def is_expected() -> bool:
+            return self.is_expected(cluster, self._locate(step))
 
+        async def wait() -> None:
+            # The time for a recovery counts only once a restarted operator is running.
+            await self._activity.wait_until_idle(idle_s=0.0, within_s=START_S)
+            await self._activity.wait_until_idle(idle_s=PAUSE_S, within_s=recovery_s, is_done=is_expected)
+
+        # On an overloaded machine these waits take longer, but the test's write cannot wait for ever.
         self.was_delayed = True
         if not await self._spend_extra_time(START_S + OVERLOAD_FACTOR * recovery_s, wait()):
-            return OUT_OF_TIME
-        return "" if self._activity.is_quiet(min(self._options.idle_s, recovery_s)) else STILL_BUSY
+            return Waited.OUT_OF_TIME
+
+        # An operator that still writes may yet reach the expected state.
+        if not self._activity.is_quiet(min(self._options.idle_s, recovery_s)):
+            return Waited.STILL_BUSY
+        return Waited.SETTLED
 
     async def _look_for_hot_loops(self, step: Step) -> None:
         """A deletion would end the loop before the end of the run can show it."""

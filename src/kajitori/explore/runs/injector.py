@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Collection, Coroutine
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Any
 
 from kajitori.api.errors import Expired, InternalError, NotFound
@@ -39,6 +40,21 @@ from kajitori.storage.interface import Storage
 SETTLE_MAX_S = 1.0
 _BEFORE_WRITE = (FaultType.REJECT, FaultType.CONFLICT, FaultType.LAG)
 _KILLING = (FaultType.KILL, FaultType.OUTAGE)
+_WITHOUT_RESPONSE = (*_KILLING, FaultType.LOSE)
+
+
+@dataclass(frozen=True, slots=True)
+class _PendingWrite:
+    """A write of the operator, with the state of the cluster before it is served."""
+
+    request: Request
+    info: RequestInfo
+    write: Write
+    path: str
+    before: Object | None
+    revision: int
+    possible: Collection[FaultType]
+    """The faults that not every write allows, but this one does."""
 
 
 class Injector:
@@ -173,35 +189,63 @@ class Injector:
             self._activity.is_starting = False
 
     async def _serve_write(self, application: Application, request: Request, info: RequestInfo) -> Response:
+        """Serve a write of the operator. If it is the fault point, inject the fault before or after it."""
         write, path = identify(request, info)
-        log = self.operator_log
-        if self._fault is FaultType.STALE and log.is_next(write):
+        if self._fault is FaultType.STALE and self.operator_log.is_next(write):
             await self._wait_for_controllers()
         before = await read_object(self._cluster, path)
         revision = await self._storage.revision()
-        possible = self._list_possible_faults(request, info)
-        if self._fault in _BEFORE_WRITE and self._fault in (FaultType.REJECT, *possible) and log.is_next(write):
-            content = await preview_content(application, request, info, before)
-            if content is not None and log.is_next(write, content):
-                self._record_write(write, (), self._describe_context(info, content), can_inject=True)
-                response = await self._inject_before_write(application, request, info)
-                await self._record_attempt(write, info, revision, has_effect=response.status < 300)
-                return response
+        pending = _PendingWrite(request, info, write, path, before, revision, self._list_possible_faults(request, info))
+
+        content = await self._preview_fault_point(application, pending)
+        if content is not None:
+            return await self._serve_after_fault(application, pending, content)
+        return await self._serve_before_fault(application, pending)
+
+    async def _preview_fault_point(self, application: Application, pending: _PendingWrite) -> Content | None:
+        """Return what a write would change, if the run's fault must come before this write."""
+        # Any write can be rejected. A conflict needs a precondition, and a lag needs a watch.
+        is_possible = self._fault is FaultType.REJECT or self._fault in pending.possible
+        if self._fault not in _BEFORE_WRITE or not is_possible or not self.operator_log.is_next(pending.write):
+            return None
+
+        # A fault point is a write with a certain effect, and only a dry run shows that in advance.
+        content = await preview_content(application, pending.request, pending.info, pending.before)
+        is_point = content is not None and self.operator_log.is_next(pending.write, content)
+        return content if is_point else None
+
+    async def _serve_after_fault(self, application: Application, pending: _PendingWrite, content: Content) -> Response:
+        """The write is recorded first, because the fault may keep it from having its effect."""
+        self._record_write(pending.write, (), self._describe_context(pending.info, content), can_inject=True)
+        response = await self._inject_before_write(application, pending.request, pending.info)
+        await self._record_attempt(pending.write, pending.info, pending.revision, has_effect=response.status < 300)
+        return response
+
+    async def _serve_before_fault(self, application: Application, pending: _PendingWrite) -> Response:
+        """Serve and record a write as usual. Only its effect shows whether a fault must follow it."""
+        request, info, write, before = pending.request, pending.info, pending.write, pending.before
         response = await application(request)
-        after = await read_object(self._cluster, path) if info.verb != "create" else None
+        after = await read_object(self._cluster, pending.path) if info.verb != "create" else None
         has_effect = response.status < 300 and (after is None or after != before)
-        await self._record_attempt(write, info, revision, has_effect=has_effect)
-        if not has_effect:
+        await self._record_attempt(write, info, pending.revision, has_effect=has_effect)
+        if not has_effect:  # such a write is no fault point
             return response
-        needs_content = self._fault is None or log.needs_content(write)
-        content = describe_content(request, info, before, after) if needs_content else frozenset()
-        if self._fault is None and self._tests_clean_up(request, info, write, before, after):
+
+        # A run without faults describes every write, because the fault points are chosen from it.
+        is_baseline = self._fault is None
+        content: Content = frozenset()
+        if is_baseline or self.operator_log.needs_content(write):
+            content = describe_content(request, info, before, after)
+        possible = list(pending.possible)
+        if is_baseline and self._tests_clean_up(request, info, write, before, after):
             possible.append(FaultType.OUTAGE)
         context = self._describe_context(info, content)
         fault = self._record_write(write, possible, context, can_inject=self._fault not in _BEFORE_WRITE)
-        if fault is not None:
-            await self._inject_after_write(fault, info, revision)
-        return await drop_connection(request) if fault in (*_KILLING, FaultType.LOSE) else response
+        if fault is None:
+            return response
+
+        await self._inject_after_write(fault, info, pending.revision)
+        return await drop_connection(request) if fault in _WITHOUT_RESPONSE else response
 
     def _describe_context(self, info: RequestInfo, content: Content = frozenset()) -> WriteContext:
         return WriteContext(content, info.namespace, len(self._history.steps), self._history.phase)

@@ -80,15 +80,19 @@ class Baseline:
         return {point: entry.phase for point, entry in self._catalog.items() if not self._is_repetition(point)}
 
     def list_stops(self, point: FaultPoint) -> Sequence[Position | None]:
-        """Where the runs of a point stop the test. A point that the user has named by its position among the writes
-        may have a fingerprint here."""
-        if point in self._catalog:
-            return self._catalog[point].stops
+        """Return one entry for each run that a point takes: the position at which that run stops the test, or None if
+        the test runs to its end."""
+        entry = self._catalog.get(point) or self._find_entry_by_number(point)
+        return entry.stops if entry else (None,)
+
+    def _find_entry_by_number(self, point: FaultPoint) -> Entry | None:
+        """A user can name a point as the third write of its kind, while the catalog knows it by its content."""
         for known, entry in self._catalog.items():
-            is_alike = known.write in point.write.list_patterns() or point.write in known.write.list_patterns()
-            if is_alike and known.fault is point.fault and entry.ordinal == point.number:
-                return entry.stops
-        return (None,)
+            # Either of them may have a wildcard in the place of a name.
+            is_same_write = known.write in point.write.list_patterns() or point.write in known.write.list_patterns()
+            if is_same_write and known.fault is point.fault and entry.ordinal == point.number:
+                return entry
+        return None
 
     def _is_repetition(self, point: FaultPoint) -> bool:
         """A loop would give as many points as the run has time for."""

@@ -53,7 +53,8 @@ def needs_of(
     passwords = {rule.owner: auth for rule in served if (auth := rule.settings.auth) and not rule.settings.canary}
     locked = [Notice(owner, CLOSED, why) for owner, auth in passwords.items() if (why := _locked(owner, auth, lookup))]
     targets = [rule.target for rule in served if isinstance(rule.target, Upstream)]
-    targets += [one for rule in rules if rule.canary for one in canary_clusters(rule) or ()]
+    for split in filter(None, map(canary_clusters, rules)):
+        targets += [split.main, split.other]
     return Needs(
         secrets=tuple(ObjectKey(owner.namespace, auth.secret) for owner, auth in passwords.items()),
         upstreams=(*targets, *upstreams),

@@ -1,5 +1,7 @@
 """Most requests of an Ingress or a route get a server error now, as the built-in proxy reports in an event."""
 
+from typing import NamedTuple
+
 from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, namespace_of, uid_of
 from kajitori.api.objects.failing_requests import FAILING, RECOVERED, parse_report
@@ -15,6 +17,17 @@ from kajitori.why.view import View
 
 _REPORTED_WITHIN_S = 20
 """The proxy reports a failure up to this long after it."""
+
+
+class _Report(NamedTuple):
+    """An event of the proxy about one Service, with the HTTP status that most requests get."""
+
+    event: Object
+    status: str
+
+    @property
+    def has_recovered(self) -> bool:
+        return not self.status
 
 
 @check(
@@ -36,27 +49,35 @@ async def find(front: Object, view: View) -> Observations:
     if not any(each.get("reason") == FAILING for each in warnings):
         return
     reports = await _find_latest_reports(front, view)
-    for backend in {each[:2]: each for each in backends_of(front)}.values():
-        event, status = reports.get(backend.name, ({}, ""))
-        if not status or not (service := await view.get(core.SERVICE, backend.name, backend.namespace)):
+
+    # The proxy reports each Service once, however many rules lead to it.
+    backends = {(backend.namespace, backend.name): backend for backend in backends_of(front)}
+    for backend in backends.values():
+        report = reports.get(backend.name)
+        if report is None or report.has_recovered:
             continue
+        service = await view.get(core.SERVICE, backend.name, backend.namespace)
+        if service is None:  # another check reports that
+            continue
+
         number = (port_of(service, backend.port) or {}).get("port", 0)
         call = Call("", Ref.of(service), number, "TCP", backend.name, is_logged=True)
-        about = {"service": backend.name, "status": status}
-        period = await _find_period(event, front, service, view)
+        about = {"service": backend.name, "status": report.status}
+        period = await _find_period(report.event, front, service, view)
         if period is ONGOING:
-            yield Symptom("errors", about, [quoted(event)], call=call)
+            yield Symptom("errors", about, [quoted(report.event)], call=call)
         else:
             yield Symptom("ended", about, period=period)
 
 
-async def _find_latest_reports(front: Object, view: View) -> dict[str, tuple[Object, str]]:
-    """Return the latest recent event for each Service, with its status."""
-    found: dict[str, tuple[Object, str]] = {}
+async def _find_latest_reports(front: Object, view: View) -> dict[str, _Report]:
+    """Return the latest recent event for each Service."""
+    found: dict[str, _Report] = {}
     for event in await view.events(front):
         is_report = event.get("reason") in (FAILING, RECOVERED) and event_age_s(event, view.now_s) < RECENT_S
-        if is_report and (report := parse_report(event.get("message") or "")):
-            found.setdefault(report[0], (event, report[1]))
+        if is_report and (parsed := parse_report(event.get("message") or "")):
+            service, status = parsed
+            found.setdefault(service, _Report(event, status))
     return found
 
 

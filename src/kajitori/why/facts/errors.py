@@ -478,7 +478,7 @@ async def _find_failure(container: Container, log: Log, view: View) -> LoggedErr
     if ended := container.failure(view.now_s):
         if log.lines:
             return _explain_exit(log.since(max(log.times.values(), default=0) - _SHUTDOWN_S))
-        failure = recognized("last termination", [(ended.get("message") or "").strip()])
+        failure = recognized(Message("last termination"), [(ended.get("message") or "").strip()])
         # A program that never started has written and mounted nothing: these are the runtime's errors.
         is_of_setup = failure.known == "read_only" or "error mounting" in failure.line
         return failure._replace(known="") if is_of_setup and ended.get("reason") in NOT_STARTED else failure

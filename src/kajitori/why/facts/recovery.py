@@ -57,8 +57,9 @@ async def _describe_restart(container: Container, ended: Object, view: View) -> 
     restart = Restart(bool(container.status.get("ready")), container.restarts, up_s, run_time_s(ended))
     killing = await container.killing_probe(view)
     if killing is None:
-        is_connected = ended.get("reason") != "OOMKilled" and await _reaches_servers(container, ended, up_s, view)
-        return replace(restart, has_lost_trigger=is_connected)
+        if ended.get("reason") == "OOMKilled":  # no call has caused that
+            return restart
+        return replace(restart, has_lost_trigger=await _has_failure_ended(container, ended, up_s, view))
     field, event = killing
     if field == "startupProbe":
         return replace(restart, has_lost_trigger=bool(container.status.get("started")))
@@ -81,11 +82,18 @@ async def _passes_liveness_probe(container: Container, event: Object, up_s: floa
     return not may_lack_events(warnings) or up_s > time_to_restart_s(probe) + grace_period_s(probe, container.pod)
 
 
-async def _reaches_servers(container: Container, ended: Object, up_s: float, view: View) -> bool:
-    """Whether calls failed in the previous run, none has since, and the container has outlasted that run."""
+async def _has_failure_ended(container: Container, ended: Object, up_s: float, view: View) -> bool:
+    """Whether the calls to some server failed in the previous run, and have not failed in this one.
+
+    Calls to other servers may still fail: the container has outlasted its previous run, so it can do without them.
+    """
+    # Until then, it may not have made those calls again.
     previous_s = run_time_s(ended)
     if previous_s is None or up_s < previous_s + _FIRST_CALLS_S:
         return False
-    began_s, ended_s = parse_timestamp(ended["startedAt"]), parse_timestamp(ended["finishedAt"])
+
+    # The node keeps one record for each destination, with the time of its last failure.
+    earliest_s = parse_timestamp(ended["startedAt"]) - CLOCK_ERROR_S
+    latest_s = parse_timestamp(ended["finishedAt"]) + CLOCK_ERROR_S
     failures = await failures_of(container.pod, view) or ()
-    return any(began_s - CLOCK_ERROR_S <= each.last_s <= ended_s + CLOCK_ERROR_S for each in failures)
+    return any(earliest_s <= failure.last_s <= latest_s for failure in failures)

@@ -5,7 +5,7 @@ then the weight.
 """
 
 import re
-from typing import Any
+from typing import Any, NamedTuple
 
 from kajitori.network.envoy.resources.clusters import Upstream
 from kajitori.network.envoy.resources.rules import Rule
@@ -15,16 +15,36 @@ from kajitori.network.envoy.resources.settings import Canary
 Resource = dict[str, Any]
 
 
-def canary_clusters(rule: Rule) -> tuple[Upstream, Upstream] | None:
-    """The clusters for the rule's own share and for its canary's; None unless both have a backend."""
-    canary = rule.canary.settings.canary if rule.canary else None
-    if rule.canary is None or canary is None or isinstance(rule.target, str) or isinstance(rule.canary.target, str):
+class Split(NamedTuple):
+    """How the requests of a rule are divided between two clusters."""
+
+    main: Upstream
+    other: Upstream
+    """That of the canary."""
+    canary: Canary
+
+
+def canary_clusters(rule: Rule) -> Split | None:
+    """Return the clusters for the rule's own share and for its canary's; None if all requests stay with the rule."""
+    canary_rule = rule.canary
+    if canary_rule is None or canary_rule.settings.canary is None:
         return None
-    main, other = backends = rule.target, rule.canary.target
+    canary = canary_rule.settings.canary
+
+    # In the place of a backend, a rule may have the reason why it has none.
+    if not isinstance(rule.target, Upstream) or not isinstance(canary_rule.target, Upstream):
+        return None
+    main, other = backends = rule.target, canary_rule.target
+
+    # A session stays with its pod, so each cluster must also know the pods of the other.
     if rule.settings.stickiness and canary.keeps_sessions:
-        main, other = (with_session_peers(one, backends) for one in backends)
+        main = with_session_peers(main, backends)
+        other = with_session_peers(other, backends)
+
     # As in ingress-nginx, a canary without endpoints leaves its share to the main Ingress.
-    return main, other.variant(fallback=rule.target) if can_share_pods(main, other) else other
+    if can_share_pods(main, other):
+        other = other.variant(fallback=rule.target)
+    return Split(main, other, canary)
 
 
 def conditions(canary: Canary) -> list[tuple[Resource, bool]]:

@@ -65,22 +65,38 @@ class TrustedProxies:
     proxy_protocol: tuple[str, ...] = ()
 
 
+@dataclass(frozen=True, slots=True)
+class _Adapted:
+    """A listener behind trusted proxies, with what it was made from."""
+
+    original: Resource
+    proxies: TrustedProxies
+    result: Resource
+
+
 class ProxiedListeners:
-    """Adapts listeners to the trusted proxies, and remembers the result for each."""
+    """Adapts listeners to the trusted proxies.
+
+    A listener has a filter chain for each certificate, and most changes touch only routes or endpoints. So the result
+    for each listener is kept until that listener or the proxies change.
+    """
 
     def __init__(self) -> None:
-        self._known: dict[str, tuple[Resource, TrustedProxies, Resource]] = {}
+        self._by_name: dict[str, _Adapted] = {}
 
     def apply(self, resources: EnvoyResources, proxies: TrustedProxies) -> EnvoyResources:
-        before, self._known = self._known, {}
+        """Return the resources with adapted listeners. Listeners that are no longer among them are forgotten."""
         if proxies == TrustedProxies():
+            self._by_name = {}
             return resources
-        for listener in resources.listeners:
-            known = before.get(listener["name"])
-            if known is None or known[:2] != (listener, proxies):
-                known = listener, proxies, _behind_proxies(listener, proxies)
-            self._known[listener["name"]] = known
-        return replace(resources, listeners=[adapted for _, _, adapted in self._known.values()])
+        self._by_name = {listener["name"]: self._adapt(listener, proxies) for listener in resources.listeners}
+        return replace(resources, listeners=[adapted.result for adapted in self._by_name.values()])
+
+    def _adapt(self, listener: Resource, proxies: TrustedProxies) -> _Adapted:
+        known = self._by_name.get(listener["name"])
+        if known is not None and known.original == listener and known.proxies == proxies:
+            return known
+        return _Adapted(listener, proxies, _behind_proxies(listener, proxies))
 
 
 def _behind_proxies(listener: Resource, proxies: TrustedProxies) -> Resource:

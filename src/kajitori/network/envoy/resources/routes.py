@@ -207,11 +207,10 @@ def match_of(rule: Rule) -> Resource:
 
 def _backends(rule: Rule, target: Upstream) -> list[tuple[list[Resource], Resource]]:
     """The clusters of an action, with the conditions for them; the last one has none."""
-    clusters = canary_clusters(rule)
-    if clusters is None or rule.canary is None or rule.canary.settings.canary is None:
+    split = canary_clusters(rule)
+    if split is None:
         return [([], {"cluster": target.name})]
-    main, other = clusters
-    canary = rule.canary.settings.canary
+    main, other, canary = split
     found = [([when], {"cluster": other.name if wanted else main.name}) for when, wanted in conditions(canary)]
     weighted = shares(canary, main, other)
     return [*found, ([], {"weighted_clusters": weighted} if weighted else {"cluster": main.name})]
