@@ -81,7 +81,7 @@ async def test_two_dashboards_lose_none_of_each_others_writes(tmp_path):
 
 async def test_a_damaged_copy_is_reported_and_left_as_it_is(tmp_path):
     (tmp_path / "files.json").write_text("{cut")
-    assert "cannot save the files in" in (await saved(tmp_path).sync(a="text"))["problem"]
+    assert "cannot save the files in" in (await saved(tmp_path).sync(a="text"))["problem"]["en"]
     assert (tmp_path / "files.json").read_text() == "{cut"
 
 

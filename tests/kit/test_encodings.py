@@ -70,7 +70,7 @@ def test_a_huge_file_is_rejected(path, reader, monkeypatch):
 def test_a_deep_file_is_rejected(path, reader):
     text, read = READERS[reader]
     path.write_text(text + ("deep = " if "toml" in reader else "deep: ") + "[" * 900 + "]" * 900, "utf-8")
-    with pytest.raises(REJECTIONS, match=r"exceeded max depth of 128|nested too deeply"):
+    with pytest.raises(REJECTIONS, match=r"exceeded max depth of (128|254)|nested too deeply"):
         read(path)
 
 

@@ -17,6 +17,8 @@ from kajitori.kit.encodings import NotText, decode_text
 
 LOG_BYTES_MAX = 64 << 10
 """The end of a log that is kept."""
+_DEPTH_MAX = 254
+"""The limit of orjson, and so of the objects that a cluster can have."""
 _APPENDED = re.compile(r"^(?=apiVersion: v1\nitems:|\{)", re.MULTILINE)
 """Where the output of another command begins, if it was appended without `---`."""
 _HIDDEN = re.compile(r"(?<=[:-] )\*\*\*HIDDEN\*\*\*[^\n,\"']{0,200}(?=,?$)", re.MULTILINE)
@@ -105,7 +107,7 @@ def _parse_documents(text: str) -> list[Any]:
 
 
 def _documents(text: str) -> Iterator[Any]:
-    lines, budget = 0, Budget()
+    lines, budget = 0, Budget(_DEPTH_MAX)
     for part in [text] if text.startswith("[") else _APPENDED.split(text):
         yield from load_yaml_documents(part, lines_before=lines, budget=budget)
         lines += part.count("\n")

@@ -1,4 +1,7 @@
-"""Metrics in Prometheus' text format, or in OpenMetrics when the scraper asks for that."""
+"""Metrics in Prometheus' text format, or in OpenMetrics when the scraper asks for that.
+
+prometheus_client would append `_total` to every counter, which renames some of upstream's metrics.
+"""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass

@@ -77,7 +77,7 @@ async def test_checks_report_a_teachers_mistakes_and_accept_full_width_and_quote
         result = await learner.call("checkStep", lesson="a", inputs=["\u3000'\uff13'"])
         assert result["met"] == [True, False, False, False, False] and not result["done"]
         for error, part in zip(result["errors"], ("not true or false", "no such overload", "cost limit"), strict=True):
-            assert part in error
+            assert part in str(error)
 
 
 async def test_the_dashboard_runs_no_scoring_function(tmp_path):

@@ -42,7 +42,7 @@ async def test_a_faulty_function_fails_only_its_pod_and_says_why():
         for number, (body, message) in enumerate(faults.items()):
             await learner.call("installScoring", lesson="scheduling", source=f"def score(pod, node):\n    {body}")
             assert await schedule(learner, f"pod-{number}") is None
-            assert message in (await learner.call("scoring"))["error"]
+            assert message in str((await learner.call("scoring"))["error"])
         assert await schedule(learner, "other", "default")
 
 
