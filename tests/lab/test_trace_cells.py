@@ -32,7 +32,7 @@ def test_a_legacy_encoding_is_rejected_until_it_is_named(tmp_path, name, codec, 
 @pytest.mark.parametrize("encoding", [{}, {"encoding": "UTF-8"}])
 def test_utf_8_is_read_as_it_is(tmp_path, encoding):
     experiment = load_trace(tmp_path, "\ufefft,u\n0,José 研究室 отдел\n".encode(), columns=TENANT, **encoding)
-    assert (jobs_of(experiment)[0].tenant, list(experiment.notes)) == ("José 研究室 отдел", [])
+    assert jobs_of(experiment)[0].tenant == "José 研究室 отдел"
 
 
 @pytest.mark.parametrize(

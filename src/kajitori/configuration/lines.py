@@ -65,7 +65,8 @@ def _find_second_document(text: str) -> int:
     """Return the line of the first further document that is not empty, or 0. Nothing after its start is parsed."""
     events = pairwise(yaml.parse(text, yaml.SafeLoader))
     roots = (event for before, event in events if isinstance(before, yaml.DocumentStartEvent))
-    return next((root.start_mark.line + 1 for root in islice(roots, 1, None) if getattr(root, "value", True)), 0)
+    marks = (root.start_mark for root in islice(roots, 1, None) if getattr(root, "value", True))
+    return next((mark.line + 1 for mark in marks if mark), 0)
 
 
 def read_yaml(path: Path, text: str) -> Section:

@@ -14,7 +14,7 @@ from kajitori.api.objects.pods import SOURCE
 from kajitori.api.schema import conform
 from kajitori.api.schema.gated_fields import drop_gated_fields, unsupported_fields
 from kajitori.api.yaml_documents import YamlError, load_yaml_documents
-from kajitori.kit.encodings import decoded, detected
+from kajitori.kit.encodings import NotText, decode_text
 
 logger = logging.getLogger(__name__)
 
@@ -35,8 +35,8 @@ def static_pod(text: bytes, file: Path, node: str) -> Object:
 def read_document(text: bytes, place: str) -> Any:
     """The first document, as upstream. Raises BadManifest."""
     try:
-        documents = load_yaml_documents(decoded(text, detected(text)))
-    except (YamlError, UnicodeError) as error:
+        documents = load_yaml_documents(decode_text(text))
+    except (YamlError, NotText) as error:
         raise BadManifest(f"not YAML: {error}") from None
     if len(documents) > 1:
         logger.warning("static pod %s: only its first document is used: put each pod into its own file", place)
