@@ -30,6 +30,7 @@ STATUS_NOT_NEEDED = {
     "cluster/etcd/versions.py:installed_version": "no output is an unknown version",
     "cluster/host/kubectl.py:kubectl_completions": "no output is no completion",
     "cluster/sandbox/launch.py:_start": "success is a line of output",
+    "images/repair.py:is_unchanged": "find fails at directories that the user cannot read, and prints the others",
     "kit/system/foreground.py:running": "the caller gets the process",
     "kit/system/inspection.py:read_usage": "ps fails for a process that has ended, and no output is an unknown usage",
     "kit/system/processes.py:start_time": "ps fails for a process that has ended",

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from kajitori.images.oci import Layer, write_archive
-from kajitori.images.oci_layout import unpack
 from kajitori.images.platforms import Platform
+from tests.support.built_images import extract_first_layer
 from tests.support.cluster.one_node import IMAGE, busybox_archive
 from tests.support.cluster.own_namespace import Space, container, namespace, pod, state_of
 from tests.support.cluster.registry import PASSWORD, USER, hosts_file, registry
@@ -72,7 +72,7 @@ def test_a_dockerfile_is_built_replaced_saved_and_removed(space: Space, tmp_path
 
 
 def test_a_saved_multi_platform_image_loads_and_is_found_by_its_digest(space: Space, tmp_path) -> None:
-    layer = unpack(busybox_archive(), Platform.of_host(), tmp_path / "layout").layers[0].path.read_bytes()
+    layer = extract_first_layer(busybox_archive(), tmp_path / "layer.tar").read_bytes()
     own, name = Platform.of_host().architecture, "example.org/pinned:1"
     digest = multi_platform_archive(tmp_path / "image.tar", name, layer, ["386", "arm", own], [own])
     space.cluster.kajitori("image", "load", str(tmp_path / "image.tar"))
@@ -98,7 +98,7 @@ def test_images_are_pulled_with_tls_with_a_password_and_from_a_mirror(space: Spa
         return eventually(waiting, f"a failed pull of {name}")
 
     # After a pull, the node verifies every name of that image ID, so other tests could not use their loaded image.
-    layer = unpack(busybox_archive(), Platform.of_host(), tmp_path / "layout").layers[0].path
+    layer = extract_first_layer(busybox_archive(), tmp_path / "layer.tar")
     archive = tmp_path / "pulled.tar"
     write_archive(archive, "pulled:1", [Layer.of(layer)], {"Cmd": ["/bin/sh"], "Env": ["PATH=/bin", "PULLED=1"]})
     with registry(tmp_path, private=True) as private, registry(tmp_path, private=False) as mirror:

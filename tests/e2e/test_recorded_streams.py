@@ -5,9 +5,8 @@ import tarfile
 
 import pytest
 
-from kajitori.images.oci_layout import unpack
-from kajitori.images.platforms import Platform
 from kajitori.kubelet.runtime.pause_image import host_architecture, one_file_archive
+from tests.support.built_images import extract_first_layer
 from tests.support.cluster.one_node import busybox_archive
 from tools.compare.streams.recording import expected_outcomes
 from tools.compare.streams.side import OWN_NAMESPACE
@@ -25,7 +24,7 @@ SELECTION = re.compile(
 
 @pytest.fixture
 def kubeconfig(cluster, tmp_path):
-    with tarfile.open(unpack(busybox_archive(), Platform.of_host(), tmp_path / "layout").layers[0].path) as layer:
+    with tarfile.open(extract_first_layer(busybox_archive(), tmp_path / "layer.tar")) as layer:
         busybox = layer.extractfile("./bin/busybox").read()
     (tmp_path / "box.tar").write_bytes(one_file_archive(IMAGE, "busybox", busybox, host_architecture(), user="0"))
     cluster.kajitori("image", "load", str(tmp_path / "box.tar"))

@@ -10,7 +10,9 @@ from functools import partial
 
 import pytest
 
-from kajitori.images.build import build_image
+from kajitori.images.cache import cache_folder
+from kajitori.images.spec import read_definition
+from tests.support.built_images import build_archive
 from tests.support.cluster.one_node import IMAGE, busybox_archive
 from tests.support.cluster.own_namespace import obj
 from tests.support.guides import matches_output, read_first_example
@@ -230,9 +232,10 @@ def test_a_killed_test_command_leaves_nothing(user: OrdinaryUser) -> None:
 
 
 def test_the_operator_example_passes_under_xdist(user: OrdinaryUser) -> None:
-    base, cache = build_image(EXAMPLE / "base.toml", None), user.home / ".cache/kajitori/images"
+    build_archive(EXAMPLE / "base.toml")
+    packages = cache_folder() / f"packages-{read_definition(EXAMPLE / 'base.toml').packages_digest}.tar"
     user.run("mkdir", "-p", ".cache/kajitori/images")
-    os.chown(shutil.copy(base, cache), UID, UID)  # the machine has no network
+    os.chown(shutil.copy(packages, user.home / ".cache/kajitori/images"), UID, UID)  # the machine has no network
     user.run("cp", "-r", str(EXAMPLE), "example")
     assert "1 passed" in user.run("sh", "-c", "TMPDIR=$HOME pytest -n1 example").stdout
     eventually(lambda: leftovers(user) == [], "nothing left")

@@ -11,11 +11,11 @@ from typing import Any
 import pytest
 
 from kajitori.images import build
-from kajitori.images.build import build_image
 from kajitori.images.mirrors import sources_from
 from kajitori.images.oci import canonical_name
 from kajitori.images.spec import read_definition
 from kajitori.kit.errors import CommandError
+from tests.support.built_images import build_archive
 from tests.support.programs import fake_programs
 
 
@@ -61,7 +61,7 @@ def _blob(archive: tarfile.TarFile, digest: str) -> bytes:
 
 def test_an_archive_holds_the_files_and_the_configuration(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    archive_path = build_image(_write(tmp_path, DEFINITION), None)
+    archive_path = build_archive(_write(tmp_path, DEFINITION))
     with tarfile.open(archive_path) as archive:
         index = json.loads(archive.extractfile("index.json").read())  # type: ignore[union-attr]
         entry = index["manifests"][0]
@@ -86,11 +86,11 @@ def test_concurrent_builds_produce_a_complete_image(tmp_path: Path, monkeypatch:
         """The second build begins and ends while the first one writes."""
         if target.startswith("blobs/"):
             monkeypatch.setattr(tarfile.TarFile, "add", add)
-            build_image(definition, None)
+            build_archive(definition)
         add(archive, name, target, *rest, **options)
 
     monkeypatch.setattr(tarfile.TarFile, "add", add_late)
-    with tarfile.open(build_image(definition, None)) as archive:
+    with tarfile.open(build_archive(definition)) as archive:
         digests = [name.rpartition("/")[2] for name in archive.getnames() if name.startswith("blobs/")]
         assert [hashlib.sha256(_blob(archive, digest)).hexdigest() for digest in digests] == digests
 
@@ -98,32 +98,12 @@ def test_concurrent_builds_produce_a_complete_image(tmp_path: Path, monkeypatch:
 def test_an_unchanged_definition_is_built_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     definition = _write(tmp_path, DEFINITION)
-    first = build_image(definition, None)
+    first = build_archive(definition)
     made = first.stat().st_mtime_ns
-    assert build_image(definition, None) == first
+    assert build_archive(definition) == first
     assert first.stat().st_mtime_ns == made
     (tmp_path / "app" / "main.js").write_text("console.log(2)\n")
-    assert build_image(definition, None) != first
-
-
-def test_least_recently_used_images_are_evicted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    definition = _write(tmp_path, DEFINITION)
-
-    def build(number: int) -> Path:
-        (tmp_path / "app" / "main.js").write_text(f"console.log({number})\n")
-        return build_image(definition, None)
-
-    first, second = build(1), build(2)
-    killed = first.parent / "left-by-a-killed-build"
-    killed.mkdir()
-    for path, used_s in ((first, 3), (second, 2), (killed, 1)):
-        os.utime(path, (used_s, 1))
-    monkeypatch.setattr("kajitori.images.cache.KEPT_BYTES_MAX", first.stat().st_size * 5 // 2)
-    third = build(3)
-    assert set(first.parent.iterdir()) == {first, third}
-    fourth, fifth = build(4), build(5)
-    assert set(first.parent.iterdir()) == {third, fourth, fifth}, "somebody may still load the last ones"
+    assert build_archive(definition) != first
 
 
 MMDEBSTRAP = """#!/bin/sh
@@ -143,7 +123,7 @@ def test_commands_run_verbatim_in_the_package_tree(tmp_path: Path, monkeypatch: 
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     written = tmp_path / "written"
     line = f"printf '%s' \"it's $((6 * 7))\" > {written}"
-    build_image(_write(tmp_path, f'name = "a"\npackages = ["nodejs"]\nrun = [{json.dumps(line)}]'), None)
+    build_archive(_write(tmp_path, f'name = "a"\npackages = ["nodejs"]\nrun = [{json.dumps(line)}]'))
     assert written.read_text() == "it's 42"
 
 
@@ -213,7 +193,7 @@ def test_every_build_warns_about_an_ineffective_line(
 ) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     for _ in range(2):
-        build_image(_write(tmp_path, f'name = "a"\n{text}\n[files]\napp = "/app"'), None)
+        build_archive(_write(tmp_path, f'name = "a"\n{text}\n[files]\napp = "/app"'))
         assert warning in capsys.readouterr().err
 
 
@@ -237,7 +217,7 @@ def test_a_missing_keyring_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     with pytest.raises(CommandError, match="apt-get install debian-archive-keyring"):
-        build_image(_write(tmp_path, 'name = "a"\npackages = ["nodejs"]'), None)
+        build_archive(_write(tmp_path, 'name = "a"\npackages = ["nodejs"]'))
 
 
 def test_packages_keep_their_directories_in_run_and_those_for_manual_pages(
@@ -248,7 +228,7 @@ def test_packages_keep_their_directories_in_run_and_those_for_manual_pages(
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     with pytest.raises(CommandError, match=r"--skip=cleanup/run .*exclude=/usr/share/man.*include=/usr/share/man/man"):
-        build_image(_write(tmp_path, 'name = "a"\npackages = ["jre"]'), None)
+        build_archive(_write(tmp_path, 'name = "a"\npackages = ["jre"]'))
 
 
 def test_a_package_that_fails_is_named_with_its_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -258,7 +238,7 @@ def test_a_package_that_fails_is_named_with_its_error(tmp_path: Path, monkeypatc
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     with pytest.raises(CommandError) as failure:
-        build_image(_write(tmp_path, 'name = "a"\npackages = ["jre"]'), None)
+        build_archive(_write(tmp_path, 'name = "a"\npackages = ["jre"]'))
     assert str(failure.value).split("\n  ") == ["mmdebstrap could not install jre:", *printed.splitlines()]
 
 
@@ -307,7 +287,7 @@ def test_failed_build_shows_its_output(
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     with pytest.raises(CommandError, match=reported):
-        build_image(_write(tmp_path, f'name = "web:1"\npackages = ["nodejs"]\nrun = {json.dumps(run)}\n'), None)
+        build_archive(_write(tmp_path, f'name = "web:1"\npackages = ["nodejs"]\nrun = {json.dumps(run)}\n'))
 
 
 @pytest.mark.parametrize(
@@ -329,7 +309,7 @@ def test_failed_build_shows_its_output(
 def test_an_image_that_cannot_be_built_is_reported_with_the_reason(tmp_path, monkeypatch, text, programs, message):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     with fake_programs(tmp_path, programs), pytest.raises(CommandError, match=message):
-        build_image(_write(tmp_path, f'name = "a"\n{text}'), None)
+        build_archive(_write(tmp_path, f'name = "a"\n{text}'))
 
 
 def test_packages_come_once_from_debians_mirror_if_the_hosts_lacks_the_suite(tmp_path, monkeypatch):
@@ -339,7 +319,7 @@ def test_packages_come_once_from_debians_mirror_if_the_hosts_lacks_the_suite(tmp
     PATH=/bin; tar -cf $last --files-from /dev/null"""
     with fake_programs(tmp_path, {"mmdebstrap": body}) as calls:
         for user in "12":
-            build_image(_write(tmp_path, f'name = "a"\npackages = ["jre"]\n[config]\nuser = "{user}"'), None)
+            build_archive(_write(tmp_path, f'name = "a"\npackages = ["jre"]\n[config]\nuser = "{user}"'))
         assert [call.endswith(" own") for call in calls() if " bookworm " in call] == [True, False]
 
 
@@ -347,14 +327,14 @@ def test_a_link_with_a_new_target_makes_a_new_image(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     path, link = _write(tmp_path, DEFINITION), tmp_path / "app/link"
     link.symlink_to("a")
-    first = build_image(path, None)
+    first = build_archive(path)
     link.unlink()
     link.symlink_to("b")
-    assert build_image(path, None) != first
+    assert build_archive(path) != first
 
 
 def test_a_file_with_a_new_mode_makes_a_new_image(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    first = build_image(path := _write(tmp_path, DEFINITION), None)
+    first = build_archive(path := _write(tmp_path, DEFINITION))
     (tmp_path / "app/main.js").chmod(0o755)
-    assert build_image(path, None) != first
+    assert build_archive(path) != first

@@ -125,7 +125,7 @@ def test_an_export_with_cached_layers_equals_one_without(context, monkeypatch):
     monkeypatch.setattr(Buildah, "run", spy)
     blobs("one")
     incremental = blobs("two")
-    for layer in cache_folder().glob("layer-*"):
+    for layer in cache_folder().glob("blobs/sha256/*"):
         layer.unlink()
     assert blobs("two") == incremental
     assert destinations == ["dir", "oci", "dir"]

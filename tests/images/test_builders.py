@@ -34,7 +34,7 @@ esac""",
     "buildctl": """case $1 in
 debug) [ -n "$DAEMON" ] || { echo 'error: no daemon' >&2; exit 1; } ;;
 build) printf '%s\\n' "$@" > "$HERE/arguments"
-    for last; do :; done; last=${last#*dest=}; cp "$HERE/built.tar" "${last%?}"
+    for last; do :; done; last=${last#*dest=}; tar -x --keep-directory-symlink -f "$HERE/built.tar" -C "${last%?}"
 esac""",
     "docker": """case "$1 $2" in
 'buildx version') [ -n "$BUILDX" ] || { echo 'docker: unknown command: docker buildx' >&2; exit 1; } ;;
@@ -44,7 +44,7 @@ load*) tar -xOf "${3#--input=}" manifest.json > "$HERE/loaded" ;;
 save*) cp "$HERE/built.tar" "${2#--output=}"
 esac""",
 }
-ENGINE = "Name: default\nDriver:   docker\nStatus:   running"
+ENGINE = "Name: default\nDriver:   docker\nStatus:   running\nBuildKit version: v0.23.2"
 
 
 @pytest.fixture(autouse=True)
@@ -67,6 +67,7 @@ def programs(tmp_path, monkeypatch):
         ("", ENGINE, ["buildctl is not used: error: no daemon", "building with BuildKit (docker buildx)"]),
         ("", "", ["buildx is not used: docker: unknown command: docker buildx", "building with buildah 1.28"]),
         ("", "Name: default\nError: no engine", ["buildx is not used: no engine", "building with buildah 1.28"]),
+        ("", "Driver: podman\nStatus: running\nBuildkit version: N/A", ["building with buildah 1.28"]),
         ("", "Driver: remote\nStatus: inactive", ["building with buildah 1.28"]),
     ],
 )
@@ -109,7 +110,10 @@ def test_the_image_of_docker_engine_is_saved_and_becomes_an_oci_archive(tmp_path
     monkeypatch.setenv("BUILDX", ENGINE)
     documents = {
         "manifest.json": [{"Config": "c.json", "Layers": ["1/layer.tar"]}],
-        "c.json": {"config": {"User": "7"}},
+        "c.json": {
+            "config": {"User": "7"},
+            "rootfs": {"diff_ids": [f"sha256:{Layer.of(tmp_path / 'layer.tar').digest}"]},
+        },
     }
     with tarfile.open(tmp_path / "built.tar", "w") as saved:
         saved.add(tmp_path / "layer.tar", "1/layer.tar")
@@ -193,9 +197,9 @@ def build_text(tmp_path, monkeypatch):
 def test_a_builder_outside_docker_engine_reads_a_local_base_as_a_layout(build_text, tmp_path):
     build_text("FROM scratch", "base:1", DAEMON="up")
     (tmp_path / "docker").write_text("""#!/bin/sh
-[ $2 = build ] || { echo 'Driver: docker-container'; echo 'Status: running'; exit; }
+[ $2 = build ] || { echo 'Driver: docker-container'; echo 'Status: running'; echo 'Buildkit: v0.11'; exit; }
 printf '%s\\n' "$@" > "$HERE/arguments"
-output=$(grep dest= "$HERE/arguments"); output=${output#*dest=}; cp "$HERE/built.tar" "${output%?}"
+output=$(grep dest= "$HERE/arguments"); output=${output#*dest=}; tar -xf "$HERE/built.tar" -C "${output%?}"
 """)
     arguments = build_text("FROM base:1", DAEMON="")
     (context,) = (each for each in arguments if each.startswith("--build-context=base:1=oci-layout://"))
@@ -218,15 +222,12 @@ def test_a_failure_of_buildkit_fails_the_build(build_text, tmp_path):
         build_text("FROM scratch", DAEMON="up")
 
 
-@pytest.mark.parametrize(("content", "reason"), [(b"", "empty file"), (None, "it has no complete image")])
-def test_buildkits_output_must_hold_an_image(build_text, tmp_path, content, reason):
+def test_buildkits_output_must_hold_an_image(build_text, tmp_path):
     with tarfile.open(tmp_path / "built.tar", "w") as archive:
         entry = tarfile.TarInfo("manifest.json")
         entry.size = 2
         archive.addfile(entry, io.BytesIO(b"[]"))
-    if content is not None:
-        (tmp_path / "built.tar").write_bytes(content)
-    with pytest.raises(CommandError, match=f"cannot be read: {reason}"):
+    with pytest.raises(CommandError, match="cannot be read: it has no complete image"):
         build_text("FROM scratch", DAEMON="up")
 
 

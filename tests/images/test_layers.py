@@ -11,11 +11,15 @@ from types import SimpleNamespace
 
 import pytest
 
-from kajitori.images import build, file_layers
+from kajitori.images import build, build_command, file_layers
 from kajitori.images.archive_contents import ArchiveContents
-from kajitori.images.build import build_image
+from kajitori.images.cache import cache_folder
 from kajitori.images.file_digests import FileDigests
+from kajitori.images.image_files import open_files
+from kajitori.images.options import DockerfileOptions
 from kajitori.kit.errors import CommandError
+from tests.support.built_images import build_archive
+from tests.support.doubles import stub
 
 THEN_S = 1_700_000_000
 LARGE = "x" * 2000
@@ -39,17 +43,17 @@ def write(name, text="", time_s=THEN_S):
 
 def build_files(entries, **options):
     write(DEFINITION, f'name = "a:1"\n[files]\n{entries}')
-    return build_image(DEFINITION, None, **options)
+    return build_archive(DEFINITION, **options)
 
 
 def read_layers(path):
     """The entries of each layer by its digest, which is verified."""
     layers = {}
     with tarfile.open(path) as archive:
-        contents = ArchiveContents(archive)
+        contents = ArchiveContents(open_files(path))
         for name in contents.images()[0].variants[0].layers:
-            assert name.endswith(hashlib.sha256(contents.open(name).read()).hexdigest())
-            with tarfile.open(fileobj=contents.open(name)) as layer:
+            assert name.endswith(hashlib.sha256(archive.extractfile(name).read()).hexdigest())
+            with tarfile.open(fileobj=archive.extractfile(name)) as layer:
                 layers[name] = layer.getmembers()
         assert len(archive.getnames()) == len(layers) + 4
     return layers
@@ -143,38 +147,26 @@ def test_hard_links_to_a_large_file_are_stored_once():
     assert sum(entry.size for entry in read_entries(build_files('bin = "/bin"')).values()) == len(LARGE)
 
 
-def build_version(number, load=read_layers):
+def test_an_image_that_is_loaded_gets_no_archive_and_an_edit_adds_only_its_own_layer(monkeypatch):
+    stub(monkeypatch, build_command, "nodes_to_load_into")
+    load = stub(monkeypatch, build_command, "load_images")
     write("deps/big", LARGE)
-    write("main.py", str(number))
-    return build_files('deps = "/deps"\n"main.py" = "/"', load=load)
-
-
-def test_a_loaded_build_updates_only_the_archive_of_the_last_loaded_one(monkeypatch):
-    plain, _ = build_version(0, load=None), build_version(1)
-    added, add = [], tarfile.TarFile.add
-    monkeypatch.setattr(tarfile.TarFile, "add", lambda *given: added.append(given[2]) or add(*given))
-    second = build_version(2)
-    assert set(plain.parent.glob("*.oci.tar")) == {plain, second}
-    assert added == list(read_layers(second))[1:]
-    assert list(read_layers(second)) == list(read_layers(build_version(2, load=None)))
-
-
-@pytest.mark.parametrize("size", [0, 100, 3000, 14_000])
-def test_a_truncated_archive_is_not_trusted(size):
-    os.truncate(build_version(1), size)
-    assert set(read_entries(build_version(2))) == {"deps", "deps/big", "main.py"}
-
-
-def test_an_archive_is_left_alone_while_it_is_loaded():
-    first = build_version(1, load=lambda _: build_version(22))
-    assert read_entries(first)["main.py"].size == 1
+    write(DEFINITION, 'name = "a:1"\n[files]\ndeps = "/deps"\n"main.py" = "/"')
+    for number in range(3):
+        write("main.py", str(number))
+        printed = build_command.build(Path("data"), DEFINITION, DockerfileOptions(), None, load=True)
+        assert load.call_args.args[1] == [printed]
+    (image,) = ArchiveContents(open_files(printed)).images()
+    assert (image.names, len(image.blobs)) == (["docker.io/library/a:1"], 4)
+    assert not list(cache_folder().glob("*.oci.tar"))
+    assert sum(LARGE.encode() in path.read_bytes() for path in cache_folder().glob("blobs/*/*")) == 1
 
 
 def test_tags_replace_the_name():
     write("main.py")
     for tags in (["b:1"], ["b:1", "c:2"]):
-        with tarfile.open(build_files('"main.py" = "/"', tags=tags)) as archive:
-            assert [Path(image.name).name for image in ArchiveContents(archive).images()] == tags
+        (image,) = ArchiveContents(open_files(build_files('"main.py" = "/"', tags=tags))).images()
+        assert [Path(name).name for name in image.names] == tags
 
 
 ALL = {".env", ".git", ".git/HEAD", "logs", "logs/a", "logs/keep", "main.py"}
@@ -183,7 +175,7 @@ ALL = {".env", ".git", ".git/HEAD", "logs", "logs/a", "logs/keep", "main.py"}
 @pytest.mark.parametrize(
     ("options", "left_out", "warned"),
     [
-        ({}, "", ["app/.env, app/.git", "app/logs/a"]),
+        ({}, "logs/a", ["app/.env, app/.git"]),
         ({"dockerignore": False}, "", ["app/.env, app/.git"]),
         ({"dockerignore": True, "exclude": ["**/.env", "/.git/"]}, ".env .git .git/HEAD logs/a", []),
         ({"exclude": ["*", "!**/*.py"]}, ".env .git .git/HEAD logs logs/a logs/keep", []),
@@ -201,12 +193,15 @@ def test_unwanted_files_are_excluded_or_reported_by_every_build(options, left_ou
         assert [each.split(", which")[0] for each in capsys.readouterr().err.split("the image gets ")[1:]] == warned
 
 
-def test_an_invalid_ignore_file_fails_only_a_build_that_applies_it(capsys):
-    write(".dockerignore", "[")
-    build_files('"." = "/app"')
-    assert "not compared with .dockerignore" in capsys.readouterr().err
-    with pytest.raises(CommandError, match=r"\.dockerignore:1"):
-        build_files('"." = { to = "/app", dockerignore = true }')
+@pytest.mark.parametrize(
+    ("ignored", "message"), [("[", r"\.dockerignore:1"), ("dist", "excludes dist, .* dockerignore = false")]
+)
+def test_an_ignore_file_that_is_invalid_or_excludes_a_named_source_fails_until_it_is_turned_off(ignored, message):
+    write("dist/main.js")
+    write(".dockerignore", ignored)
+    with pytest.raises(CommandError, match=message):
+        build_files('dist = "/app"')
+    assert "app/main.js" in read_entries(build_files('dist = { to = "/app", dockerignore = false }'))
 
 
 @pytest.mark.parametrize(
@@ -229,7 +224,7 @@ def test_an_exclusion_that_cannot_work_is_rejected(entry, message):
 @pytest.mark.parametrize(
     ("setting", "advice"),
     [
-        ('exclude = ["tls.key"]', ['add "**/.env" to the end', "add `dockerignore = true` to its entry"]),
+        ('exclude = ["tls.key"]', ['add "**/.env" to the end']),
         ("dockerignore = true", ['add `exclude = ["**/.env"]` to its entry']),
     ],
 )

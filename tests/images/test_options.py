@@ -3,7 +3,7 @@
 import tarfile
 from dataclasses import replace
 from functools import partial
-from unittest.mock import call
+from unittest.mock import ANY, call
 
 import pytest
 
@@ -99,4 +99,4 @@ def test_the_cluster_is_checked_before_the_build_and_gets_its_output(tmp_path, m
         run()
     assert not output.exists()
     assert tarfile.is_tarfile(run())
-    assert (check.call_args, load.call_args_list) == (call(tmp_path), [call(tmp_path, [output])])
+    assert (check.call_args, load.call_args_list) == (call(tmp_path), [call(tmp_path, [ANY])])

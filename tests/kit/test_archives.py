@@ -7,6 +7,7 @@ import json
 import re
 import tarfile
 import tracemalloc
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -117,8 +118,8 @@ def nested_indexes(levels, width):
     ids=["header", "wide", "deep"],
 )
 def test_image_load_does_not_pass_such_an_archive_to_containerd(tmp_path, data, reason):
-    from kajitori.images.load import _check
+    from kajitori.images.load import _read_images
 
     (path := tmp_path / "image.tar").write_bytes(data)
-    with pytest.raises(CommandError, match=f"image.tar cannot be loaded, because .*{reason}"):
-        _check(path, path)
+    with pytest.raises(CommandError, match=f"image.tar cannot be loaded, because .*{reason}"), ExitStack() as stack:
+        _read_images(path, tmp_path, stack)

@@ -19,7 +19,7 @@ BENCHMARKS = {
     "summary": Benchmark("summary:main", "the main figures in one run, beside upstream's (needs root)"),
     "node": Benchmark("overview:main", "start-up, idle cost and latency of one node; with --upstream, a full one"),
     "install": Benchmark("install_size:main", "disk space of the installed control plane"),
-    "inner-loop": Benchmark("node.inner_loop:main", "from a changed source file to its pod, with a Dockerfile"),
+    "inner-loop": Benchmark("node.inner_loop:main", "from a changed source file to its pod, beside kind's way"),
     "backup": Benchmark("backup:main", "backup and restore of a volume, beside tar with zstd"),
     "csi": Benchmark("node.csi:main", "time that a CSI volume adds to the start of a pod"),
     "api": Benchmark("overview:main", "applies, patches, creates and reads, compared with upstream"),

@@ -1,29 +1,26 @@
-"""Prepares an image archive for containerd: decompresses it, and leaves out the layers that a node already has."""
+"""Makes an image archive readable in any order: stores a pipe's content, and decompresses it."""
 
 import os
 import shutil
 import subprocess
 import sys
-import tarfile
 import tempfile
-from collections.abc import Collection
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from pathlib import Path
 from typing import IO
 
 from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.space_limit import read_space_limit
-from kajitori.kit.archives import DAMAGED, HEAD_BYTES, Compression, compression_of, decompress, open_tar, scan_tar
+from kajitori.kit.archives import DAMAGED, HEAD_BYTES, Compression, compression_of, decompress
 from kajitori.kit.disk_space import MIB
 from kajitori.kit.distribution import install_command
 from kajitori.kit.errors import CommandError
 from kajitori.kit.waiting import TRANSFER_S
 
 STANDARD_INPUT = Path("-")
-SKIPPED_BYTES_MIN = 1 << 20
-"""Smaller blobs, such as manifests, are always sent."""
-_ZSTD_RATIO = 3
+ZSTD_RATIO = 3
+"""An estimate of how many times as large the content is."""
 
 
 def shown(archive: Path) -> str:
@@ -47,7 +44,7 @@ def plain_tar(archive: Path, directory: Path, stack: ExitStack) -> Path:
             raise CommandError(f"{shown(archive)} is empty: check the command that was to write the archive")
         compression = compression_of(head)
         if compression is Compression.ZSTD:
-            unpacked_bytes = _ZSTD_RATIO * os.fstat(source.fileno()).st_size
+            unpacked_bytes = ZSTD_RATIO * os.fstat(source.fileno()).st_size
             read_space_limit(Layout(directory)).require(directory, unpacked_bytes, shown(archive))
             source = _unzstd(archive, source, temporary())
         elif compression:
@@ -78,42 +75,3 @@ def _unzstd(archive: Path, source: IO[bytes], copy: IO[bytes]) -> IO[bytes]:
     if done.returncode:
         raise EOFError(done.stderr.strip())
     return copy
-
-
-def loaded_bytes(archive: Path) -> int:
-    """Estimate the space that a node needs for an archive: it keeps each layer, and also unpacks it."""
-    size_bytes = archive.stat().st_size
-    with suppress(tarfile.TarError), archive.open("rb") as file, scan_tar(file) as members:
-        for member in members:
-            compression = compression_of(os.pread(file.fileno(), min(member.size, HEAD_BYTES), member.offset_data))
-            if compression is Compression.GZIP:  # its last bytes have the unpacked size, modulo 4 GiB
-                end = os.pread(file.fileno(), 4, member.offset_data + member.size - 4)
-                size_bytes += max(int.from_bytes(end, "little"), member.size)
-            else:
-                size_bytes += member.size * (_ZSTD_RATIO if compression is Compression.ZSTD else 1)
-    return size_bytes
-
-
-def write_missing(archive: Path, present: Collection[str], output: IO[bytes]) -> int:
-    """Copy an OCI archive without the layers whose digests are `present`, and return how many were left out.
-
-    With 0, nothing was written: the archive has no such layer, or is not an OCI archive.
-    """
-    try:
-        with open_tar(archive) as source:
-            members = source.getmembers()
-            if "oci-layout" not in {os.path.normpath(member.name) for member in members}:
-                return 0
-            kept = [one for one in members if one.size < SKIPPED_BYTES_MIN or _digest(one.name) not in present]
-            if len(kept) < len(members):
-                with tarfile.open(fileobj=output, mode="w") as copy:
-                    for member in kept:
-                        copy.addfile(member, source.extractfile(member) if member.isfile() else None)
-                output.flush()
-            return len(members) - len(kept)
-    except tarfile.TarError:
-        return 0  # containerd reports what is wrong with it
-
-
-def _digest(name: str) -> str:
-    return os.path.normpath(name).removeprefix("blobs/").replace("/", ":")

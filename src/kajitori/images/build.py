@@ -1,70 +1,54 @@
 """`kajitori image build` makes one layer of packages (cached, and shared between images), and layers of files."""
 
-import os
 import re
 import shlex
 import shutil
 import subprocess
-import tempfile
 import time
-from collections.abc import Callable, Iterable, Sequence
-from contextlib import ExitStack
+from collections.abc import Iterable, Sequence
 from itertools import takewhile
 from pathlib import Path
 
-from kajitori.images.cache import cache_folder, cache_key, mark_used, trim, use_layer
+from kajitori.images.cache import ImageCache, cache_key
 from kajitori.images.file_digests import FileDigests
 from kajitori.images.file_layers import Files, split_into_layers, write_layer
 from kajitori.images.files import place_files
 from kajitori.images.mirrors import host_sources, keyring_options
-from kajitori.images.oci import Layer, describe_image, write_image
+from kajitori.images.oci import Layer, describe_image
+from kajitori.images.oci_layout import ImageLayout, add_image, find_image
 from kajitori.images.sources import Sources, find_unwanted, read_files, read_source_date
 from kajitori.images.spec import ImageDefinition, read_definition
 from kajitori.kit.console import progress, warn
 from kajitori.kit.errors import CommandError
-from kajitori.kit.files import draft_of
-from kajitori.kit.system.locks import try_lock
 from kajitori.kit.waiting import TRANSFER_S, waiting_for
 
 # Files that no container reads, and leftovers of the build.
 _LEFT_OUT = ("/usr/share/doc/*", "/usr/share/man/*", "/usr/share/locale/*", "/usr/share/info/*")
+_PACKAGES_BYTES = 256 << 20
+"""The usual size of a layer of packages."""
 LARGE_BYTES_MIN = 16 << 20
-"""From this size of `[files]` on, their digests are kept, and a build that is loaded updates the previous archive."""
+"""From this size of `[files]` on, their digests are kept."""
 
 
-def build_image(
-    definition_path: Path, output: Path | None, tags: Sequence[str] = (), load: Callable[[Path], None] | None = None
-) -> Path:
-    """Build the archive, pass it to `load`, and return its path. Without any change, the old one is used."""
+def build_image(definition_path: Path, cache: ImageCache, tags: Sequence[str] = ()) -> ImageLayout:
+    """Without any change, the last image is used. Raises CommandError and OSError."""
     definition = read_definition(definition_path, tags)
     _warn(str(definition_path), definition.warnings)
-    cache, project = cache_folder(), cache_key(str(definition_path.resolve()))
-    cache.mkdir(parents=True, exist_ok=True)
-    digests = FileDigests(cache / f"digests-{project}.json", time.time())
+    digests = FileDigests(cache.directory / f"digests-{cache_key(str(definition_path.resolve()))}.json", time.time())
     with waiting_for(f"the files of {definition.name} to be read"):
         sources = [(copy, read_files(copy, digests, read_source_date())) for copy in definition.files]
     for copy, files in sources:
         _warn(str(definition_path), find_unwanted(copy, files))
-    if is_large := sum(file.size for _, files in sources for file in files) >= LARGE_BYTES_MIN:
+    if sum(file.size for _, files in sources for file in files) >= LARGE_BYTES_MIN:
         digests.save()
-    built, previous = cache / f"{definition.compute_digest(sources)}.oci.tar", None
-    with ExitStack() as stack:
-        if load and is_large and not built.exists():
-            series = f"loaded-{project}"
-            # Without the lock, another command still reads the previous archive.
-            if try_lock(stack.enter_context((cache / f"{series}.lock").open("w")).fileno()):
-                built = cache / f"{series}-{built.name}"
-                previous = next(cache.glob(f"{series}-*"), None)
-        if not built.exists():
-            began = time.monotonic()
-            _build(definition, sources, built, previous)
-            progress(f"built {definition.name} in {time.monotonic() - began:.0f} s")
-            trim(cache)
-        mark_used(built)
-        archive = built if output is None else Path(shutil.copyfile(built, output))
-        if load:
-            load(archive)
-    return archive
+
+    name = f"built-{definition.compute_digest(sources)}"
+    if (image := find_image(cache, name)) is None:
+        began = time.monotonic()
+        image = _build(definition, sources, cache)
+        cache.link(name, image.directory)
+        progress(f"built {definition.name} in {time.monotonic() - began:.0f} s")
+    return image
 
 
 def _warn(subject: str, warnings: Iterable[str]) -> None:
@@ -72,48 +56,40 @@ def _warn(subject: str, warnings: Iterable[str]) -> None:
         warn(f"{subject}: {warning}")
 
 
-def _build(definition: ImageDefinition, sources: Sources, built: Path, previous: Path | None) -> None:
+def _build(definition: ImageDefinition, sources: Sources, cache: ImageCache) -> ImageLayout:
     if not definition.packages and not sources:
         raise CommandError(f"image {definition.name} is empty: give it `packages` or [files]")
-    cache = built.parent
     packages = _packages_layer(definition, cache) if definition.packages else None
-    with (
-        tempfile.TemporaryDirectory(dir=cache) as scratch,
-        waiting_for(f"the files of {definition.name} to be packed"),
-    ):
-        layers = [use_layer(packages)] if packages else []
-        if sources:
-            placed, warnings = place_files(sources, packages)
+    layers = [packages] if packages else []
+    if sources:
+        with waiting_for(f"the files of {definition.name} to be packed"):
+            placed, warnings = place_files(sources, packages.path if packages else None)
             _warn(definition.name, warnings)
             large, rest = split_into_layers(placed)
-            layers += [use_layer(_files_layer(files, definition.unmasked, cache)) for files in large]
-            top = Path(scratch) / "files.tar"
-            write_layer(rest, top, definition.unmasked)
-            layers.append(Layer.of(top))
-        manifest, config = describe_image(layers, definition.config())
-        write_image(built, [definition.name, *definition.other_names], manifest, config, layers, previous)
+            layers += [_files_layer(files, definition.unmasked, cache) for files in (*large, rest)]
+    manifest, config = describe_image(layers, definition.config())
+    return add_image(cache, [definition.name, *definition.other_names], manifest, config)
 
 
-def _files_layer(files: Files, unmasked: int, cache: Path) -> Path:
+def _files_layer(files: Files, unmasked: int, cache: ImageCache) -> Layer:
     key = cache_key(oct(unmasked), *(part for name, file in files.items() for part in (name, file.fingerprint)))
-    layer = cache / f"files-{key}.tar"
-    if not layer.exists():
-        with draft_of(layer) as draft:
-            write_layer(files, draft, unmasked)
-            with draft.open("rb") as written:
-                os.fsync(written)  # every later build trusts it, also after a power failure
-            draft.rename(layer)
-    return layer
+    if layer := cache.find_layer(f"files-{key}.tar"):
+        return layer
+    cache.make_room(sum(file.size for file in files.values()))
+    draft = cache.new_directory() / "files.tar"
+    write_layer(files, draft, unmasked)
+    return cache.add_layer(f"files-{key}.tar", draft)
 
 
-def _packages_layer(definition: ImageDefinition, cache: Path) -> Path:
-    layer = cache / f"packages-{definition.packages_digest}.tar"
-    if layer.exists():
+def _packages_layer(definition: ImageDefinition, cache: ImageCache) -> Layer:
+    name = f"packages-{definition.packages_digest}.tar"
+    if layer := cache.find_layer(name):
         return layer
     if shutil.which("mmdebstrap") is None:
         raise CommandError("mmdebstrap, which builds images, is missing: apt-get install mmdebstrap")
     progress(f"building {definition.name}: {' '.join(definition.packages)} (about half a minute, once)")
-    staged = layer.with_suffix(f".{os.getpid()}.tar")
+    cache.make_room(_PACKAGES_BYTES)
+    staged = cache.new_directory() / name
     command = [
         "mmdebstrap",
         "--skip=cleanup/run",  # packages such as PostgreSQL need their directories there
@@ -132,10 +108,8 @@ def _packages_layer(definition: ImageDefinition, cache: Path) -> Path:
         progress(f"the host's mirror does not provide {definition.suite}; using Debian's default mirror")
         result = _bootstrap(command)
     if result.returncode:
-        staged.unlink(missing_ok=True)
         raise CommandError(_failure(definition, result.stderr))
-    staged.rename(layer)
-    return layer
+    return cache.add_layer(name, staged)
 
 
 def _bootstrap(command: list[str]) -> subprocess.CompletedProcess[str]:

@@ -7,7 +7,6 @@ import re
 import subprocess
 import sys
 import tarfile
-import tempfile
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -37,23 +36,31 @@ class _Job:
     bases: dict[str, ImageLayout]
     """Local images, by the names of the build contexts that supply them."""
     output: Path
+    """The directory for an OCI layout."""
+
+    @property
+    def saved(self) -> Path:
+        """Docker Engine's own builder gives only an archive."""
+        return self.output.with_name("saved.tar")
 
 
 class _BuildKit:
     name: str
 
-    def build(self, request: BuildRequest, local: LocalImages, sources: BaseSources, archive: Path) -> None:
+    def build(self, request: BuildRequest, local: LocalImages, sources: BaseSources) -> ImageLayout:
         """Raises CommandError and OSError."""
-        with tempfile.TemporaryDirectory(dir=archive.parent) as name:
-            directory = Path(name)
-            dockerfile = _copy_dockerfile(request, directory / "dockerfile")
-            job = _Job(request, dockerfile, dict(_bases(request, local, sources)), directory / "image.tar")
-            for command in self._commands(job):
-                sys.stderr.flush()
-                if subprocess.run(command, stdin=subprocess.DEVNULL, stdout=2, check=False).returncode:
-                    raise CommandError(f"the build of {request.context} failed: see BuildKit's message above")
-            layout = unpack(job.output, request.platform or Platform.of_host(), directory / "layout")
-            layout.write_archive(archive, request.tags)
+        directory = local.cache.new_directory()
+        dockerfile = _copy_dockerfile(request, directory / "dockerfile")
+        job = _Job(request, dockerfile, dict(_bases(request, local, sources)), directory / "image")
+        # BuildKit writes only the blobs that the directory lacks.
+        job.output.mkdir()
+        (job.output / "blobs").symlink_to(local.cache.directory / "blobs")
+        for command in self._commands(job):
+            sys.stderr.flush()
+            if subprocess.run(command, stdin=subprocess.DEVNULL, stdout=2, check=False).returncode:
+                raise CommandError(f"the build of {request.context} failed: see BuildKit's message above")
+        result = job.saved if job.saved.exists() else job.output
+        return unpack(local.cache, result, request.platform or Platform.of_host(), request.tags)
 
     def _commands(self, job: _Job) -> Iterator[Sequence[str]]:
         raise NotImplementedError
@@ -102,6 +109,9 @@ class Buildx(_BuildKit):
             raise Unusable(error[1])
         if not re.search(r"^Status:\s*running", report, re.MULTILINE):
             raise Unusable("its builder is not running (`docker buildx inspect --bootstrap` starts it)")
+        # Podman also responds as `docker buildx`, with "N/A" for the version.
+        if not re.search(r"^Buildkit(?: version)?:\s*v?\d", report, re.MULTILINE | re.IGNORECASE):
+            raise Unusable("`docker buildx inspect` reports no version of BuildKit")
         self._is_engine = re.search(r"^Driver:\s*docker$", report, re.MULTILINE) is not None
 
     def _commands(self, job: _Job) -> Iterator[Sequence[str]]:
@@ -119,7 +129,7 @@ class Buildx(_BuildKit):
         build = ("docker", "buildx", "build", *flags, *_common_flags(request))
         if self._is_engine:  # Docker Engine's own builder cannot always write an archive
             yield (*build, *(f"--tag={tag}" for tag in request.tags), "--load", str(request.context.absolute()))
-            yield ("docker", "save", f"--output={job.output}", request.tags[0])
+            yield ("docker", "save", f"--output={job.saved}", request.tags[0])
         else:
             yield (*build, _output(job), str(request.context.absolute()))
 
@@ -156,7 +166,7 @@ def _probe(*command: str) -> str:
 def _output(job: _Job) -> str:
     """The value is a line of CSV."""
     destination = str(job.output).replace('"', '""')
-    return f'--output=type=oci,compression=uncompressed,"dest={destination}"'
+    return f'--output=type=oci,tar=false,compression=uncompressed,"dest={destination}"'
 
 
 def _common_flags(request: BuildRequest) -> list[str]:

@@ -1,6 +1,5 @@
-"""`kajitori image build DIRECTORY` chooses a builder for a Dockerfile, which writes an OCI archive."""
+"""`kajitori image build DIRECTORY` chooses a builder for a Dockerfile, which adds the image to the cache."""
 
-import hashlib
 import shutil
 from pathlib import Path
 from typing import Protocol
@@ -9,9 +8,9 @@ from kajitori.images.base_sources import BaseSources
 from kajitori.images.build_request import BuildRequest, build_request
 from kajitori.images.buildah.builder import BuildahBuilder
 from kajitori.images.buildkit import Buildctl, Buildx, Unusable
-from kajitori.images.cache import buildah_folder, cache_folder, trim
+from kajitori.images.cache import buildah_folder
 from kajitori.images.local_images import LocalImages
-from kajitori.images.node_images import NodeImages
+from kajitori.images.oci_layout import ImageLayout
 from kajitori.images.options import DockerfileOptions
 from kajitori.kit.console import progress
 from kajitori.kit.errors import CommandError
@@ -23,21 +22,17 @@ _BUILDKIT = {"buildctl": ("buildctl", Buildctl), "buildx": ("docker", Buildx)}
 class Builder(Protocol):
     name: str
 
-    def build(self, request: BuildRequest, local: LocalImages, sources: BaseSources, archive: Path) -> None:
+    def build(self, request: BuildRequest, local: LocalImages, sources: BaseSources) -> ImageLayout:
         """Raises CommandError and OSError."""
 
 
-def build_dockerfile(context: Path, options: DockerfileOptions, node: NodeImages | None, sources: BaseSources) -> Path:
-    """Returns the archive, which the next build of the same tags replaces. `FROM` finds the images of `node`."""
+def build_dockerfile(
+    context: Path, options: DockerfileOptions, local: LocalImages, sources: BaseSources
+) -> ImageLayout:
     request = build_request(context, options)
-    cache = cache_folder().absolute()
-    cache.mkdir(parents=True, exist_ok=True)
-    builder, local = choose_builder(options.builder), LocalImages(node, cache)
-    archive = cache / f"dockerfile-{hashlib.sha256(' '.join(options.tags).encode()).hexdigest()[:32]}.oci.tar"
-    builder.build(request, local, sources, archive)
-    local.remember(request.tags, archive)
-    trim(cache)
-    return archive
+    image = choose_builder(options.builder).build(request, local, sources)
+    local.remember(request.tags, image)
+    return image
 
 
 def choose_builder(choice: str) -> Builder:

@@ -1,38 +1,50 @@
 """`kajitori image load` loads archives into the containerd of every node of this machine."""
 
-import errno
-import os
-import re
-import subprocess
 import tempfile
 import threading
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
+from dataclasses import dataclass
+from itertools import product
 from pathlib import Path
 
+from kajitori.api.values.images import parse_image
 from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import require_record
 from kajitori.cluster.datadir.space_limit import read_space_limit
-from kajitori.images.archive_contents import UNREADABLE, ArchiveContents
-from kajitori.images.archive_input import loaded_bytes, plain_tar, shown, write_missing
+from kajitori.images.archive_contents import UNREADABLE, ArchiveContents, ArchivedImage
+from kajitori.images.archive_input import plain_tar, shown
 from kajitori.images.engines import name_in_pods, names_image, save_image
+from kajitori.images.image_files import open_files
 from kajitori.images.image_users import listed, nodes_having, pods_and_nodes, pods_with_old_image
-from kajitori.images.node_images import NodeImages, local_nodes
+from kajitori.images.node_images import NodeImages, StoredImage, local_nodes
+from kajitori.images.oci import canonical_name
 from kajitori.images.platforms import Platform
-from kajitori.images.repair import discard_damaged_layers
-from kajitori.kit.archives import TooLarge, open_tar
+from kajitori.images.repair import IntactLayers, discard_damaged_layers
+from kajitori.images.transfer import Parcel, Rejected, import_parcel, wait_until_accepted
+from kajitori.kit.archives import TooLarge
 from kajitori.kit.console import progress, warn
-from kajitori.kit.durability import syncing_file_system
+from kajitori.kit.durability import open_directory, sync_file_system, syncing_file_system
 from kajitori.kit.errors import CommandError
-from kajitori.kit.waiting import TRANSFER_S, waiting_for
-from kajitori.kubelet.runtime.ctr import ctr_command, own_platform
 
 LOADS_AT_ONCE = 2
 _32_BIT = {"amd64": "386", "arm64": "arm"}
 _repairing = threading.Lock()
-"""Archives may share layers."""
+"""Images may share layers."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Image:
+    """An image to load."""
+
+    origin: str
+    """Its archive, for messages."""
+    contents: ArchiveContents
+    archived: ArchivedImage
+    names: list[str]
+    """In full."""
 
 
 def nodes_to_load_into(data_dir: Path) -> list[NodeImages]:
@@ -54,19 +66,17 @@ def load_images(data_dir: Path, archives: Sequence[Path], only: Sequence[str] = 
     nodes = [each for each in nodes if each.node in only or not only]
     before = {image.name: image.digest for image in nodes[0].images()}
     with ExitStack() as stack:
-        sources = {archive: _open(archive, data_dir, stack) for archive in dict.fromkeys(archives)}
-        for archive, source in sources.items():
-            _check(archive, source)
-        jobs = [(node, archive, source) for node in nodes for archive, source in sources.items()]
+        images = [image for archive in dict.fromkeys(archives) for image in _read_images(archive, data_dir, stack)]
         pool = stack.enter_context(ThreadPoolExecutor(LOADS_AT_ONCE))
-        for (node, archive, _), names in zip(jobs, pool.map(lambda job: _load(data_dir, *job), jobs), strict=True):
-            if names_image(archive) and names and names[0].startswith(f"localhost/{archive}"):
-                node.tag(names[0], name_in_pods(str(archive)))
-            progress(f"{node.node}: loaded {', '.join(names) or f'{shown(archive)}, which names no image'}")
-    _report_replaced(Layout(data_dir), nodes, before)
+        for report in pool.map(lambda job: _load_and_describe(Layout(data_dir), *job), product(nodes, images)):
+            progress(report)
+    if any(name in before for image in images for name in image.names):
+        _report_replaced(Layout(data_dir), nodes, before)
 
 
 def _open(archive: Path, directory: Path, stack: ExitStack) -> Path:
+    if (archive / "oci-layout").is_file():
+        return archive
     if not names_image(archive):
         return plain_tar(archive, directory, stack)
     saved = stack.enter_context(tempfile.TemporaryFile(dir=directory))  # noqa: SIM115 - the stack closes it
@@ -75,73 +85,116 @@ def _open(archive: Path, directory: Path, stack: ExitStack) -> Path:
     return path
 
 
-def _check(archive: Path, source: Path) -> None:
-    """Reject an archive that would add no usable image, before it replaces a tag. Warn about another platform."""
+def _read_images(archive: Path, directory: Path, stack: ExitStack) -> list[_Image]:
+    """The named images of an archive. Raises CommandError if it would add no usable one."""
+    source, origin = _open(archive, directory, stack), shown(archive)
     try:
-        with open_tar(source) as files:
-            images = ArchiveContents(files).images()
+        contents = ArchiveContents(open_files(source))
+        named = [each for each in contents.images() if each.names]
     except TooLarge as error:
-        raise CommandError(f"{shown(archive)} cannot be loaded, because {error}: save the image again") from error
-    except UNREADABLE:
-        return  # containerd reports the fault
-    if not (named := [image for image in images if image.name]):
-        raise CommandError(f"{shown(archive)} names no image: save the image by its NAME:TAG, not by its ID")
+        raise CommandError(f"{origin} cannot be loaded, because {error}: save the image again") from error
+    except UNREADABLE as error:
+        raise CommandError(f"{origin} cannot be read ({error}): is it an OCI or Docker archive?") from error
+    if not named:
+        raise CommandError(f"{origin} names no image: save the image by its NAME:TAG, not by its ID")
+
+    images = [_Image(origin, contents, each, [_complete(name, origin) for name in each.names]) for each in named]
+    if source != archive and names_image(archive) and images[0].names[0].startswith(f"localhost/{archive}"):
+        images[0].names.append(name_in_pods(str(archive)))
+    for image in images:
+        _check_platform(image)
+    return images
+
+
+def _complete(name: str, origin: str) -> str:
+    """The name under which a pod's image is looked up. An OCI layout may name an image by its tag alone."""
+    if {":", "/"}.isdisjoint(name) or parse_image(name) is None:
+        raise CommandError(
+            f'{origin} calls its image "{name}", which is no NAME:TAG: write it again with both, as in '
+            "`oci-archive:app.tar:app:1`"
+        )
+    return canonical_name(name)
+
+
+def _check_platform(image: _Image) -> None:
+    """Reject an index without a variant for this machine, and warn about a single image for another one."""
     host = Platform.of_host()
     runnable = (host, Platform(host.os, _32_BIT.get(host.architecture, host.architecture)))
-    for image in named:
-        platforms = [variant.platform for variant in image.variants]
-        if not platforms or any(own.accepts(platform) for own in runnable for platform in platforms):
-            continue
-        problem = f"{image.name} is for {', '.join(map(str, platforms))}, but this machine is {host}"
-        if image.is_index:
-            raise CommandError(f"{shown(archive)} cannot be loaded: {problem}; build or pull it with --platform {host}")
-        warn(f"{problem}: without an emulator, its containers fail with `exec format error`")
+    platforms = [variant.platform for variant in image.archived.variants]
+    if not platforms or any(own.accepts(platform) for own in runnable for platform in platforms):
+        return
+    problem = f"{image.names[0]} is for {', '.join(map(str, platforms))}, but this machine is {host}"
+    if image.archived.is_index:
+        raise CommandError(f"{image.origin} cannot be loaded: {problem}; build or pull it with --platform {host}")
+    warn(f"{problem}: without an emulator, its containers fail with `exec format error`")
 
 
-def _load(directory: Path, node: NodeImages, archive: Path, source: Path) -> list[str]:
-    """Returns the names that containerd gave to the images, when they are on disk: it does not flush unpacked layers.
-    An image that the node already had is checked and repaired."""
-    known = {image.digest for image in node.images()}
+def _load_and_describe(layout: Layout, node: NodeImages, image: _Image) -> str:
     try:
-        with syncing_file_system(node.directory):
-            images = _import_missing(directory, node, archive, source)
-            if known.intersection(images.values()):
-                with _repairing:
-                    if discard_damaged_layers(node, source):
-                        _import_missing(directory, node, archive, source)
+        _load(layout, node, image)
+    except (Rejected, *UNREADABLE) as error:
+        raise CommandError(f"{image.origin} could not be loaded into {node.node}: {error}") from error
     except OSError as error:
         raise CommandError(about_file(error, node.directory, "")) from error
-    return list(images)
+    return f"{node.node}: loaded {', '.join(image.names)}"
 
 
-def _import_missing(directory: Path, node: NodeImages, archive: Path, source: Path) -> dict[str, str]:
-    """Returns the digests of the images by name."""
-    with tempfile.NamedTemporaryFile(dir=directory) as partial:
-        is_partial = write_missing(source, node.blobs(), partial.file) > 0
-        missing = Path(partial.name) if is_partial else source
-        # The nodes of a machine share its disk, and may be loading at the same time.
-        needed_bytes = loaded_bytes(missing) * min(len(Layout(directory).node_folders()) or 1, LOADS_AT_ONCE)
-        read_space_limit(Layout(directory)).require(node.directory, needed_bytes, shown(archive))
-        result = _import(node, missing)
-    if result.returncode and is_partial:
-        result = _import(node, source)  # garbage collection may have removed a layer meanwhile
-    if result.returncode:
-        why = (result.stderr.strip().splitlines() or ["ctr printed nothing"])[-1].removeprefix("ctr: ")
-        full = os.strerror(errno.ENOSPC).lower() in why.lower()
-        remedy = "free some space, then load it again" if full else "is it an OCI or Docker archive?"
-        raise CommandError(f"{shown(archive)} could not be loaded into {node.node}: {why}; {remedy}")
-    return dict(re.findall(r"(?m)^unpacking (\S+)(?: \((\S+)\))?", result.stdout))
+def _load(layout: Layout, node: NodeImages, image: _Image) -> None:
+    """Returns when the image is on disk. One that the node already has is only checked, and repaired."""
+    stored, snapshots, intact = node.images(), node.snapshots(), IntactLayers(node)
+    unpacked = next(
+        (each for each in image.archived.variants if each.chain_ids[-1:] and each.chain_ids[-1] in snapshots), None
+    )
+    known = _find_stored(image.archived, stored)
+    if known is None or unpacked is None:
+        _import(layout, node, image)
+        # A layer that another image had unpacked before has not been checked.
+        intact.save(
+            (each for variant in image.archived.variants for each in variant.chain_ids if each not in snapshots),
+            snapshots,
+        )
+        return
+
+    with _repairing:
+        if discard_damaged_layers(node, image.contents.files, unpacked, intact):
+            _import(layout, node, image)
+        else:
+            _give_names(node, known, image.names, stored)
+    if intact.has_compared:
+        with open_directory(node.directory) as disk:
+            sync_file_system(disk)
+        intact.save(unpacked.chain_ids, snapshots)
 
 
-def _import(node: NodeImages, source: Path) -> subprocess.CompletedProcess[str]:
-    def attempt(*options: str) -> subprocess.CompletedProcess[str]:
-        command = ctr_command(node.socket, ("images", "import", *options, "-"))
-        with source.open("rb") as archive, waiting_for(f"{node.node} to import the image", "see `kajitori status`"):
-            return subprocess.run(command, stdin=archive, capture_output=True, text=True, timeout=TRANSFER_S)
+def _find_stored(image: ArchivedImage, stored: Sequence[StoredImage]) -> StoredImage | None:
+    """The same image on the node, if pods can use it there."""
+    ids = {variant.image_id for variant in image.variants}
+    aliases = (each for each in stored if each.name in ids)
+    return next(
+        (each for each in aliases if image.descriptor is None or image.descriptor["digest"] == each.digest), None
+    )
 
-    result = attempt("--all-platforms")
-    # `image save` and Docker's containerd image store write indexes that list platforms whose content is missing.
-    return attempt(own_platform()) if result.returncode and "not found" in result.stderr else result
+
+def _import(layout: Layout, node: NodeImages, image: _Image) -> None:
+    parcel, present = Parcel.of(image.contents, image.archived), node.blobs()
+    # The nodes of a machine share its disk, and may be loading at the same time.
+    needed_bytes = parcel.needed_bytes(present) * min(len(layout.node_folders()) or 1, LOADS_AT_ONCE)
+    read_space_limit(layout).require(node.directory, needed_bytes, image.origin)
+    try:
+        with syncing_file_system(node.directory):  # containerd does not flush unpacked layers
+            import_parcel(node, parcel, present)
+            stored = wait_until_accepted(node, {variant.image_id for variant in image.archived.variants})
+        _give_names(node, StoredImage(parcel.temporary_name, parcel.descriptor["digest"], ""), image.names, stored)
+    finally:
+        with suppress(CommandError):  # `image prune` removes it later
+            node.untag(parcel.temporary_name)
+
+
+def _give_names(node: NodeImages, image: StoredImage, names: Sequence[str], stored: Sequence[StoredImage]) -> None:
+    digests = {each.name: each.digest for each in stored}
+    for name in names:
+        if digests.get(name) != image.digest:
+            node.tag(image.name, name)
 
 
 def _report_replaced(layout: Layout, local: Sequence[NodeImages], before: dict[str, str]) -> None:

@@ -43,7 +43,12 @@ class NodeImages:
     node: str
     socket: Path
     directory: Path
-    """On the file system that holds the images."""
+    """containerd's own, which holds the images."""
+
+    @property
+    def content_directory(self) -> Path:
+        """It has the blobs as an OCI layout does."""
+        return self.directory / "data" / "io.containerd.content.v1.content"
 
     def images(self) -> list[StoredImage]:
         rows = (line.split() for line in self._ctr("images", "list").splitlines()[1:])
@@ -66,15 +71,16 @@ class NodeImages:
         return {row[0]: row[1] if len(row) > 2 else "" for row in rows if row}
 
     @contextmanager
-    def layer_directory(self, chain_id: str) -> Iterator[Path]:
-        """A directory with the layer's unpacked files, and perhaps those of lower layers."""
+    def layer_directories(self, chain_id: str) -> Iterator[list[Path]]:
+        """The directories with the unpacked files of a layer and of those below it, from the top. Without overlayfs,
+        one directory has them all."""
         key = f"kajitori-check-{chain_id}"
         self._try_to_remove(key)  # a killed command may have left it
         # Unlike a prepared snapshot, a view could be garbage collected at any time.
         (mount,) = json.loads(self._ctr("snapshots", "prepare", "--mounts", key, chain_id))
         try:
             options = dict(option.partition("=")[::2] for option in mount["Options"])
-            yield Path(options["lowerdir"].partition(":")[0] if "lowerdir" in options else mount["Source"])
+            yield list(map(Path, options["lowerdir"].split(":") if "lowerdir" in options else [mount["Source"]]))
         finally:
             self._try_to_remove(key)
 
@@ -101,6 +107,10 @@ class NodeImages:
 
     def remove(self, *names: str) -> None:
         self._ctr("images", "remove", "--sync", *names)
+
+    def untag(self, *names: str) -> None:
+        """Unlike `remove`, this does not wait until the space is free."""
+        self._ctr("images", "remove", *names)
 
     def tag(self, name: str, new_name: str) -> None:
         self._ctr("images", "tag", "--force", name, new_name)

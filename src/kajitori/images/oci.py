@@ -3,23 +3,22 @@
 import hashlib
 import io
 import json
-import os
 import platform
 import tarfile
-from collections.abc import Container, Iterable, Sequence
-from contextlib import suppress
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from itertools import pairwise
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 
 from kajitori.api.values.images import full_repository, parse_image
-from kajitori.kit.archives import open_tar
+from kajitori.kit.archives import HEAD_BYTES, Compression, compression_of
 from kajitori.kit.errors import CommandError
-from kajitori.kit.files import draft_of
 
 MANIFEST_TYPE = "application/vnd.oci.image.manifest.v1+json"
 CONFIG_TYPE = "application/vnd.oci.image.config.v1+json"
+LAYOUT_VERSION = b'{"imageLayoutVersion":"1.0.0"}'
+NAME_KEYS = ("io.containerd.image.name", "org.opencontainers.image.ref.name")
+_SUFFIXES: dict[Compression | None, str] = {Compression.GZIP: "+gzip", Compression.ZSTD: "+zstd"}
 _ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
@@ -70,64 +69,45 @@ def describe_image(layers: Sequence[Layer], config: dict[str, Any]) -> tuple[byt
         "history": [{"created_by": "kajitori image build"} for _ in layers],
     }
     image_blob = json.dumps(image).encode()
-    manifest = {
-        "schemaVersion": 2,
-        "mediaType": MANIFEST_TYPE,
-        "config": descriptor_of(CONFIG_TYPE, image_blob),
-        "layers": [layer_descriptor(layer) for layer in layers],
-    }
-    return json.dumps(manifest).encode(), image_blob
+    return manifest_of(image_blob, [layer_descriptor(layer) for layer in layers]), image_blob
 
 
-def write_image(
-    output: Path,
-    names: Sequence[str],
-    manifest: bytes,
-    config: bytes,
-    layers: Iterable[Layer],
-    recycled: Path | None = None,
-) -> None:
-    """Write one image from its blobs; the file appears either complete or not at all.
+def write_image(output: Path, names: Sequence[str], manifest: bytes, config: bytes, layers: Iterable[Layer]) -> None:
+    """Write one image from its blobs. `output` may be a pipe."""
+    with output.open("wb") as file, tarfile.open(fileobj=file, mode="w|", bufsize=1 << 20) as archive:
+        for layer in {each.digest: each for each in layers}.values():
+            with layer.path.open("rb") as content:
+                add_member(archive, f"blobs/sha256/{layer.digest}", content, layer.path.stat().st_size)
+        documents = {
+            "oci-layout": LAYOUT_VERSION,
+            "index.json": index_of((descriptor_of(MANIFEST_TYPE, manifest), name) for name in names),
+            **{f"blobs/sha256/{hashlib.sha256(blob).hexdigest()}": blob for blob in (manifest, config)},
+        }
+        for name, document in documents.items():
+            add_member(archive, name, io.BytesIO(document), len(document))
 
-    `recycled` is an earlier archive that is changed into the new one, so that its first layers need not be written.
-    """
-    entry = descriptor_of(MANIFEST_TYPE, manifest)
-    keys = ("io.containerd.image.name", "org.opencontainers.image.ref.name")
-    entries = [entry | {"annotations": dict.fromkeys(keys, canonical_name(name))} for name in names]
+
+def index_of(images: Iterable[tuple[dict[str, Any], str]]) -> bytes:
+    """The `index.json` of these descriptors, each with its name."""
+    entries = [each | {"annotations": dict.fromkeys(NAME_KEYS, canonical_name(name))} for each, name in images]
     index = {"schemaVersion": 2, "mediaType": "application/vnd.oci.image.index.v1+json", "manifests": entries}
-    missing = {f"blobs/sha256/{layer.digest}": layer for layer in layers}
-    # Each writer has a draft of its own: the same image may be built twice at the same time.
-    with draft_of(output, 0o666) as draft:
-        if recycled is not None:
-            recycled.rename(draft)
-            for name in _truncate_to_members(draft, missing):
-                del missing[name]
-        with draft.open("ab") as file, tarfile.TarFile(fileobj=file, mode="w", copybufsize=1 << 20) as archive:
-            for name, layer in missing.items():
-                archive.add(layer.path, name)
-            _add(archive, "oci-layout", b'{"imageLayoutVersion":"1.0.0"}')
-            _add(archive, "index.json", json.dumps(index).encode())
-            for blob in (manifest, config):
-                _add(archive, f"blobs/sha256/{hashlib.sha256(blob).hexdigest()}", blob)
-        draft.rename(output)
+    return json.dumps(index).encode()
 
 
-def _truncate_to_members(path: Path, wanted: Container[str]) -> list[str]:
-    """Cut an archive off before its first member that is not wanted, and return the names of those that remain."""
-    kept, end = [], 0
-    with suppress(tarfile.TarError), open_tar(path) as archive:
-        # A member is complete if another one follows it.
-        for member, following in pairwise(archive):
-            if member.name not in wanted:
-                break
-            kept.append(member.name)
-            end = following.offset
-    os.truncate(path, end)
-    return kept
+def manifest_of(config: bytes, layers: Sequence[dict[str, Any]]) -> bytes:
+    """`layers` are descriptors."""
+    described = descriptor_of(CONFIG_TYPE, config)
+    return json.dumps({"schemaVersion": 2, "mediaType": MANIFEST_TYPE, "config": described, "layers": layers}).encode()
+
+
+def layer_type(head: bytes) -> str:
+    """The media type of a layer that begins so."""
+    return "application/vnd.oci.image.layer.v1.tar" + _SUFFIXES.get(compression_of(head), "")
 
 
 def layer_descriptor(layer: Layer) -> dict[str, Any]:
-    media_type = "application/vnd.oci.image.layer.v1.tar"
+    with layer.path.open("rb") as file:
+        media_type = layer_type(file.read(HEAD_BYTES))
     return {"mediaType": media_type, "digest": f"sha256:{layer.digest}", "size": layer.path.stat().st_size}
 
 
@@ -135,8 +115,8 @@ def descriptor_of(media_type: str, blob: bytes) -> dict[str, Any]:
     return {"mediaType": media_type, "digest": f"sha256:{hashlib.sha256(blob).hexdigest()}", "size": len(blob)}
 
 
-def _add(archive: tarfile.TarFile, name: str, content: bytes) -> None:
-    info = tarfile.TarInfo(name)
-    info.size = len(content)
-    info.mode = 0o644
-    archive.addfile(info, io.BytesIO(content))
+def add_member(archive: tarfile.TarFile, name: str, content: IO[bytes], size_bytes: int) -> None:
+    member = tarfile.TarInfo(name)
+    member.size = size_bytes
+    archive.copybufsize = 1 << 20  # type: ignore[attr-defined]
+    archive.addfile(member, content)

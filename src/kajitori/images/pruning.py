@@ -1,6 +1,8 @@
 """`kajitori image prune` removes unused loaded images. The kubelet collects only those that it can pull again."""
 
 from collections.abc import Collection, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -9,9 +11,13 @@ from kajitori.client.interface import Client
 from kajitori.cluster.credentials.administrator import ask
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import require_record
+from kajitori.images.archive_contents import UNREADABLE, ArchiveContents
+from kajitori.images.cache_pruning import free_caches, measure_caches
+from kajitori.images.image_files import DirectoryFiles
 from kajitori.images.node_images import NodeImages, StoredImage, local_nodes
 from kajitori.images.oci import canonical_name
 from kajitori.kit.console import confirm, progress
+from kajitori.kit.disk_space import MIB
 from kajitori.kit.errors import CommandError
 from kajitori.kubelet.runtime.pause_image import PAUSE_ALIAS, sandbox_image
 
@@ -31,22 +37,49 @@ _USERS = (
 _FIELDS = ("image", "imageID", "reference")
 
 
-def prune_images(data_dir: Path, *, dry_run: bool, yes: bool) -> list[str]:
-    """Returns the names of the unused images. Raises CommandError."""
+@dataclass(frozen=True, slots=True)
+class Pruned:
+    names: list[str]
+    """Those of the unused images."""
+    cache_bytes: int
+    """What the caches of `image build` have beyond the layers of the used images."""
+
+
+def prune_images(data_dir: Path, *, dry_run: bool, yes: bool) -> Pruned:
+    """Raises CommandError."""
     layout = Layout(data_dir)
     if not require_record(layout).role.is_server:
         raise CommandError("a worker cannot see which images workloads use: use `kajitori image remove --force`")
     shown = _find_unused(layout)
-    if dry_run or not (names := _names(shown)):
-        return _names(shown)
-    confirm("\n  ".join(("No pod or workload uses these loaded images:", *names)), "Remove them?", yes=yes)
+    cache_bytes = measure_caches(_list_kept_blobs(shown))
+    if dry_run or not (_names(shown) or cache_bytes):
+        return Pruned(_names(shown), cache_bytes)
+
+    lines = ["\n  ".join(("No pod or workload uses these loaded images:", *_names(shown)))] if _names(shown) else []
+    lines += [f"The build cache has {cache_bytes / MIB:.1f} MiB that no used image needs."] if cache_bytes else []
+    confirm("\n".join(lines), "Remove them?", yes=yes)
     # An image may have found a user while the question was open.
     unused = {node: images & shown.get(node, set()) for node, images in _find_unused(layout).items()}
+    kept = _list_kept_blobs(unused)
     for node, images in unused.items():
         if images:
             node.remove(*sorted(image.name for image in images))
             progress(f"{node.node}: removed {len(_names({node: images}))} of its images")
-    return _names(unused)
+    if cache_bytes:
+        free_caches(kept)
+        progress(f"freed {cache_bytes / MIB:.1f} MiB of the build cache")
+    return Pruned(_names(unused), cache_bytes)
+
+
+def _list_kept_blobs(unused: dict[NodeImages, set[StoredImage]]) -> set[str]:
+    """The digests of what the other images consist of. The next build of such an image needs its layers again."""
+    kept: set[str] = set()
+    for node, images in unused.items():
+        contents = ArchiveContents(DirectoryFiles(node.content_directory))
+        for digest in {each.digest for each in set(node.images()) - images}:
+            with suppress(*UNREADABLE):
+                kept |= contents.image_of({"digest": digest}).blobs
+    return kept
 
 
 def _find_unused(layout: Layout) -> dict[NodeImages, set[StoredImage]]:

@@ -25,9 +25,8 @@ class Copy:
     target: str
     exclude: tuple[Pattern, ...] = ()
     ignore_files: tuple[Path, ...] = ()
-    """The `.dockerignore` files in the source or above it."""
-    applies_ignore_files: bool = False
-    """Otherwise, they only cause warnings."""
+    """The `.dockerignore` files in the source or above it, which apply."""
+    has_options: bool = False
 
 
 class SourceFile(NamedTuple):
@@ -83,8 +82,11 @@ class _Filter:
 def read_files(copy: Copy, digests: FileDigests, latest_s: int | None = None) -> list[SourceFile]:
     """Return the source and what is copied from below it, parents first. Only a link that is the source is followed."""
     filters = [_Filter(Patterns(copy.exclude))] if copy.exclude else []
-    if copy.applies_ignore_files:
-        filters += [_Filter.read(each, copy.source) for each in copy.ignore_files]
+    for ignore_file in copy.ignore_files:
+        filters.append(_Filter.read(ignore_file, copy.source))
+        if filters[-1].excludes("", with_content=copy.source.is_dir()):
+            advice = _advise_setting(copy, "dockerignore = false")
+            raise CommandError(f"{ignore_file} excludes {copy.source}, which [files] names: {advice}")
     files = _read(str(copy.source.resolve()), "", filters, digests)
     if latest_s is None:
         return files
@@ -120,9 +122,9 @@ def _read(path: str, relative: str, filters: Sequence[_Filter], digests: FileDig
 
 
 def find_unwanted(copy: Copy, files: Sequence[SourceFile]) -> Iterator[str]:
-    """Yield warnings about copied files that usually hold secrets, or that a `.dockerignore` excludes."""
+    """Yield warnings about copied files that usually hold secrets."""
     if not files:
-        yield f"nothing is copied to {copy.target}, because {copy.source} itself is excluded or a socket"
+        yield f"nothing is copied to {copy.target}, because {copy.source} is a socket, or all of it is excluded"
     if private := [each.relative for each in files if posixpath.basename(each.relative) in _PRIVATE]:
         patterns = ", ".join(sorted({f'"**/{posixpath.basename(each)}"' for each in private}))
         if copy.exclude:
@@ -130,25 +132,11 @@ def find_unwanted(copy: Copy, files: Sequence[SourceFile]) -> Iterator[str]:
         else:
             advice = _advise_setting(copy, f"exclude = [{patterns}]")
         yield f"the image gets {_list_paths(copy, private)}, which may hold secrets: {advice}"
-    for ignore_file in () if copy.applies_ignore_files else copy.ignore_files:
-        try:
-            patterns_of_file = _Filter.read(ignore_file, copy.source)
-        except (CommandError, OSError) as error:
-            yield f"the copied files are not compared with {ignore_file}: {error}"
-            continue
-        found = {
-            one.relative for one in files if patterns_of_file.excludes(one.relative, with_content=one.is_directory)
-        }
-        if outermost := sorted(each for each in found if not each or posixpath.dirname(each) not in found):
-            yield (
-                f"the image gets {_list_paths(copy, outermost)}, which {ignore_file} excludes: "
-                f"{_advise_setting(copy, 'dockerignore = true')}, or false to keep them"
-            )
 
 
 def _advise_setting(copy: Copy, setting: str) -> str:
-    """A whole new target would drop what the entry already excludes."""
-    if copy.exclude or copy.applies_ignore_files:
+    """A whole new target would drop the entry's options."""
+    if copy.has_options:
         return f"add `{setting}` to its entry"
     return f'write {{ to = "{copy.target}", {setting} }} as the target'
 

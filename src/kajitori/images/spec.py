@@ -204,7 +204,7 @@ def _read_copy(path: Path, key: str, value: Any) -> Copy:
     ignore_files = () if applies is False else _find_ignore_files(path.parent, source)
     if applies and not ignore_files:
         raise CommandError(f"{path}: {source} has no .dockerignore: create one, or remove `dockerignore`{where}")
-    return Copy(source, value["to"], exclude, ignore_files, bool(applies))
+    return Copy(source, value["to"], exclude, ignore_files, has_options=len(value) > 1)
 
 
 def _find_ignore_files(context: Path, source: Path) -> tuple[Path, ...]:

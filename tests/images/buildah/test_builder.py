@@ -14,6 +14,7 @@ from kajitori.images.base_sources import BaseSources
 from kajitori.images.build_request import build_request
 from kajitori.images.buildah import builder
 from kajitori.images.buildah.builder import BuildahBuilder
+from kajitori.images.cache import open_cache
 from kajitori.images.dockerfile.steps import Image
 from kajitori.images.local_images import LocalImages
 from kajitori.images.node_images import StoredImage
@@ -40,21 +41,23 @@ def buildah(tmp_path, monkeypatch):
 
 
 @pytest.fixture
-def build(tmp_path, buildah):
+def build(tmp_path, buildah, monkeypatch):
     context = write_files(
         tmp_path / "context", {name: name for name in ("a", "b", "dir/c.go", "dir/sub/d.txt", "odd[1]")}
     )
     with tarfile.open(context / "x.tar", "w") as archive:
         archive.add(context / "a", "a")
-    (cache := tmp_path / "cache").mkdir()
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
 
     def run(text, base="base", node=None, **options):
         (context / "Dockerfile").write_text(f"FROM {base}\n{text}")
         buildah.parts.clear()
         request = build_request(context, DockerfileOptions(("web:1",), **options))
-        BuildahBuilder(buildah.directory).build(
-            request, LocalImages(node, cache), BaseSources(Registries()), cache / "out"
-        )
+        with open_cache() as cache:
+            image = BuildahBuilder(buildah.directory).build(
+                request, LocalImages(node, cache), BaseSources(Registries())
+            )
+            image.write_archive(tmp_path / "cache/out", image.names)
         assert not (buildah.directory / "work").exists()
         return buildah.lines
 
@@ -76,7 +79,7 @@ def exported(tmp_path):
             return archive.extractfile("blobs/" + descriptor["digest"].replace(":", "/")).read()
 
         manifest = json.loads(read(json.load(archive.extractfile("index.json"))["manifests"][0]))
-        assert set(manifest) == {"config", "layers"}
+        assert "annotations" not in manifest
         return json.loads(read(manifest["config"])), list(map(read, manifest["layers"]))
 
 
@@ -368,17 +371,17 @@ def test_cached_layers_are_reused_if_little_is_new(build, buildah, tmp_path, siz
 
 
 @pytest.mark.parametrize("config", [{"Volumes": {"/data": {}}}, {"OnBuild": ["LABEL a=b"]}])
-@pytest.mark.parametrize("name", ["own:1", f"own@sha256:{'1' * 64}"])
+@pytest.mark.parametrize("name", ["own:1", "own@{}"])
 def test_a_nodes_image_is_imported_once_and_without_volumes_or_triggers(build, buildah, tmp_path, config, name):
     write_archive(tmp_path / "own", "own:1", [], config | {"User": "5"})
-    stored = [StoredImage("other", "sha256:2", ""), StoredImage("docker.io/library/own:1", f"sha256:{'1' * 64}", "")]
-    node = Mock(
-        images=lambda: stored, export=Mock(side_effect=lambda file, _: file.write((tmp_path / "own").read_bytes()))
-    )
+    with tarfile.open(tmp_path / "own") as archive:
+        write_files(tmp_path / "content", {each.name: archive.extractfile(each).read().decode() for each in archive})
+    digest = json.loads((tmp_path / "content/index.json").read_text())["manifests"][0]["digest"]
+    stored = [StoredImage("other", "sha256:2", ""), StoredImage("docker.io/library/own:1", digest, "")]
+    node, name = Mock(images=lambda: stored, content_directory=tmp_path / "content"), name.format(digest)
     for _ in range(2):
         build("RUN x", name, node)
         assert buildah.images[buildah.parts[0].base].document["config"] == {"User": "5"}
-    node.export.assert_called_once_with(ANY, "docker.io/library/own:1")
     assert buildah.pulls == ["dir", "dir"]
     assert exported(tmp_path)[0]["config"].get("Volumes") == config.get("Volumes")
 
@@ -386,3 +389,20 @@ def test_a_nodes_image_is_imported_once_and_without_volumes_or_triggers(build, b
 def test_a_base_of_another_platform_is_pulled_again(build):
     with pytest.raises(CommandError, match="cannot be pulled"):
         build("RUN x", platform="linux/s390x")
+
+
+def test_a_large_copy_is_skipped_until_one_of_its_files_or_settings_changes(build, buildah, tmp_path, monkeypatch):
+    monkeypatch.setattr("kajitori.images.buildah.large_copies.LARGE_BYTES_MIN", 40_000)
+
+    def copies(flags="", **options):
+        lines = build(f"COPY {flags} dir /deps/\nCOPY a /app/", **options)
+        assert lines[-1].endswith("[1, /app/]"), "later steps keep their cache keys"
+        return any("/deps/" in line for line in lines)
+
+    assert [copies(), copies()] == [True, False]
+    (tmp_path / "context/a").write_text("edited")
+    assert not copies()
+    (tmp_path / "context/dir/c.go").write_text("dir/C.go")
+    assert [copies(), copies(), copies("--chown=5"), copies(no_cache=True)] == [True, False, True, True]
+    buildah.images = {name: image for name, image in buildah.images.items() if not name.startswith("part")}
+    assert copies()

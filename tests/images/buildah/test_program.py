@@ -133,3 +133,11 @@ def test_root_follows_an_images_links_in_the_mount_of_its_container(install, tmp
     monkeypatch.setattr("os.geteuid", lambda: 0)
     monkeypatch.setattr(program, "_RESOLVE", "import os; print('\"%s\"' % os.readlink(os.environ['ROOT'] + '/bin'))")
     assert buildah.resolve_links("image", "/bin") == "/usr/bin"
+
+
+@pytest.mark.parametrize("has_logins", [False, True])
+def test_buildah_gets_the_directory_of_dockers_logins_only_if_there_are_any(tmp_path, monkeypatch, has_logins):
+    monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path))
+    if has_logins:
+        (tmp_path / "config.json").write_text("{}")
+    assert ("DOCKER_CONFIG" in program._environment()) == has_logins

@@ -58,7 +58,8 @@ def build(source: Path, load: bool, output: Path | None, **more: Any) -> None:
     """Build an image from a Dockerfile or an image.toml.
 
     SOURCE is a directory with a Dockerfile, which BuildKit or buildah builds, or an image.toml file. The path
-    of the OCI archive is printed.
+    of the OCI archive is printed. With --load and without -o, no archive is written, and the path is that of an OCI
+    layout directory.
     """
     require_linux("image build")
     data_dir = find_target(Use.CHANGES if load else Use.READS).data_dir  # FROM finds the images of the cluster
@@ -76,7 +77,8 @@ def build(source: Path, load: bool, output: Path | None, **more: Any) -> None:
 def load(data_dir: Path, archives: tuple[Path, ...], nodes: tuple[str, ...]) -> None:
     """Load images of Docker or Podman, or archives, into this machine's nodes.
 
-    A FILE is an OCI or Docker archive, or `-` for standard input. It may be compressed with gzip, bzip2, xz or zstd.
+    A FILE is an OCI or Docker archive, an OCI layout directory, or `-` for standard input. An archive may be
+    compressed with gzip, bzip2, xz or zstd.
     """
     require_linux("image load")
     from kajitori.images.load import load_images
@@ -117,18 +119,20 @@ def remove(data_dir: Path, names: tuple[str, ...], force: bool) -> None:
 @click.option("--dry-run", is_flag=True, help="Only list the images.")
 @yes_option
 def prune(data_dir: Path, dry_run: bool, yes: bool) -> None:
-    """Remove loaded images that no pod or workload uses.
+    """Remove loaded images that no pod or workload uses, and free the build cache.
 
     Images of earlier revisions stay, for rollbacks. Those that only custom resources name are removed.
     """
     require_linux("image prune")
     from kajitori.images.pruning import prune_images
 
-    names = prune_images(data_dir, dry_run=dry_run, yes=yes)
-    if not names:
+    pruned = prune_images(data_dir, dry_run=dry_run, yes=yes)
+    if not pruned.names:
         click.echo("no loaded image is unused", err=True)
     elif dry_run:
-        click.echo("\n".join(names))
+        click.echo("\n".join(pruned.names))
+    if dry_run and pruned.cache_bytes:
+        click.echo(f"the build cache has {pruned.cache_bytes >> 20} MiB that no used image needs", err=True)
 
 
 @image.command()

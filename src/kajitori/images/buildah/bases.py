@@ -4,6 +4,7 @@ import json
 import tempfile
 from pathlib import Path
 
+from kajitori.images import oci_layout
 from kajitori.images.base_sources import BaseSources
 from kajitori.images.buildah.program import Buildah
 from kajitori.images.buildah.registries import pull
@@ -40,21 +41,23 @@ def pull_layout(local: LocalImages, sources: BaseSources, name: str, platform: P
     """Pull an image for BuildKit, which resolves tags at each build. Raises CommandError and OSError."""
     buildah = Buildah(buildah_folder())
 
-    def export(archive: Path) -> Path:
-        buildah.run("push", "--quiet", image_id, f"docker-archive:{archive}")  # this format keeps ONBUILD
-        return archive
-
     with buildah.exclusively():
         buildah.prefer_overlay()
         buildah.trim()
         image_id = pull(buildah, sources, name, platform)
-        return local.cache_layout(image_id, platform, export)
+        if (layout := oci_layout.find_image(local.cache, f"pulled-{image_id}")) is None:
+            archive = local.cache.new_directory() / "pulled.tar"
+            buildah.run("push", "--quiet", image_id, f"docker-archive:{archive}")  # this format keeps ONBUILD
+            layout = oci_layout.unpack(local.cache, archive, platform, ["base"])
+            local.cache.link(f"pulled-{image_id}", layout.directory)
+            archive.unlink()
+        return layout
 
 
 def _imported(buildah: Buildah, layout: ImageLayout) -> str:
     """`oci:` would name the image after its path, which fails for capital letters. `dir:` has another layout."""
     with tempfile.TemporaryDirectory(dir=buildah.directory) as name:
-        for blob in layout.blob("sha256").iterdir():
+        for blob in set(layout.blobs):
             Path(name, blob.name).symlink_to(blob)
         Path(name, "manifest.json").symlink_to(layout.blob(layout.manifest_digest))
         return buildah.pull(f"dir:{name}")

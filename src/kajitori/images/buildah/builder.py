@@ -11,6 +11,7 @@ from kajitori.images.build_request import BuildRequest
 from kajitori.images.buildah.bases import find_image
 from kajitori.images.buildah.copies import add_copy
 from kajitori.images.buildah.export import export
+from kajitori.images.buildah.large_copies import LargeCopies
 from kajitori.images.buildah.program import Buildah
 from kajitori.images.buildah.runs import add_run
 from kajitori.images.buildah.script import Script, Settings, Workspace
@@ -22,6 +23,7 @@ from kajitori.images.dockerfile.metadata import environment_of
 from kajitori.images.dockerfile.plan import Inputs, plan
 from kajitori.images.dockerfile.steps import Copy, Image, Run, Stage, Step
 from kajitori.images.local_images import LocalImages
+from kajitori.images.oci_layout import ImageLayout
 from kajitori.images.platforms import Platform
 from kajitori.kit.console import warn
 
@@ -35,7 +37,7 @@ class BuildahBuilder:
         self._buildah = Buildah(directory)
         self.name = f"buildah {dotted(self._buildah.version)}"
 
-    def build(self, request: BuildRequest, local: LocalImages, sources: BaseSources, archive: Path) -> None:
+    def build(self, request: BuildRequest, local: LocalImages, sources: BaseSources) -> ImageLayout:
         buildah, directory = self._buildah, self._buildah.directory / "work"
         ignored = read_ignore_file(request.ignore_file) if request.ignore_file else Patterns()
         for name in request.build_args:
@@ -54,9 +56,10 @@ class BuildahBuilder:
             directory.mkdir()
             try:
                 workspace = Workspace(buildah, directory, request.outline.dockerfile.path, _flags(request))
-                image_id = _Stages(workspace, Context(request.context, ignored, buildah.directory), secrets).built(
-                    stage
-                )
+                context = Context(request.context, ignored, buildah.directory)
+                large = LargeCopies(context, local.cache, is_reused=not request.no_cache)
+                image_id = _Stages(workspace, context, secrets, large).built(stage)
+                large.save()
             finally:
                 shutil.rmtree(directory, ignore_errors=True)
             if (buildah.directory / "storage" / "vfs").exists():
@@ -64,7 +67,7 @@ class BuildahBuilder:
                     "buildah uses the storage driver vfs, which misses a change that keeps a file's size and time: "
                     "set XDG_CACHE_HOME to a file system that supports overlayfs, or use BuildKit"
                 )
-            export(buildah, image_id, request.tags, _document(stage, request.platform), archive)
+            return export(buildah, image_id, request.tags, _document(stage, request.platform), local.cache)
 
 
 def _flags(request: BuildRequest) -> list[str]:
@@ -79,7 +82,8 @@ def _document(stage: Stage, platform: Platform | None) -> Object:
 
 
 class _Stages:
-    def __init__(self, workspace: Workspace, context: Context, secrets: frozenset[str]) -> None:
+    def __init__(self, workspace: Workspace, context: Context, secrets: frozenset[str], large: LargeCopies) -> None:
+        self._large = large
         self._workspace, self._context, self._secrets = workspace, context, secrets
         self._scripts: dict[Stage, Script] = {}
 
@@ -114,6 +118,8 @@ class _Stages:
     def _add(self, script: Script, step: Step) -> None:
         if isinstance(step, Run):
             add_run(script, step, self._context, self._secrets, self.built)
+        elif isinstance(step, Copy) and (inputs := self._large.describe(step)):
+            self._large.add(script, step, inputs)
         elif isinstance(step, Copy):
             add_copy(script, step, self._context, self.built(step.origin) if step.origin else None)
         else:

@@ -1,53 +1,46 @@
-"""Writes an image of buildah's storage to an OCI archive with uncompressed layers.
+"""Adds an image of buildah's storage to the cache, with uncompressed layers.
 
-Exported layers are cached, because buildah needs about 10 ms per megabyte to reassemble one. It skips the layers that
+Only new layers are exported, because buildah needs about 10 ms per megabyte to reassemble one. It skips the layers that
 an `oci:` destination has, but compresses the others, which takes four times as long. `dir:` does neither.
 """
 
 import gzip
 import json
 import shutil
-import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
 from kajitori.api.meta import Object
 from kajitori.images.buildah.program import Buildah
-from kajitori.images.cache import mark_used
-from kajitori.images.oci import CONFIG_TYPE, Layer, descriptor_of, layer_descriptor, write_image
+from kajitori.images.cache import ImageCache
+from kajitori.images.oci import Layer, layer_descriptor, manifest_of
+from kajitori.images.oci_layout import ImageLayout, add_image
 
 _COMPRESSION_COST = 4
 _GZIP = b"\x1f\x8b"
 
 
-def export(buildah: Buildah, image_id: str, tags: Sequence[str], document: Object, archive: Path) -> None:
-    """`document` is the configuration blob, except for what depends on the layers. These are cached beside the archive.
-
-    Raises CommandError and OSError.
-    """
-    layers = [Layer(archive.with_name(f"layer-{each}"), each) for each in map(_hex, buildah.diff_ids(image_id))]
-    cached = {layer for layer in layers if layer.path.exists()}
-    for layer in cached:
-        mark_used(layer.path)
+def export(buildah: Buildah, image_id: str, tags: Sequence[str], document: Object, cache: ImageCache) -> ImageLayout:
+    """`document` is the configuration blob, except for what depends on the layers. Raises CommandError and OSError."""
+    digests = list(map(_hex, buildah.diff_ids(image_id)))
+    cached = {digest: layer for digest in digests if (layer := cache.find_blob(digest))}
     sizes = buildah.layer_sizes()
-    size_of = {layer: sizes.get(f"sha256:{layer.digest}", 0) for layer in layers}
-    missing_bytes = sum(size for layer, size in size_of.items() if layer not in cached)
-    with tempfile.TemporaryDirectory(dir=archive.parent) as name:
-        pushed = None
-        if cached and missing_bytes * _COMPRESSION_COST < sum(size_of.values()):
-            pushed = _push_missing(buildah, image_id, Path(name, "oci"), cached)
-        blobs, manifest = pushed or _push_all(buildah, image_id, Path(name, "dir"))
-        for layer, descriptor in zip(layers, manifest["layers"] or (), strict=True):
-            if not layer.path.exists():
-                _uncompressed(blobs / _hex(descriptor["digest"])).replace(layer.path)
-        built = json.loads((blobs / _hex(manifest["config"]["digest"])).read_bytes())
-    config = json.dumps(
-        document | {key: built[key] for key in ("created", "rootfs", "history") if key in built}
-    ).encode()
-    manifest["config"] = descriptor_of(CONFIG_TYPE, config)
-    manifest.pop("annotations", None)  # they name an image of buildah's storage as the base
-    manifest["layers"] = [layer_descriptor(layer) for layer in layers]
-    write_image(archive, tags, json.dumps(manifest, separators=(",", ":")).encode(), config, layers)
+    size_of = {digest: sizes.get(f"sha256:{digest}", 0) for digest in digests}
+    missing_bytes = sum(size for digest, size in size_of.items() if digest not in cached)
+    cache.make_room(missing_bytes)
+
+    pushed = None
+    if cached and missing_bytes * _COMPRESSION_COST < sum(size_of.values()):
+        pushed = _push_missing(buildah, image_id, cache.new_directory() / "oci", set(cached.values()))
+    blobs, manifest = pushed or _push_all(buildah, image_id, cache.new_directory() / "dir")
+    for digest, descriptor in zip(digests, manifest["layers"] or (), strict=True):
+        if digest not in cached:
+            cached[digest] = cache.move_in(_uncompressed(blobs / _hex(descriptor["digest"])), digest)
+
+    built = json.loads((blobs / _hex(manifest["config"]["digest"])).read_bytes())
+    of_layers = {key: built[key] for key in ("created", "rootfs", "history") if key in built}
+    config = json.dumps(document | of_layers).encode()
+    return add_image(cache, tags, manifest_of(config, [layer_descriptor(cached[each]) for each in digests]), config)
 
 
 def _push_all(buildah: Buildah, image_id: str, directory: Path) -> tuple[Path, Object]:

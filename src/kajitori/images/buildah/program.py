@@ -81,7 +81,9 @@ class Buildah:
 
     def run(self, *arguments: str) -> str:
         with waiting_for(f"`buildah {arguments[0]}`"):
-            done = subprocess.run((*self._command, *arguments), capture_output=True, text=True, timeout=TRANSFER_S)
+            done = subprocess.run(
+                (*self._command, *arguments), capture_output=True, text=True, timeout=TRANSFER_S, env=_environment()
+            )
         if done.returncode:
             raise CommandError(f"buildah {arguments[0]} failed: {' '.join(done.stderr.split())}")
         return done.stdout.strip()
@@ -101,7 +103,7 @@ class Buildah:
         )
         command = (*self._command, "build", *fixed, *options, str(context))
         with subprocess.Popen(
-            command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+            command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=_environment()
         ) as build:
             assert build.stdout is not None
             while line := build.stdout.readline(_LINE_BYTES_MAX):
@@ -176,11 +178,26 @@ class Buildah:
                     poll(lambda: try_lock(lock.fileno()), TRANSFER_S, _LOCK_POLL_S)
             yield
 
+    def stored_bytes(self) -> int:
+        return sum(layer.get("diff-size", 0) for layer in self._layers())
+
     def trim(self) -> None:
         """Empty the layer cache when it exceeds its limit."""
-        if sum(layer.get("diff-size", 0) for layer in self._layers()) > KEPT_BYTES_MAX:
+        if self.stored_bytes() > KEPT_BYTES_MAX:
             progress(f"the build cache exceeds {KEPT_BYTES_MAX >> 30} GiB and is emptied")
-            self.run("rmi", "--all", "--force")
+            self.empty()
+
+    def empty(self) -> None:
+        self.run("rmi", "--all", "--force")
+
+
+def _environment() -> dict[str, str]:
+    """buildah fails if a variable names a file of logins that does not exist, as it is before the first login."""
+    environment = dict(os.environ)
+    for variable, file in (("DOCKER_CONFIG", "config.json"), ("REGISTRY_AUTH_FILE", "")):
+        if variable in environment and not Path(environment[variable], file).exists():
+            del environment[variable]
+    return environment
 
 
 def _python_pattern(pattern: str) -> str:

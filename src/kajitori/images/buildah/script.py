@@ -3,9 +3,8 @@
 import hashlib
 import json
 import re
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
-from itertools import count
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.images.buildah.program import Buildah
@@ -21,14 +20,15 @@ _STEP = re.compile(rb"STEP (\d+)/\d+: (\w+) .*\n")
 _BOOKKEEPING = re.compile(rb"(COMMIT|--> [0-9a-f]{11,12}|[0-9a-f]{64})\n")
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Workspace:
     buildah: Buildah
     directory: Path
     dockerfile: Path
     """The user's, for messages."""
     flags: Sequence[str]
-    _numbers: Iterator[int] = field(default_factory=count)
+    count: int = 0
+    """The number of directories so far."""
 
     @property
     def files(self) -> Path:
@@ -37,7 +37,8 @@ class Workspace:
 
     def new_directory(self) -> Path:
         """The names are the same in each build, because the cache key of a RUN includes them."""
-        path = self.files / str(next(self._numbers))
+        path = self.files / str(self.count)
+        self.count += 1
         path.mkdir(parents=True)
         path.chmod(0o755)
         return path
@@ -117,6 +118,15 @@ class Script:
 
     def remove_empty_directories(self, paths: Collection[str]) -> None:
         self._image = self.workspace.buildah.remove_empty_directories(self.build(), paths)
+
+    def build_base(self) -> str:
+        """Like `build`, but `scratch` needs no image."""
+        return self.build() if self._lines or self._unsaved else self._image
+
+    def skip(self, origin: Instruction, image: str, directories: int) -> None:
+        """Take an instruction's result from an earlier build, whose workspace then had so many directories."""
+        progress(f"{self.workspace.dockerfile}:{origin.line}: {origin.text}")
+        self._image, self.workspace.count = image, directories
 
     def build(self, *flags: str) -> str:
         """Build the instructions that were added since the last call. Returns the image's ID."""
