@@ -91,6 +91,9 @@ def test_a_japanese_page_translates_kajitoris_errors_but_not_those_of_kubectl_or
     try:
         assert terminal.run("sh -z") == "sh: オプション-zは、ここでは使えません\n"
         assert terminal.run(f"echo '{own}'") == f"{own}\n"
+        assert terminal.run(f"echo '{own}' >&2") == f"{own}\n"
+        assert "31ビットを超える" in terminal.run("echo $((1 >> 40))")
+        assert "ファイルに書き出してから" in terminal.run("tee >(cat)")
         assert terminal.run("kubectl get pod a") == 'Error from server (NotFound): pods "a" not found\n'
     finally:
         press(own_page, "English", "header.top")

@@ -17,6 +17,24 @@ from kajitori.kit.system.signals import cpu_alarm
 cpu_alarm(0.05, lambda: sys.exit(3))
 while True: pass
 """
+ENDS_A_TREE = """
+import asyncio, subprocess, sys, time
+from kajitori.kit.system import own_usage
+from kajitori.kit.system.process_trees import end_tree
+from kajitori.kit.system.processes import start_time
+assert own_usage.resident_bytes() > 1 << 20 and own_usage.open_files() >= 3 and own_usage.started_s() < time.time() + 2
+sleeps = "import os, time; print(os.getpid(), flush=True); time.sleep(100)"
+starts = f"import subprocess, sys; subprocess.run([sys.executable, '-c', {sleeps!r}])"
+with subprocess.Popen([sys.executable, "-c", starts], stdout=subprocess.PIPE) as child:
+    grandchild = int(child.stdout.readline())
+    assert start_time(grandchild) == start_time(grandchild) > 0
+    asyncio.run(end_tree(child.pid, 20))
+    assert (start_time(child.pid), start_time(grandchild)) == (None, None)
+"""
+
+
+def test_a_process_is_measured_and_ended_with_its_descendants():
+    subprocess.run([sys.executable, "-c", ENDS_A_TREE], check=True, timeout=120)
 
 
 def test_a_directory_has_one_holder(tmp_path):
