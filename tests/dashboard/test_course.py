@@ -100,6 +100,8 @@ def test_a_wrong_action_gets_advice_that_outlasts_a_reload_and_leads_to_the_end(
 def test_a_link_to_a_lesson_opens_it_or_reports_an_unknown_one(page):
     visit(page, "/?lesson=deployments")
     shows(page, "4. Deployments", within=".course")
+    visit(page, "/?lesson=notes-application")  # this cluster has the scripted lesson in its place
+    shows(page, "15. A JavaScript application", within=".course")
     visit(page, "/?lesson=nothing")
     shows(page, "There is no lesson “nothing”", within=".course")
 

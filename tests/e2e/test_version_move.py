@@ -21,7 +21,7 @@ def test_a_worker_has_the_version_of_its_server(tmp_path):
             eventually(lambda: found().startswith(f"v{version}."), f"the worker reports {version}")
 
         server.kajitori("up", "--detach", "--wait", "--kubernetes-version=1.34")
-        worker.run(*server.run("kajitori", "token").stdout.split(), "--detach", "--wait")
+        worker.run(*server.run("kajitori", "token", "create").stdout.split(), "--detach", "--wait")
         reports("1.34")
         server.kajitori("backup", "/var/lib/before.tar.gz")
 

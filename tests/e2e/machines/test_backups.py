@@ -202,7 +202,7 @@ def test_the_volumes_and_the_backup_of_a_release_open_whole(owner: Owner, commit
 
     owner.succeeds(UP)
     assert_whole()
-    owner.sh("cd /var/lib/kajitori; test -s volumes/.pvc-generation; ! ls nodes/*/ingress/listeners.json")
+    owner.sh("cd /var/lib/kajitori && test -s volumes/.pvc-generation && ! ls nodes/*/ingress/listeners.json")
     assert json.loads(owner.sh("cat /var/lib/kajitori/cluster.json"))["format"] == 9
     if has_volumes:
         owner.write("mistake")

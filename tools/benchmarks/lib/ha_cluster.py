@@ -20,6 +20,8 @@ def several_servers(workers: int = 0, options: Sequence[str] = ()) -> Iterator[L
         first.kajitori("up", "--store", "etcd", *options, "--detach", "--wait")
         for machine in others:
             role = ("--control-plane",) if machine.name in SERVERS else ()
-            line = next(line for line in first.kajitori("token", *role).splitlines() if "kajitori join" in line)
+            line = next(
+                line for line in first.kajitori("token", "create", *role).splitlines() if "kajitori join" in line
+            )
             machine.run(*line.split(), "--detach", "--wait")
         yield lab

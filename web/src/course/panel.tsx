@@ -8,6 +8,12 @@ import { isOpen, shown } from "./progress";
 import { Line } from "./prose";
 import { useSiteLessons } from "./site-lessons";
 
+/** A course has only one of these two, depending on whether it can run containers. A link to either opens that. */
+const STAND_INS = new Map([
+  ["application", "notes-application"],
+  ["notes-application", "application"],
+]);
+
 function show(name: string): void {
   shown.value = name;
 }
@@ -21,7 +27,7 @@ export default function Panel() {
     <Await result={useCall("lessons", problems && {})}>
       {(items) => {
         const names = items.map((each) => each.name);
-        const name = shown.value;
+        const name = names.includes(shown.value) ? shown.value : (STAND_INS.get(shown.value) ?? shown.value);
         const place = names.indexOf(name);
         const lesson = items[place];
         const unknown = name ? [t(`There is no lesson “${name}”.`, `レッスン「${name}」は見つかりません。`)] : [];
