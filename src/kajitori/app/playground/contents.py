@@ -42,6 +42,7 @@ _UNUSED = re.compile(
     r"\.(pyi|pxd|h|c|a|pc|bat|ini|typed|proto|lua)$|\.dist-info/|/(tests?|__pycache__)/|_tests\."
     r"|^numpy/(_pyinstaller|doc|f2py|fft|polynomial|random|testing|conftest)\b|lapack_lite"
     r"|^apsw/(?!__init__\.)"
+    r"|^wcwidth/table_grapheme_overrides/_known_"  # for particular terminal programs
     r"|^(_pyrepl|__phello__|multiprocessing|pydoc|_pydecimal|_pydatetime|_pyio|unittest|wsgiref|xmlrpc|doctest|pdb)\b"
     r"|^(ftplib|imaplib|mailbox|poplib|smtplib|optparse|plistlib|wave|xml/(dom|sax))\b"
     r"|^(bdb|cProfile|modulefinder|pickletools|profile|pstats|pyclbr|tabnanny|timeit|trace)\b"
