@@ -5,7 +5,10 @@ from collections import Counter
 
 import pytest
 
+from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import key_of
+from kajitori.api.objects.node_problems import NETWORK_PROBLEM, POLICIES_NOT_APPLIED
+from kajitori.client.interface import PatchType
 from kajitori.kit.translations import translate
 from kajitori.network.policy.documents import read_policy
 from kajitori.network.policy.pods import pod_of
@@ -93,3 +96,14 @@ async def test_it_names_the_policy_that_blocks_or_allows(cluster):
     for target, port in (("db", "0"), ("db", "65536"), ("db", "http"), ("db", ""), ("missing", "80"), ("", "80")):
         with pytest.raises(WhyError):
             await explained(target=target, port=port)
+
+
+@pytest.mark.parametrize(("reason", "verdict"), [(POLICIES_NOT_APPLIED, "unknown"), ("PartsFailing", "broken")])
+async def test_no_policy_is_said_to_block_on_a_node_that_cannot_apply_it(cluster, reason, verdict):
+    await cluster.apply([pod("web"), pod("db"), policy("deny")])
+    await cluster.advance(2)
+    node = (await cluster.client.get(POD, "db", "default"))["spec"]["nodeName"]
+    status = {"status": {"conditions": [{"type": NETWORK_PROBLEM, "status": "True", "reason": reason}]}}
+    await cluster.client.patch(NODE, node, status, patch_type=PatchType.STRATEGIC, subresource="status")
+    chain = await explain_connection(cluster.client, ("default", "web"), ("default", "db"), "80")
+    assert {hop.state for hop in chain.hops} == {"ok", verdict}

@@ -5,7 +5,8 @@ from dataclasses import replace
 
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds import core, networking
-from kajitori.api.meta import Object, key_of, labels_of, namespace_of, status_of
+from kajitori.api.meta import Object, key_of, labels_of, name_of, namespace_of, status_of
+from kajitori.api.objects.node_problems import lacks_policies
 from kajitori.api.objects.pods import containers_of, is_terminal, node_name, phase
 from kajitori.client.interface import Client
 from kajitori.kit.translations import Message
@@ -48,9 +49,10 @@ async def explain_connection(
     for pair in pairs:
         ends = [End(pod, ip, labels[namespace_of(pod)]) for pod, ip in zip(pods, pair, strict=True)]
         verdicts.append(connection_hops(policies, ends[0], ends[1], (protocol, number)))
+    view = view or View(client)
     chain.hops += [
         _with_address(pods[0], pairs[0][0]),
-        *await defer_to_plugins(view or View(client), verdicts[0], names),
+        *(await _unenforced(view, pods) or await defer_to_plugins(view, verdicts[0], names)),
         replace(_with_address(pods[1], pairs[0][1]), port=number if protocol == "TCP" else 0),
     ]
     for (ip, _), hops in zip(pairs[1:], verdicts[1:], strict=True):
@@ -66,6 +68,24 @@ async def explain_connection(
     for hop in verdicts[0]:
         await _note_rejection(reader, hop, policies.get(hop.namespace) or ())
     return chain
+
+
+async def _unenforced(view: View, pods: Sequence[Object]) -> list[Hop]:
+    """A hop for each node of these pods that cannot apply the policies, whose verdicts then mean nothing."""
+    names = set(map(node_name, pods))
+    return [
+        Hop(
+            "Node",
+            "",
+            name_of(node),
+            "unknown",
+            "PoliciesNotApplied",
+            Message("it cannot apply the NetworkPolicies, so it may enforce earlier ones or none"),
+            Message("see `kajitori why node/{node}`", node=name_of(node)),
+        )
+        for node in await view.some(core.NODE)
+        if name_of(node) in names and lacks_policies(node)
+    ]
 
 
 async def defer_to_plugins(view: View, hops: list[Hop], namespaces: Sequence[str]) -> list[Hop]:

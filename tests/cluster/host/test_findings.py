@@ -69,7 +69,7 @@ def host(tmp_path, monkeypatch):
     versions = (
         VERSIONS
         | {"envoy": "1.40.0", "kubectl": VERSION[1:]}
-        | dict.fromkeys(("mmdebstrap", "buildah", "apparmor_parser"), "")
+        | dict.fromkeys(("mmdebstrap", "unshare", "buildah", "apparmor_parser"), "")
     )
     with fake_programs(tmp_path, {name: f"echo version: v{number}" for name, number in versions.items()}):
         yield
@@ -91,6 +91,7 @@ def test_a_sufficient_host_needs_no_fix(tmp_path):
         "firewall",
         "overlayfs",
         "file locks",
+        "host ports",
         "cgroups",
         "AppArmor",
         "inotify",
@@ -114,6 +115,7 @@ def test_a_sufficient_host_needs_no_fix(tmp_path):
         ("rm sys/fs/cgroup/*", "cgroups", "mount -t", True),
         ("echo cpu > sys/fs/cgroup/cgroup.controllers", "cgroups", "cgroup_enable", True),
         ("rm bin/buildah", "buildah", "buildah", False),
+        ("echo exit 1 >> bin/unshare", "host ports", "xt modules", False),
         ("rm keyring", "image build", "keyring", False),
         ("rm bin/kubectl", "kubectl", KUBECTL_VARIABLE, False),
         ("rm bin/envoy", "Envoy", ENVOY_VARIABLE, False),

@@ -18,6 +18,7 @@ from tests.support.doubles import read_samples, stub
 FIRST = {
     "cpuacct/{}/cpuacct.usage": "1234567890123",
     "cpuacct/{}/cpuacct.stat": "user 100\nsystem 50\n",
+    "cpu/{}/cpu.shares": "2597",
     "cpu/{}/cpu.cfs_quota_us": "50000",
     "cpu/{}/cpu.cfs_period_us": "100000",
     "cpu/{}/cpu.stat": "nr_periods 7\nnr_throttled 3\nthrottled_time 2000000000\n",
@@ -111,6 +112,7 @@ def test_every_series_has_pod_and_container_labels(tmp_path):
     assert f'container_fs_usage_bytes{{container="main",{place},device=""}} 77 10000\n' in text
     assert 'container="",id="/kubepods/besteffort/podu",image="",name="",namespace="shop",pod="web"' in text
     assert "machine_cpu_cores{" in text
+    assert f'container_spec_cpu_shares{{container="main",{place}}} 2 10000\n' in text, "by its request, not its weight"
 
 
 def test_a_file_system_without_a_block_device_is_labelled_rootfs():

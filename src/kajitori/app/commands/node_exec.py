@@ -3,6 +3,7 @@
 import ctypes
 import os
 import signal
+import sys
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -33,7 +34,7 @@ from kajitori.network.layout import netns_of
 _CLONE_NEWNS = 1 << 17
 _ROOT = HOST / ".node"
 _PROGRAMS = ("/bin", "/sbin", "/lib", "/lib64", "/usr", "/nix", "/etc/alternatives")
-"""A node without the host's files borrows these."""
+"""A node without the host's files borrows these, and the installation of Kajitori, which has kubectl and Python."""
 
 
 def exec_on_node(data_dir: Path, node: str, command: Sequence[str]) -> NoReturn:
@@ -63,10 +64,19 @@ def exec_on_node(data_dir: Path, node: str, command: Sequence[str]) -> NoReturn:
         raise CannotRun(command[0], error) from error
 
 
+def _find_programs() -> list[Path]:
+    """None of these directories is within another."""
+    found = list(map(Path, _PROGRAMS))
+    for prefix in map(Path, (sys.base_prefix, sys.prefix)):
+        if not any(prefix.is_relative_to(each) or each.is_relative_to(prefix) for each in found):
+            found.append(prefix)
+    return found
+
+
 def _with_programs(config: KubeletConfig) -> KubeletConfig:
     if (files := config.files) is None or files.shows_host:
         return config
-    programs = {path: path for path in map(Path, _PROGRAMS) if path.exists() and path not in files.mounts}
+    programs = {path: path for path in _find_programs() if path.exists() and path not in files.mounts}
     # The host's directories get no mount points, so a mount below them shows only if the host has its path.
     shown = {
         target: source

@@ -11,6 +11,7 @@ from typing import TypeVar
 from kajitori.api.errors import StatusError, Unauthorized
 from kajitori.api.times import timestamp
 from kajitori.app.commands.options import WhyOptions
+from kajitori.app.commands.why_datastore import watch_datastore
 from kajitori.client.interface import Client, Disconnected
 from kajitori.client.kubeconfig import ClusterAccess, KubeconfigError, read_kubeconfig, read_user_kubeconfig
 from kajitori.client.transport import TransportSettings
@@ -51,7 +52,14 @@ def ask_cluster(options: WhyOptions, question: Question) -> Response:
         upgrade = transport.upgrade if options.may_exec else None
         view = View(WireClient(transport), upgrade=upgrade, kubectl=_kubectl(options))
         view.cluster_option = option_unless_default(layout.root) if layout else ""
-        return await _respond(question, view, namespace, groups)
+        responding = asyncio.ensure_future(_respond(question, view, namespace, groups))
+        watching = asyncio.ensure_future(watch_datastore(WireClient(transport), layout, SystemClock()))
+        await asyncio.wait((responding, watching), return_when=asyncio.FIRST_COMPLETED)
+        if not responding.done():
+            responding.cancel()
+            watching.result()
+        watching.cancel()
+        return responding.result()
 
     if layout := find_local_cluster(options):
         _check_local_cluster(layout)

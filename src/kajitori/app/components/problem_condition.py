@@ -8,6 +8,7 @@ import logging
 from kajitori.api.errors import NotFound
 from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import Object, condition_of
+from kajitori.api.objects.node_problems import POLICIES_NOT_APPLIED, POLICY_RULES
 from kajitori.api.times import timestamp
 from kajitori.client.interface import Client, PatchType
 from kajitori.kit.backoff import Backoff
@@ -53,7 +54,8 @@ class ProblemCondition:
         """The condition to write; None when the present one is right."""
         now = timestamp(self._clock.now())
         if self.problems.reasons:
-            wanted = {"type": self._type, "status": "True", "reason": "PartsFailing", "message": self._describe()}
+            reason = POLICIES_NOT_APPLIED if POLICY_RULES in self.problems.reasons else "PartsFailing"
+            wanted = {"type": self._type, "status": "True", "reason": reason, "message": self._describe()}
         elif found is not None:
             wanted = {"type": self._type, "status": "False", "reason": "AllPartsWork", "message": "nothing fails"}
         else:

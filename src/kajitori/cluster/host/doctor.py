@@ -63,6 +63,7 @@ def node_findings(data_dir: Path, *, only_fatal: bool = False, pods: int = MAX_P
         kernel_checks.bridge_netfilter(),
         nftables.result(),
         firewall.result(),
+        *([] if only_fatal else [kernel_checks.host_ports()]),
         data_dir_checks.overlayfs(data_dir),
         data_dir_checks.locks(data_dir),
         kernel_checks.cgroups(),

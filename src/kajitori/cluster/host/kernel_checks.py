@@ -89,6 +89,33 @@ def nftables() -> Finding:
     return Finding("nftables", "the kernel accepts the rules of Services")
 
 
+def host_ports() -> Finding:
+    """Tries a rule like those of the CNI plugin portmap, in a network namespace that ends with the trial."""
+    if os.geteuid() != 0 or not shutil.which("iptables") or not shutil.which("unshare"):
+        return Finding("host ports", "not checked, because this needs root and iptables")
+    matches = (
+        "-m",
+        "addrtype",
+        "--dst-type",
+        "LOCAL",
+        "-m",
+        "multiport",
+        "--dports",
+        "1",
+        "-m",
+        "comment",
+        "--comment",
+        "x",
+    )
+    rule = ("-t", "nat", "-A", "OUTPUT", "-p", "tcp", *matches, "-j", "DNAT", "--to-destination", "127.0.0.1")
+    done = subprocess.run(("unshare", "--net", "iptables", *rule), capture_output=True, text=True, timeout=PROGRAM_S)
+    if done.returncode:
+        why = " ".join(done.stderr.split())
+        remedy = "for `hostPort`, install the kernel's xt modules (on RHEL 10: dnf install kernel-modules-extra)"
+        return Finding("host ports", f"their rules cannot be added ({why})", remedy)
+    return Finding("host ports", "the kernel accepts their rules")
+
+
 def cgroups(root: Path = CGROUPS) -> Finding:
     if (sandbox := this_sandbox()) and sandbox.without_limits:
         return Finding("cgroups", "limits are not enforced", sandbox.without_limits)

@@ -59,9 +59,13 @@ def container_limits(pod: Object, container: Object) -> dict[str, str]:
     return {**of_pod, **{name: text for name, text in own.items() if amount(name, text)}}
 
 
+def container_cpu_shares(pod: Object, container: Object) -> int:
+    requests = (container.get("resources") or {}).get("requests") or {}
+    return cpu_shares(milli(requests.get("cpu", container_limits(pod, container).get("cpu", "0"))))
+
+
 def container_resources(pod: Object, container: Object, traits: CgroupTraits) -> Resources:
     limits = container_limits(pod, container)
-    requests = (container.get("resources") or {}).get("requests") or {}
     quota = cpu_quota_us(milli(limits.get("cpu", "0"))) if traits.limits_cpu else 0
     unified = {}
     if traits.is_unified:
@@ -70,7 +74,7 @@ def container_resources(pod: Object, container: Object, traits: CgroupTraits) ->
     if traits.swap_bytes is not None:
         unified["memory.swap.max"] = str(_swap_share(pod, container, traits))
     return Resources(
-        cpu_shares=cpu_shares(milli(requests.get("cpu", limits.get("cpu", "0")))),
+        cpu_shares=container_cpu_shares(pod, container),
         cpu_quota=quota,
         cpu_period=PERIOD_US if quota else 0,
         memory_limit_bytes=value(limits.get("memory", "0")),

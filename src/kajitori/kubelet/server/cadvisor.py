@@ -11,9 +11,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.api.meta import Object, name_of, namespace_of
-from kajitori.api.objects.pods import BEST_EFFORT, BURSTABLE, GUARANTEED
+from kajitori.api.objects.pods import BEST_EFFORT, BURSTABLE, GUARANTEED, containers_of
 from kajitori.kit.exposition import Family, Labels, Sample, Timed
-from kajitori.kubelet.cgroups.limits import class_cgroup, pod_cgroup
+from kajitori.kubelet.cgroups.limits import class_cgroup, container_cpu_shares, pod_cgroup
 from kajitori.kubelet.cgroups.usage import CgroupFiles, Metric, network_metrics
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.node.machine import Machine
@@ -124,8 +124,19 @@ def cadvisor_families(
         for record in runs.containers:
             labels = _labels(container_cgroup(place, record.id), runs.pod, record.name, record.id, record.image)
             layer: Metric = ("fs_usage_bytes", {"device": ""}, runs.disk_bytes.get(record.id, 0))
-            add(labels, [*files.metrics(container_cgroup(cgroup, record.id)), layer], record.started_s)
+            add(
+                labels,
+                [*_with_shares(files.metrics(container_cgroup(cgroup, record.id)), runs.pod, record.name), layer],
+                record.started_s,
+            )
     return [*_families(found), *_machine(machine, config)]
+
+
+def _with_shares(metrics: Iterable[Metric], pod: Object, name: str) -> Iterator[Metric]:
+    """A container's weight in cgroup v2 does not tell its shares, because runc 1.3.2 has changed the conversion."""
+    container = next((each for each in containers_of(pod["spec"]) if each["name"] == name), {})
+    for metric, labels, value in metrics:
+        yield metric, labels, container_cpu_shares(pod, container) if metric == "spec_cpu_shares" else value
 
 
 def _labels(cgroup: str, pod: Object | None = None, container: str = "", name: str = "", image: str = "") -> Labels:

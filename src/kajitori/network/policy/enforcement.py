@@ -8,6 +8,7 @@ from itertools import islice
 
 from kajitori.api.kinds.core import NAMESPACE, POD
 from kajitori.api.meta import Object, ObjectKey, key_of, labels_of, name_of, namespace_of
+from kajitori.api.objects.node_problems import POLICY_RULES
 from kajitori.client.events import EventRecorder
 from kajitori.client.informer import Informer
 from kajitori.client.interface import Client, WatchEventType
@@ -67,7 +68,7 @@ class Enforcement:
         after_rewrite: Callable[[IPFamily], Awaitable[None]] | None = None,
         problems: Problems | None = None,
     ) -> None:
-        self._duty = Duty("NetworkPolicy rules", logger, clock, problems)
+        self._duty = Duty(POLICY_RULES, logger, clock, problems)
         self._nodes = nodes
         self._after_rewrite = after_rewrite
         self._ingress = {family: IngressPeers(family) for family in families}
