@@ -43,7 +43,9 @@ def test_a_pod_and_a_manifest_are_explained(cluster, capsys, monkeypatch):
     cluster.until("pod", "large", lambda found: found["status"].get("conditions"))
     assert kajitori("why", "large") == 0
     assert "lacks 1 CPU" in capsys.readouterr().out
-    monkeypatch.setattr("sys.stdin", io.StringIO(dump_yaml(workload("Deployment", "web", 2)).decode()))
+    monkeypatch.setattr(
+        "sys.stdin", io.TextIOWrapper(io.BytesIO(dump_yaml(workload("Deployment", "web", 2)).decode().encode("utf-16")))
+    )
     assert kajitori("why", "-f", "-", "-o", "json") == 0
     assert orjson.loads(capsys.readouterr().out)["items"][0]["fit"]["fitting"] == 2
     assert kajitori("why", "pod/large", "--as", "nobody") == 1

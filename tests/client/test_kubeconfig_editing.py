@@ -45,7 +45,7 @@ def test_an_unchanged_file_keeps_its_comments(tmp_path):
     ("content", "reason"),
     [
         (b"a: [", "line"),
-        (b"\xff", "decode"),
+        (b"\xff", "line 1: the file is not in UTF-8"),
         (b"a: 1\n---\nb: 2", "one YAML"),
         (b"[1]", "one YAML"),
         (b"kind: Pod", "kind Config"),

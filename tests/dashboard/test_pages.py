@@ -146,7 +146,7 @@ def test_the_advice_of_the_scheduler_and_the_fixes_of_traffic_are_in_japanese(pa
     press(page, "日本語", "header")
     try:
         visit(page, "/why?namespace=shop")
-        shows(page, "に配置するには、PodのCPUのrequestsを", "PodScheduledのCondition")
+        shows(page, "に配置するには、PodのCPUのrequestsを", "ステータスBack-off pulling image")
         visit(page, "/why/connection?from=shop/db-1&to=shop/db-0&port=5432")
         shows(page, "db-0を対象とするNetworkPolicyに、ingressのルールを追加してください。")
     finally:

@@ -58,16 +58,17 @@ def _describe_firewalls(request: HttpRequest, nodes: Sequence[Object]) -> list[s
         return []
     machines = [(name_of(node), facts) for node in nodes if (facts := facts_of(node))]
     addressed = [(name, facts) for name, facts in machines if request.host in facts.addresses]
-    return [
+    notes: list[str] = [
         Message(
             "the firewall of {name} drops incoming connections by default: if other machines get no "
-            "response, run `{firewall}` there",
+            "response, run `{command}` there",
             name=name,
-            firewall=allow_command(facts.firewall, request.port),
+            command=allow_command(facts.firewall, request.port),
         )
         for name, facts in addressed or machines
         if facts.firewall
-    ][:_FIREWALLS_MAX]
+    ]
+    return notes[:_FIREWALLS_MAX]
 
 
 async def check_socket(hop: Hop, view: View) -> Hop:
