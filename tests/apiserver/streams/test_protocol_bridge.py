@@ -3,7 +3,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kajitori.apiserver.streams.protocol_bridge import RemoteCommand, Tunnel
-from kajitori.apiserver.streams.spdy import SpdySession
+from kajitori.kit.spdy import SpdySession
 
 # The order in which streams are opened: error, stdin, stdout, stderr, resize.
 ERROR, STDIN, STDOUT, STDERR, RESIZE = 1, 3, 5, 7, 9

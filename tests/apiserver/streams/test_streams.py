@@ -14,8 +14,8 @@ from kajitori.apiserver.requests.types import Request, RequestContext
 from kajitori.apiserver.streams.kubelets import Kubelets
 from kajitori.apiserver.streams.pods import container_of
 from kajitori.apiserver.streams.resource_metrics import ResourceMetrics
-from kajitori.apiserver.streams.spdy import SpdyServerSession, SpdySession
 from kajitori.kit.clock import SystemClock
+from kajitori.kit.spdy import SpdyServerSession, SpdySession
 from tests.support.apiserver.fake_node import POD, WEBSOCKET, ProxiedKubelet, body_of, responding, upgrade_to
 from tools.harness.fakes.requests import ADMIN
 

@@ -8,8 +8,8 @@ from contextlib import asynccontextmanager, suppress
 from wsproto.connection import CLIENT, Connection
 from wsproto.events import BytesMessage, CloseConnection, TextMessage
 
-from kajitori.apiserver.streams.spdy import SpdySession
 from kajitori.kit.http_parser import read_response
+from kajitori.kit.spdy import SpdySession
 from kajitori.kit.streams import PIECE_BYTES, Ends
 from tools.compare.streams.side import BODY_BYTES_MAX, Side, show_rejection
 

@@ -12,7 +12,7 @@ from typing import Protocol
 import orjson
 
 from kajitori.api.errors import InternalError
-from kajitori.apiserver.streams.spdy import SpdyError, SpdySession
+from kajitori.kit.spdy import SpdyError, SpdySession
 from kajitori.kit.websocket import INTERNAL_ERROR, NORMAL, WebSocket, WebSocketError
 
 V5 = "v5.channel.k8s.io"

@@ -12,7 +12,7 @@ from kajitori.api.errors import BadRequest
 from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response
 from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.streams.protocol_bridge import V4, V5
-from kajitori.apiserver.streams.spdy import SpdyError, SpdyServerSession
+from kajitori.kit.spdy import SpdyError, SpdyServerSession
 from kajitori.kit.websocket import (
     NORMAL,
     WebSocket,

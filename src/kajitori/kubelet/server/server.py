@@ -23,7 +23,7 @@ from kajitori.kit.http_messages import (
 )
 from kajitori.kit.http_parser import BadMessage
 from kajitori.kit.numbers import unsigned
-from kajitori.kit.streams import FLUSH_MAX_S, until_disconnected
+from kajitori.kit.streams import FLUSH_MAX_S, copy_both_ways, until_disconnected
 from kajitori.kubelet.pods.component_pods import MirroredComponent
 from kajitori.kubelet.pods.container_spec import log_path
 from kajitori.kubelet.pods.dns import pod_dns, read_host_dns
@@ -40,6 +40,7 @@ from kajitori.kubelet.server.lookup import Lookup
 from kajitori.kubelet.server.measurements import Measurements
 from kajitori.kubelet.server.node_view import NetworkLog, NodeView
 from kajitori.kubelet.server.passthrough import pass_through
+from kajitori.kubelet.server.port_forward import relay_port_forward
 from kajitori.kubelet.server.system_logs import SYSTEM_LOGS, chunks, open_log
 from kajitori.serving.about import About
 from kajitori.serving.certified_callers import CertifiedCallers
@@ -179,7 +180,11 @@ class NodeServer:
             if not request.wants_upgrade:
                 raise Failure(HTTPStatus.BAD_REQUEST, "Upgrade request required")
             url = await self._streams[first](request, rest)
-            await pass_through(request, reader, writer, url)
+            is_spdy = any(
+                name.lower() == "upgrade" and value.upper().startswith("SPDY/") for name, value in request.headers
+            )
+            relay = relay_port_forward if first == "portForward" and is_spdy else copy_both_ways
+            await pass_through(request, reader, writer, url, relay)
         elif first in self._plain:
             await send_response(writer, await self._plain[first](request, rest))
         else:

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kajitori.apiserver.streams.spdy import CONTROL_BYTES_MAX, DICTIONARY, Data, SpdyError, SpdySession
+from kajitori.kit.spdy import CONTROL_BYTES_MAX, DICTIONARY, Data, SpdyError, SpdySession
 
 
 def control(kind, body, flags=0):

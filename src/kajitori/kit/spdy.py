@@ -16,6 +16,7 @@ import zlib
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
+HEAD_BYTES = 8
 CONTROL_BYTES_MAX = 64 << 10
 _FRAME_BYTES_MAX = (1 << 24) - 1
 _SYN_STREAM, _SYN_REPLY, _RST_STREAM, _PING, _GOAWAY, _HEADERS = 1, 2, 3, 6, 7, 8
@@ -147,6 +148,48 @@ class SpdySession:
                 yield Data(_WORD.unpack_from(body)[0] & _ID, b"", True, kind == _RST_STREAM)
 
 
+class FrameHead(NamedTuple):
+    """The first `HEAD_BYTES` of a frame, for a relay that passes frames on."""
+
+    first_word: int
+    flags: int
+    length: int
+
+    @classmethod
+    def parse(cls, head: bytes) -> "FrameHead":
+        first, second = _HEAD.unpack(head)
+        return cls(first, second >> 24, second & _FRAME_BYTES_MAX)
+
+    @property
+    def opens_stream(self) -> bool:
+        return bool(self.first_word >> 31) and self.first_word & 0xFFFF == _SYN_STREAM
+
+    @property
+    def data_stream(self) -> int | None:
+        """None for a control frame."""
+        return None if self.first_word >> 31 else self.first_word
+
+    @property
+    def ends_stream(self) -> bool:
+        return bool(self.flags & _FIN)
+
+
+class Openings:
+    """Reads the frames with which a client opens streams. It must get all of them, in order."""
+
+    def __init__(self) -> None:
+        self._decompress = zlib.decompressobj(zdict=DICTIONARY)
+
+    def read(self, body: bytes) -> tuple[int, str]:
+        """The stream's number, and its header `streamtype`. Raises SpdyError."""
+        try:
+            stream = _WORD.unpack_from(body)[0] & _ID
+            texts = list(_texts(self._decompress.decompress(body[10:], CONTROL_BYTES_MAX)))
+        except (struct.error, zlib.error) as error:
+            raise SpdyError(f"the headers of a stream cannot be read: {error}") from error
+        return stream, dict(zip(texts[::2], texts[1::2], strict=False)).get("streamtype", "")
+
+
 class SpdyServerSession(SpdySession):
     """The server's half. It accepts every stream; `streams` has their numbers by the header `streamtype`."""
 
@@ -154,19 +197,15 @@ class SpdyServerSession(SpdySession):
 
     def __init__(self) -> None:
         super().__init__()
-        self._decompress = zlib.decompressobj(zdict=DICTIONARY)
+        self._openings = Openings()
         self.streams: dict[str, int] = {}
 
     def _control(self, first: int, flags: int, body: bytes) -> Iterator[Data]:
         yield from super()._control(first, flags, body)
         if first & 0xFFFF != _SYN_STREAM:
             return
-        try:
-            stream = _WORD.unpack_from(body)[0] & _ID
-            texts = list(_texts(self._decompress.decompress(body[10:], CONTROL_BYTES_MAX)))
-        except (struct.error, zlib.error) as error:
-            raise SpdyError(f"the headers of a stream cannot be read: {error}") from error
-        self.streams[dict(zip(texts[::2], texts[1::2], strict=False)).get("streamtype", "")] = stream
+        stream, stream_type = self._openings.read(body)
+        self.streams[stream_type] = stream
         no_headers = self._compress.compress(_WORD.pack(0)) + self._compress.flush(zlib.Z_SYNC_FLUSH)
         self.replies += _control(_SYN_REPLY, _WORD.pack(stream) + no_headers)
 
