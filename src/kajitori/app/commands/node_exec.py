@@ -7,7 +7,7 @@ import sys
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import NoReturn
+from typing import NamedTuple, NoReturn
 
 from kajitori.app.commands.node_shell import replace_systemd_programs, show_static_pods
 from kajitori.app.settings.kubelet import read_settings
@@ -32,6 +32,7 @@ from kajitori.network.kernel.netns import enter_netns, take_hostname
 from kajitori.network.layout import netns_of
 
 _CLONE_NEWNS = 1 << 17
+_INTERPRETERS = ("sh", "bash", "python", "python3")
 _ROOT = HOST / ".node"
 _PROGRAMS = ("/bin", "/sbin", "/lib", "/lib64", "/usr", "/nix", "/etc/alternatives")
 """A node without the host's files borrows these, and the installation of Kajitori, which has kubectl and Python."""
@@ -47,6 +48,7 @@ def exec_on_node(data_dir: Path, node: str, command: Sequence[str]) -> NoReturn:
     reset_umask()
     settings = read_settings(kubelet_settings_file(layout, record), in_use=True)
     config = settings.applied(kubelet_config(layout, record, node))
+    script = _open_script(command)
     try:
         enter_netns(netns_of(record.number_of(node)))
         take_hostname(node)
@@ -58,10 +60,30 @@ def exec_on_node(data_dir: Path, node: str, command: Sequence[str]) -> NoReturn:
         CONTAINERD_ADDRESS=socket, CONTAINERD_NAMESPACE=CRI_NAMESPACE, CONTAINER_RUNTIME_ENDPOINT=f"unix://{socket}"
     )
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)
+    words = list(command)
+    if script is not None and not os.path.lexists(words[script.position]):
+        words[script.position] = f"/proc/self/fd/{script.descriptor}"
     try:
-        os.execvp(command[0], list(command))
+        os.execvp(words[0], words)
     except OSError as error:
         raise CannotRun(command[0], error) from error
+
+
+class _Script(NamedTuple):
+    position: int
+    """Among the command's words."""
+    descriptor: int
+
+
+def _open_script(command: Sequence[str]) -> _Script | None:
+    """Open the host's file that the command runs, so that it also runs on a node that does not see it."""
+    position = 1 if Path(command[0]).name in _INTERPRETERS and len(command) > 1 else 0
+    path = Path(command[position])
+    if not path.is_absolute() or not path.is_file():
+        return None
+    descriptor = os.open(path, os.O_PATH)
+    os.set_inheritable(descriptor, True)
+    return _Script(position, descriptor)
 
 
 def _find_programs() -> list[Path]:

@@ -1,6 +1,5 @@
 """Tries the file system of the data directory. In a classroom, it is often a home directory on NFS."""
 
-import os
 import tempfile
 from contextlib import suppress
 from pathlib import Path
@@ -9,6 +8,7 @@ from kajitori.cluster.reports import Finding
 from kajitori.kit.files import nearest_directory
 from kajitori.kit.mounts import MOUNTINFO, filesystem_of
 from kajitori.kit.system.locks import try_database_locking
+from kajitori.kit.system.users import is_root
 
 _CHOOSE_LOCAL = "choose a directory on a local disk, with --data-dir or KAJITORI_DATA_DIR"
 
@@ -17,7 +17,7 @@ def overlayfs(data_dir: Path) -> Finding:
     """Whether images can be stored there: in layers, or else as copies."""
     from kajitori.kubelet.runtime.file_system_trials import NO_MODULE, why_no_overlayfs, why_no_owners
 
-    if os.geteuid() != 0:
+    if not is_root():
         return Finding("overlayfs", "not checked without root; `up` tries it")
     place = data_dir.resolve()
     if not (why := why_no_overlayfs(place)):
