@@ -83,7 +83,7 @@ class Machine:
     def state(self) -> State:
         if self.silence:
             return "unknown"
-        if self.outages() or self.warnings():
+        if self.outages() or self.warnings() or self.failing:
             return "unhealthy"
         return "healthy" if self.facts else "unknown"
 
@@ -109,7 +109,7 @@ class Machine:
 
     def warnings(self) -> list[str]:
         """The problems that do not keep it from working yet."""
-        found = [f"node {name} has a problem: see `kajitori why node/{name}`" for name in self.failing]
+        found = []
         if self.clock_ahead_s:
             found.append(f"its clock is {self.clock_ahead_s} s ahead of the API server's: synchronize the clocks")
         if self.facts and self.facts.backup_problem:
@@ -122,7 +122,8 @@ class Machine:
         """All reasons why it is not healthy."""
         if self.silence:
             return self.outages()
-        found = [*self.outages(), *self.warnings()]
+        failing = [f"node {name} has a problem: see `kajitori why node/{name}`" for name in self.failing]
+        found = [*self.outages(), *self.warnings(), *failing]
         if self.facts is None:
             reason = "" if self.runs_kajitori else ", because it runs another kubelet"
             found.append(f"it reports no facts{reason}")
