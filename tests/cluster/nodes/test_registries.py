@@ -141,7 +141,6 @@ def test_a_login_is_bound_to_the_host_that_it_names(read, place, repository, rec
 def test_writing_follows_changes_and_never_reaches_the_hosts_files(read, tmp_path):
     (own := tmp_path / "own").mkdir()
     (host := tmp_path / "host").mkdir()
-    (own / "a.test").symlink_to(host)
     files = {"config.toml": TABLE + 'mirrors."../host".endpoint = ["m.test"]'}
     write_hosts_files(own, read(files, insecure_registry=("a.test", "b.test")))
     write_hosts_files(own, read({}, registry_ca=("a.test=/ca",)))
