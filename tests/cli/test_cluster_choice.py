@@ -150,7 +150,7 @@ def test_a_command_says_what_it_has_chosen_unless_that_is_obvious(arrange, capsy
         ("default book", "book", "down --purge", [DEFAULT, "book"]),
         ("default book", "$book", "backup", [DEFAULT, "book"]),
         ("default", "$work", "rolling", [DEFAULT, KUBECTLS]),
-        ("book", "work", "rolling", [KUBECTLS, "book"]),
+        ("book", "work", "rolling", ["book", KUBECTLS]),
     ],
 )
 def test_the_options_that_a_rejection_advises_work(arrange, capsys, clusters, context, line, advised):
@@ -243,3 +243,14 @@ def test_a_group_leaves_the_choice_to_its_subcommand(arrange, capsys, line):
     assert "using" not in capsys.readouterr().err
     assert run(line) == DEFAULT
     assert capsys.readouterr().err.count(DESPITE_BOOK) == 1
+
+
+@pytest.mark.parametrize(
+    ("port", "status", "purge"), [(1, DEFAULT, DEFAULT), (2, "copy", REJECTED), (3, "copy", REJECTED)]
+)
+def test_a_restored_copy_is_told_from_its_original_by_its_address(arrange, port, status, purge):
+    home = arrange("default copy", "$default")
+    original = json.dumps(kubeconfig_of(DEFAULT))
+    write_files(home / "default-clusters/copy", {"kubeconfig": original.replace('1:1"', '1:2"'), "pki/ca.crt": DEFAULT})
+    write_files(home, {".kube/config": original.replace('1:1"', f'1:{port}"')})
+    assert (run("status"), run("down --purge")) == (status, purge)

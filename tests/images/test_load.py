@@ -75,9 +75,9 @@ def oci_archive(*layers):
     return Path("web.tar")
 
 
-def docker_archive(*layers, compress=bytes, tags=("web:1",)):
+def docker_archive(*layers, compress=bytes, tags=("web:1",), path="{}/layer.tar"):
     _, config = describe_image(list(map(layer, layers or ["app"])), {})
-    files = {f"{name}/layer.tar": compress(Path(name).read_bytes()) for name in layers or ["app"]}
+    files = {path.format(name): compress(Path(name).read_bytes()) for name in layers or ["app"]}
     manifest = [{"RepoTags": tags, "Config": "c.json", "Layers": list(files)}]
     Path("web.tar").write_bytes(tar_of(files | {"c.json": config, "manifest.json": json.dumps(manifest).encode()}))
     return Path("web.tar")
@@ -85,6 +85,11 @@ def docker_archive(*layers, compress=bytes, tags=("web:1",)):
 
 def compressed_docker_archive(*layers):
     return docker_archive(*layers, compress=lambda content: gzip.compress(content, mtime=0))
+
+
+def bazel_archive(*layers):
+    """Its paths resemble those of an OCI layout."""
+    return docker_archive(*layers, compress=lambda each: gzip.compress(each, mtime=0), path="blobs/sha256/{}.tar.gz")
 
 
 def oci_directory(*layers):
@@ -103,7 +108,9 @@ def tags(node):
     return [name for name in node.names if not name.startswith("sha256:")]
 
 
-@pytest.mark.parametrize("write", [oci_archive, oci_directory, docker_archive, compressed_docker_archive])
+@pytest.mark.parametrize(
+    "write", [oci_archive, oci_directory, docker_archive, compressed_docker_archive, bazel_archive]
+)
 def test_a_node_gets_only_the_layers_that_it_lacks_and_an_unchanged_image_not_at_all(node, write):
     load_it(write("low", "high"))
     load_it(write("low", "high"))
@@ -331,3 +338,8 @@ def test_input_that_cannot_be_read_is_named(tmp_path, monkeypatch, name, reason)
     Path("a.zst").write_bytes(b"\x28\xb5\x2f\xfd")  # RFC 8878, 3.1.1
     with fake_programs(tmp_path, {}), ExitStack() as stack, pytest.raises(CommandError, match=reason):
         plain_tar(Path(name), tmp_path, stack)
+
+
+def test_a_single_word_is_a_name_in_a_docker_archive(node):
+    load_it(docker_archive(tags=["web"]))
+    assert tags(node) == ["docker.io/library/web:latest"]

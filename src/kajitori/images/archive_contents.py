@@ -2,6 +2,7 @@
 
 import hashlib
 import json
+import re
 import tarfile
 from dataclasses import dataclass, field
 from itertools import accumulate
@@ -13,6 +14,7 @@ from kajitori.images.oci import NAME_KEYS
 from kajitori.images.platforms import Platform
 from kajitori.kit.archives import HEAD_BYTES, TooLarge, compression_of
 
+_BLOB_PATH = re.compile(r"blobs/(\w+)/([0-9a-f]+)")
 INDEX_DEPTH_MAX = 4
 DOCUMENTS_MAX = 10_000
 DOCUMENT_BYTES_MAX = 16 << 20
@@ -94,8 +96,8 @@ class ArchiveContents:
         """The digests of the layers as they are stored. Only a compressed layer of Docker's older format is read."""
         digests = []
         for name, diff_id in zip(variant.layers, variant.diff_ids, strict=True):
-            if name.startswith("blobs/"):
-                digests.append(name.removeprefix("blobs/").replace("/", ":"))
+            if named := _BLOB_PATH.fullmatch(name):
+                digests.append(":".join(named.groups()))
                 continue
             with self.files.open(name) as file:
                 is_compressed = compression_of(file.read(HEAD_BYTES)) is not None

@@ -98,7 +98,7 @@ def _read_images(archive: Path, directory: Path, stack: ExitStack) -> list[_Imag
     if not named:
         raise CommandError(f"{origin} names no image: save the image by its NAME:TAG, not by its ID")
 
-    images = [_Image(origin, contents, each, [_complete(name, origin) for name in each.names]) for each in named]
+    images = [_Image(origin, contents, each, _complete_names(each, origin)) for each in named]
     if source != archive and names_image(archive) and images[0].names[0].startswith(f"localhost/{archive}"):
         images[0].names.append(name_in_pods(str(archive)))
     for image in images:
@@ -106,14 +106,16 @@ def _read_images(archive: Path, directory: Path, stack: ExitStack) -> list[_Imag
     return images
 
 
-def _complete(name: str, origin: str) -> str:
-    """The name under which a pod's image is looked up. An OCI layout may name an image by its tag alone."""
-    if {":", "/"}.isdisjoint(name) or parse_image(name) is None:
+def _complete_names(image: ArchivedImage, origin: str) -> list[str]:
+    """The names under which a pod's image is looked up. In an OCI layout, a single word is a tag, and no name."""
+    is_oci = image.descriptor is not None
+    names = [name for name in image.names if not (is_oci and {":", "/"}.isdisjoint(name))]
+    if unusable := [name for name in names if parse_image(name) is None] if names else image.names:
         raise CommandError(
-            f'{origin} calls its image "{name}", which is no NAME:TAG: write it again with both, as in '
+            f'{origin} calls its image "{unusable[0]}", which is no NAME:TAG: write it again with both, as in '
             "`oci-archive:app.tar:app:1`"
         )
-    return canonical_name(name)
+    return list(map(canonical_name, names))
 
 
 def _check_platform(image: _Image) -> None:

@@ -406,3 +406,15 @@ def test_a_large_copy_is_skipped_until_one_of_its_files_or_settings_changes(buil
     assert [copies(), copies(), copies("--chown=5"), copies(no_cache=True)] == [True, False, True, True]
     buildah.images = {name: image for name, image in buildah.images.items() if not name.startswith("part")}
     assert copies()
+
+
+def test_a_large_copy_is_repeated_when_its_wildcard_matches_another_link(build, tmp_path, monkeypatch):
+    monkeypatch.setattr("kajitori.images.buildah.large_copies.LARGE_BYTES_MIN", 1)
+
+    def copies():
+        return any("/lib/" in line for line in build("COPY libx.so* /lib/\nRUN true"))
+
+    (tmp_path / "context/libx.so.1").write_text("library")
+    assert [copies(), copies()] == [True, False]
+    (tmp_path / "context/libx.so").symlink_to("libx.so.1")
+    assert [copies(), copies()] == [True, False]

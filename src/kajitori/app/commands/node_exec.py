@@ -77,9 +77,13 @@ class _Script(NamedTuple):
 
 def _open_script(command: Sequence[str]) -> _Script | None:
     """Open the host's file that the command runs, so that it also runs on a node that does not see it."""
-    position = 1 if Path(command[0]).name in _INTERPRETERS and len(command) > 1 else 0
+    if Path(command[0]).name in _INTERPRETERS:
+        position = next((index for index, word in enumerate(command) if index and not word.startswith("-")), 0)
+    else:
+        position = 0
     path = Path(command[position])
-    if not path.is_absolute() or not path.is_file():
+    is_looked_up = position == 0 and "/" not in command[0]
+    if is_looked_up or {"-c", "-m"} & set(command[:position]) or not path.is_file():
         return None
     descriptor = os.open(path, os.O_PATH)
     os.set_inheritable(descriptor, True)

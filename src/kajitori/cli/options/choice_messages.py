@@ -47,7 +47,7 @@ def describe_doubt(found: Surroundings, *, needs_data_dir: bool) -> str:
     if context is not None and context.cluster is None:
         return (
             f"there is no cluster in {found.default}, and kubectl's current context {_name(context)} is not one of "
-            f"yours on this machine: add `{_option(context)}` to use it, or {describe_next_step(found.default)}"
+            f"yours on this machine: {describe_next_step(found.default)}; to use that context, add `{_option(context)}`"
         )
     return (
         f"there is no cluster in {found.default}, and this command deletes or replaces data: choose one of yours with "

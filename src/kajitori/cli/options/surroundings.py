@@ -59,7 +59,7 @@ def _find_entry(documents: Mapping[Path, Mapping[str, Any]], kind: str, name: ob
 
 def _recognize(cluster: Mapping[str, Any], clusters: Sequence[Path]) -> Path | None:
     """Every kubeconfig of a cluster has its CA, however it was copied. A restored copy has the same CA, so the
-    extension of a merged context decides first."""
+    extension of a merged context decides first, and then the server's address."""
     from kajitori.app.commands.kubeconfig_merge import cluster_id, is_of
 
     for root in clusters:
@@ -69,8 +69,25 @@ def _recognize(cluster: Mapping[str, Any], clusters: Sequence[Path]) -> Path | N
         ca = base64.b64decode(str(cluster.get("certificate-authority-data", ""))).strip()
     except ValueError:
         return None
-    for root in clusters:
-        with suppress(OSError):
-            if ca and ca in (Layout(root).pki / "ca.crt").read_bytes():
-                return root
-    return None
+    candidates = [root for root in clusters if ca and _has_ca(root, ca)]
+    if len(candidates) > 1:
+        candidates = [root for root in candidates if _server_of(root) == cluster.get("server")] or candidates
+    # The default cluster is first. While in doubt it is not chosen, so that no command deletes its data.
+    return candidates[-1] if candidates else None
+
+
+def _has_ca(root: Path, ca: bytes) -> bool:
+    try:
+        return ca in (Layout(root).pki / "ca.crt").read_bytes()
+    except OSError:
+        return False
+
+
+def _server_of(root: Path) -> str:
+    """Return the address in the cluster's own kubeconfig; "" without one."""
+    from kajitori.client.kubeconfig_editing import read_document
+
+    with suppress(CommandError, OSError):
+        for entry in read_document(Layout(root).kubeconfig).get("clusters") or ():
+            return str(entry["cluster"]["server"])
+    return ""

@@ -34,10 +34,14 @@ class LargeCopies:
         """A key for all that the step copies; "" unless that is much, and comes from the context alone."""
         if step.origin or step.keeps_parents or any(map(is_url, step.sources)):
             return ""
-        statuses = {path: (self._context.root / path).lstat() for path in self._list_paths(step)}
+        # A copy is named after the path that matched, which may be one of several links to a file.
+        matches = [
+            (path, self._context.resolve(path)) for each in step.sources for path in self._context.matching(each)
+        ]
+        statuses = {path: (self._context.root / path).lstat() for _, top in matches for path in self._list_paths(top)}
         if sum(each.st_size + _ENTRY_BYTES for each in statuses.values()) < LARGE_BYTES_MIN:
             return ""
-        settings = (step.sources, step.destination, step.chown, step.chmod, step.excluded, step.documents)
+        settings = (step.sources, matches, step.destination, step.chown, step.chmod, step.excluded, step.documents)
         entries = (f"{path} {status.st_mode} {self._content_of(path, status)}" for path, status in statuses.items())
         return cache_key(step.instruction.keyword, repr(settings), *entries)
 
@@ -59,12 +63,10 @@ class LargeCopies:
     def save(self) -> None:
         self._digests.save()
 
-    def _list_paths(self, step: Copy) -> Iterator[str]:
-        for source in step.sources:
-            for path in map(self._context.resolve, self._context.matching(source)):
-                yield path
-                if (self._context.root / path).is_dir():
-                    yield from self._context.below(path)
+    def _list_paths(self, top: str) -> Iterator[str]:
+        yield top
+        if (self._context.root / top).is_dir():
+            yield from self._context.below(top)
 
     def _content_of(self, path: str, status: os.stat_result) -> str:
         if stat.S_ISREG(status.st_mode):

@@ -13,7 +13,7 @@ from kajitori.api.objects.pod_references import kind_referenced
 from kajitori.api.objects.pods import SOURCE
 from kajitori.api.schema import conform
 from kajitori.api.schema.gated_fields import drop_gated_fields, unsupported_fields
-from kajitori.api.yaml_documents import YamlError, load_yaml_documents
+from kajitori.api.yaml_documents import YamlError, load_yaml_documents, yaml_problem
 from kajitori.kit.encodings import NotText, decode_text
 
 logger = logging.getLogger(__name__)
@@ -36,8 +36,10 @@ def read_document(text: bytes, place: str) -> Any:
     """The first document, as upstream. Raises BadManifest."""
     try:
         documents = load_yaml_documents(decode_text(text))
-    except (YamlError, NotText) as error:
-        raise BadManifest(f"not YAML: {error}") from None
+    except YamlError as error:
+        raise BadManifest(f"not YAML: {yaml_problem(error)}") from None
+    except NotText as error:
+        raise BadManifest(str(error)) from None
     if len(documents) > 1:
         logger.warning("static pod %s: only its first document is used: put each pod into its own file", place)
     return documents[0] if documents else None
