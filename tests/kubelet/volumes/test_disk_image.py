@@ -103,7 +103,11 @@ async def scenario(top: Path) -> None:
 @pytest.mark.skipif(os.geteuid() != 0 or not Path("/dev/loop-control").exists(), reason="needs root and loop devices")
 def test_a_sized_volume_is_shared_limited_cloned_and_expanded(tmp_path):
     repository = Path(__file__).parents[3]  # with -m, Python finds the package `tools` there
-    subprocess.run([*PRIVATE, sys.executable, "-m", "tests.kubelet.volumes.test_disk_image", str(tmp_path)], check=True, cwd=repository)
+    subprocess.run(
+        [*PRIVATE, sys.executable, "-m", "tests.kubelet.volumes.test_disk_image", str(tmp_path)],
+        check=True,
+        cwd=repository,
+    )
 
 
 if __name__ == "__main__":
