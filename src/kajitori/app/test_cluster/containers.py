@@ -11,9 +11,10 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from kajitori.app.commands.sandboxed import create
-from kajitori.app.test_cluster.environment import environment_for
+from kajitori.app.test_cluster.environment import INGRESS_HTTP_PORT, INGRESS_HTTPS_PORT, environment_for
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.locations import clusters_dir
+from kajitori.cluster.datadir.record import require_record
 from kajitori.cluster.sandbox.launch import connect_or_start, wait_for_end
 from kajitori.cluster.sandbox.registry import register, unregister
 from kajitori.kit.errors import CannotRun, CommandError
@@ -96,6 +97,8 @@ def run_with_containers(
     ):
         path = os.pathsep.join(filter(None, (os.environ.get("PATH"), sysconfig.get_path("scripts"))))
         environment = environment_for(layout.kubeconfig, os.environ) | {"PATH": path}
+        record = require_record(layout)
+        environment |= {INGRESS_HTTP_PORT: str(record.http_port), INGRESS_HTTPS_PORT: str(record.https_port)}
         try:
             process = subprocess.Popen(command, env=environment, preexec_fn=end_with_parent)
         except OSError as error:

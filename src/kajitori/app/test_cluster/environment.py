@@ -14,12 +14,15 @@ EXPLORED_KUBECONFIG = "KAJITORI_EXPLORED_KUBECONFIG"
 """The variable with which `kajitori test --explore` makes pytest's fixtures use the cluster of the run."""
 REPEAT_COMMAND = "KAJITORI_REPEAT_COMMAND"
 """The variable with the text that a report puts before a fault point, if pytest has started the exploration."""
+INGRESS_HTTP_PORT, INGRESS_HTTPS_PORT = "KAJITORI_INGRESS_HTTP_PORT", "KAJITORI_INGRESS_HTTPS_PORT"
+"""The variables with the Ingress's ports on the loopback, which `kajitori test --containers` sets."""
 POD_TOKEN = Path("/var/run/secrets/kubernetes.io/serviceaccount/token")
 """It is there if the tests run in a pod."""
 _PYTHON_PATH = str(Path(__file__).with_name("python_path"))
 
 _OVERRIDES = (
     "KAJITORI_NAME",
+    *(INGRESS_HTTP_PORT, INGRESS_HTTPS_PORT),
     # in-cluster configuration, in every client library
     *("KUBERNETES_SERVICE_", "KUBERNETES_PORT"),
     # client-go and fabric8
