@@ -6,7 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from kajitori.app.commands import trust
 from kajitori.cluster.host import bundled_programs, service_unit
+from kajitori.cluster.host.user import invoking_user
 from kajitori.cluster.sandbox.network import redirect
 from kajitori.images import archive_input, buildkit
 from kajitori.kit.errors import CommandError
@@ -33,7 +35,6 @@ STATUS_NOT_NEEDED = {
     "images/repair.py:is_unchanged": "find fails at directories that the user cannot read, and prints the others",
     "kit/system/foreground.py:running": "the caller gets the process",
     "kit/system/inspection.py:read_usage": "ps fails for a process that has ended, and no output is an unknown usage",
-    "kit/system/processes.py:start_time": "ps fails for a process that has ended",
     "kubelet/node/logind.py:announcements": "every exit is an error",
     "kubelet/node/logind.py:delay": "it runs as long as the lock is held",
     "kubelet/runtime/ctr.py:_ask_version": "no output is an unknown version",
@@ -56,6 +57,7 @@ OPERATIONS = [
     Operation(lambda path: archive_input._unzstd(path, None, None), EOFError, "zstd"),
     Operation(lambda _: buildkit._probe("buildctl"), buildkit.Unusable, "buildctl"),
     Operation(lambda _: service_unit._systemctl("start"), CommandError, "systemctl"),
+    Operation(lambda _: trust._run(("mkcert",), invoking_user()), CommandError, "mkcert"),
     Operation(lambda _: logind._reload(), OSError, "systemctl"),
     Operation(
         lambda path: bundled_programs._version(path / "bin/envoy"), OSError, "envoy", {"envoy": "echo version: v1.2.3"}

@@ -17,13 +17,6 @@ say "images (built once, then cached)"
 
 say "manifests"
 kubectl apply -f manifests/settings.yaml >&2
-if ! kubectl -n notes get secret notes-tls >/dev/null 2>&1; then
-    keys=$(mktemp -d)
-    trap 'rm -rf "$keys"' EXIT
-    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 365 -subj /CN=notes.localhost \
-        -addext subjectAltName=DNS:notes.localhost -keyout "$keys/key" -out "$keys/certificate" 2>/dev/null
-    kubectl -n notes create secret tls notes-tls --cert "$keys/certificate" --key "$keys/key" >&2
-fi
 if [ "${NOTES_DATABASE:-inside}" = outside ]; then
     kubectl apply -f external-database/database.yaml >&2
 else

@@ -1,13 +1,10 @@
-# `./run demo` makes the certificate and keeps it in the Secret notes-tls.
+# A host under .localhost gets a certificate from the local CA: see `kajitori certificates trust`.
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
   name: notes
   namespace: notes
 spec:
-  tls:
-    - hosts: [notes.localhost]
-      secretName: notes-tls
   rules:
     - host: notes.localhost
       http:

@@ -1,6 +1,7 @@
 """The controller over a whole API server, in virtual time, with an Envoy that serves nobody."""
 
 import json
+import shutil
 from pathlib import Path
 from typing import Any
 from unittest.mock import AsyncMock
@@ -11,7 +12,9 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from kajitori.api.kinds.networking import INGRESS
 from kajitori.api.meta import ObjectKey
 from kajitori.client.interface import PatchType
+from kajitori.network.envoy.control.local_certificates import CHECK_S
 from kajitori.network.envoy.process.log_rotation import SIZE_MAX
+from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import EnvoyResources
 from kajitori.network.envoy.xds.stream import CLUSTERS, ENDPOINTS, LISTENERS
 from kajitori.network.errors import NetworkError
@@ -36,6 +39,35 @@ async def test_a_new_agent_is_ready_though_nothing_has_changed(tmp_path: Path, m
         assert bench.controller.ready.is_set()
         found = await bench.plane.client.get(INGRESS, "shop", "default")
         assert found["status"]["loadBalancer"]["ingress"] == [{"ip": "192.0.2.1"}]
+
+
+async def test_the_status_has_forwarded_ports(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_controller(tmp_path, monkeypatch) as bench:
+        await bench.stop()
+        bench.start(is_forwarded=True, listen=ListenConfig(http_port=18080, https_port=18443))
+        await bench.add("shop")
+        await bench.plane.virtual.advance(5)
+        found = await bench.plane.client.get(INGRESS, "shop", "default")
+        ports = [{"port": 18080, "protocol": "TCP"}, {"port": 18443, "protocol": "TCP"}]
+        assert found["status"]["loadBalancer"]["ingress"] == [
+            {"ip": "192.0.2.1"},
+            {"hostname": "localhost", "ports": ports},
+        ]
+
+
+async def test_envoy_gets_a_new_certificate_for_a_new_local_ca(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_controller(tmp_path, monkeypatch) as bench:
+        await bench.stop()
+        bench.start(local_ca=tmp_path / "ca")
+        await bench.add("shop")
+        await bench.plane.virtual.advance(5)
+        before = bench.controller.served()
+        shutil.rmtree(tmp_path / "ca")
+        await bench.plane.virtual.advance(CHECK_S + 1)
+        after = bench.controller.served()
+        assert before and after and len(after.certificates) == 1
+        assert after.certificates != before.certificates
+        assert after.listeners == before.listeners, "connections would end"
 
 
 async def test_envoy_keeps_certificates_while_a_new_agent_loads_them(

@@ -1,5 +1,7 @@
 """Table columns of services, endpoints, ingresses and addresses."""
 
+from collections.abc import Sequence
+
 from kajitori.api.columns.cells import (
     AGE,
     NAME,
@@ -114,13 +116,16 @@ INGRESS = (
 )
 
 
+def describe_gateway_on_host(gateway: Object, own_addresses: Sequence[str], hosts: HostAddresses) -> str:
+    """Return where the host reaches the Gateway's listeners; "" if none is forwarded."""
+    ports = [(e["port"], "UDP" if e["protocol"] == "UDP" else "TCP") for e in at(gateway, "spec.listeners", ())]
+    return hosts.describe(Place(address, *port) for address in own_addresses[:1] for port in ports)
+
+
 def cells_on_host(obj: Object, hosts: HostAddresses) -> dict[str, str]:
     """Return the cells of an Ingress or a Gateway that differ for the host, by the name of their column."""
     if obj.get("kind") == "Gateway":
-        ports = [(e["port"], "UDP" if e["protocol"] == "UDP" else "TCP") for e in at(obj, "spec.listeners", ())]
-        address = hosts.describe(
-            Place(e["value"], *port) for e in at(obj, "status.addresses", ())[:1] for port in ports
-        )
+        address = describe_gateway_on_host(obj, [each["value"] for each in at(obj, "status.addresses", ())], hosts)
         return {"Address": address} if address else {}
     own = hosts.find_ingress_places(obj)
     places = [place for scheme, place in own.items() if scheme == "http" or at(obj, "spec.tls")]

@@ -17,7 +17,7 @@ FORWARDED_PORTS = "kajitori.io/forwarded-ports"
 INGRESS_PORTS = "kajitori.io/ingress-ports"
 """The annotation of each machine's first Node: `http=80 https=443`, perhaps with `virtual-ip=IP`, or `none`."""
 FORWARDED = "kajitori.io/Forwarded"
-"""The condition of a Service whose message `kubectl get service` shows as the external address."""
+"""The condition of a Service or a Gateway whose message `kubectl get` shows as the address."""
 LOOPBACK = "127.0.0.1"
 _FORWARD = re.compile(r"([0-9a-f.:]{2,45}):([0-9]{1,5})/(TCP|UDP)=(?:([0-9a-f.:]{2,45}):)?([0-9]{1,5})")
 _SCHEME = re.compile(r"(https?)=([0-9]{1,5})")

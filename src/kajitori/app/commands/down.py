@@ -13,6 +13,8 @@ from kajitori.cluster.datadir import data_dir
 from kajitori.cluster.datadir.backups import describe_purged_backups
 from kajitori.cluster.datadir.known_clusters import describe_clusters, existing_clusters
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.local_ca_files import remove_unused_local_ca
+from kajitori.cluster.datadir.locations import clusters_dir
 from kajitori.cluster.datadir.locks import (
     LOOKING_S,
     hold_host,
@@ -117,6 +119,9 @@ def down(  # noqa: C901
         left = data_dir.remove(layout, keep_record=bool(failure), keep_volumes=keep_volumes)
     if failure:
         raise CommandError(f"the cluster in {root} was not stopped completely: {failure}; run this again")
+    if purge:
+        with suppress(RuntimeError):  # the user may have no home directory
+            remove_unused_local_ca(clusters_dir())
     return Stopped(time.monotonic() - began, layout.volumes if purge and layout.volumes.exists() else None, left)
 
 

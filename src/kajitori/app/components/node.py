@@ -34,6 +34,7 @@ from kajitori.cluster.credentials.access import access_of, client_of
 from kajitori.cluster.credentials.identities import DNS, INGRESS, PROXY
 from kajitori.cluster.datadir.cluster_network import cluster_network
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.local_ca_files import local_ca_dir
 from kajitori.cluster.datadir.node_options import taints_of
 from kajitori.cluster.datadir.record import ClusterRecord, require_record
 from kajitori.cluster.datadir.sandbox import this_sandbox
@@ -439,9 +440,9 @@ class _Node:
         client = self._client(INGRESS)
         cache = Cache(client, self._clock)
         config = ingress_config(self._layout, self._record, self._name)
-        gateways = Gateways(
-            gateway_config(self._record, self._name), client, cache, self._clock, self._kernel, self._problems
-        )
+        config = replace(config, local_ca=local_ca_dir(), is_forwarded=self._forwarded is not None)
+        of_gateways = replace(gateway_config(self._record, self._name), local_ca=config.local_ca)
+        gateways = Gateways(of_gateways, client, cache, self._clock, self._kernel, self._problems)
         controller = IngressController(config, client, cache, self._clock, self._kernel, gateways, self._problems)
         metrics = EnvoyMetrics(controller.envoy.admin, self._clock, controller.served, self._name)
         self._waited.append(self._components.settled("the Ingress", controller.ready))

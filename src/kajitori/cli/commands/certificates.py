@@ -30,13 +30,13 @@ _JSON_TERMS |= {"self-signed": "itself"}
 @click.group(
     cls=Group,
     invoke_without_command=True,
-    examples=("kajitori certificates", "kajitori certificates rotate-ca"),
+    examples=("kajitori certificates", "kajitori certificates rotate-ca", "kajitori certificates trust"),
 )
 @cluster_options
 @output_option
 @click.pass_context
 def certificates(context: click.Context, output: str) -> None:
-    """List certificates and their expiry, or rotate the CAs.
+    """List certificates and their expiry, rotate the CAs, or trust the local CA.
 
     Without a command, list certificates with subject, issuer, expiry and renewal. The exit code is 1 if one has
     expired, or expires soon and is not renewed automatically.
@@ -96,3 +96,21 @@ def rotate_ca(data_dir: Path, without: tuple[str, ...]) -> None:
 
     run_rotate_ca(data_dir, without)
     progress("done; replace copies of the kubeconfig with `kajitori kubeconfig` or `kajitori kubeconfig --merge`")
+
+
+@certificates.command("trust")
+@click.option("--browsers-only", is_flag=True, help="Leave out the system's trust store, which needs sudo.")
+@click.option("--remove", is_flag=True, help="Remove the CA from the trust stores.")
+def trust(browsers_only: bool, remove: bool) -> None:
+    """Trust the CA of hosts under .localhost and .test.
+
+    Add the local CA to the trust stores of Chromium, Firefox and the system, and print the path of its certificate. It
+    can sign no other names. All your clusters on this machine share it; for those that you start with sudo, run this
+    with sudo. Needs mkcert and certutil.
+    """
+    require_linux("Trusting the local CA")
+    from kajitori.app.commands.trust import change_trust
+
+    certificate = change_trust(is_trusted=not remove, with_system=not browsers_only)
+    progress(f"the local CA is {'no longer' if remove else 'now'} trusted; restart your browser")
+    click.echo(certificate)

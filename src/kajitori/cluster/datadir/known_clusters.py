@@ -6,6 +6,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.local_ca_files import LOCAL_CA
 from kajitori.cluster.datadir.locations import cluster_name, clusters_dir, is_cluster_name, usual_data_dir
 from kajitori.kit.lists import list_first
 from kajitori.kit.system.console import quoted
@@ -19,7 +20,7 @@ def registered(clusters: Path) -> dict[Path, str]:
     with suppress(FileNotFoundError):
         for entry in sorted(clusters.iterdir()):  # the hidden links come first, so a name replaces ""
             with suppress(OSError):
-                if entry.is_dir():
+                if entry.is_dir() and not entry.name.startswith(LOCAL_CA):  # also its drafts
                     found[entry.resolve()] = "" if entry.name.startswith(".") else entry.name
     return found
 

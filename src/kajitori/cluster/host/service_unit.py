@@ -34,6 +34,7 @@ _INHERITED = (
     "PATH",
     "SSL_CERT_FILE",
     "SSL_CERT_DIR",
+    "KAJITORI_CLUSTERS_DIR",
     "KAJITORI_ENVOY",
     shortcuts.VARIABLE,
     *_PROXIES,

@@ -5,6 +5,7 @@ from pathlib import Path
 
 from kajitori.cluster.datadir.known_clusters import registered
 from kajitori.cluster.datadir.layout import Layout
+from kajitori.cluster.datadir.local_ca_files import remove_unused_local_ca
 from kajitori.cluster.datadir.locations import cluster_name, clusters_dir
 from kajitori.kit.errors import CommandError
 
@@ -41,4 +42,5 @@ def unregister(clusters: Path, data_dir: Path) -> None:
         for entry in clusters.iterdir():
             if entry.is_symlink() and entry.readlink() == data_dir:
                 entry.unlink()
+        remove_unused_local_ca(clusters)
         clusters.rmdir()  # if it is empty

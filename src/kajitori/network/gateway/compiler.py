@@ -4,18 +4,19 @@ output.
 A change of one route costs the work on that route: the others are remembered.
 """
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
 from kajitori.api.meta import Object, ObjectKey, key_of
+from kajitori.network.envoy.resources.certificates import Certificate, limit_local_hosts
 from kajitori.network.envoy.resources.clusters import Upstream, endpoints_of
 from kajitori.network.gateway.addresses import Allocation
 from kajitori.network.gateway.attachments import parents_of
 from kajitori.network.gateway.backends import Backends
 from kajitori.network.gateway.envoy_listeners import Streams, envoy_listeners
 from kajitori.network.gateway.grants import Grants
-from kajitori.network.gateway.listeners import read_entrances
+from kajitori.network.gateway.listeners import local_listeners, namespaces_of_hosts, read_entrances
 from kajitori.network.gateway.model import Conditions, Entrance, GatewayObjects, Lookups, Named, age
 from kajitori.network.gateway.route_compiler import Outcome, compile_route
 from kajitori.network.gateway.virtual_hosts import Site
@@ -72,6 +73,8 @@ class Compiler:
         found = Compiled(entrances, routes, list(backends.policies.statuses()))
         listeners = (one for entrance in entrances.values() for one in entrance.all_listeners)
         self._sites = {id(one): self._sites.get(id(one), Site(one)).emptied() for one in listeners}
+        if world.local_certificate:
+            _certify_route_hosts(found, world.local_certificate)
         _add_listeners(found, addresses, self._sites)
         used = set[str]().union(*(outcome.clusters for outcome in routes.values()))
         found.clusters = {name: backends.clusters[name] for name in sorted(used)}
@@ -98,6 +101,27 @@ class Compiler:
                     entry = state, compile_route(route, kind, parents, backends, rejected)
                 self._known[name] = entry
         return {name: outcome for name, (_, outcome) in self._known.items() if outcome.parents}
+
+
+def _certify_route_hosts(found: Compiled, issue: Callable[[str], Certificate | str]) -> None:
+    """Give each local listener certificates for the hosts of its routes. Its wildcard certificate covers only one
+    label, and clients reject one such as `*.localhost`."""
+    listeners = [one for one in local_listeners(found.entrances.values()) if one.is_served]
+    if not listeners:
+        return
+    namespaces = namespaces_of_hosts(listeners)
+    hosts: dict[int, set[str]] = {id(one): set() for one in listeners}
+    for (_, key), outcome in found.routes.items():
+        attached = [(one, host) for one, host, _ in outcome.routes]
+        attached += [(one, host) for one, shared, _ in outcome.shares for host in shared]
+        for one, host in attached:
+            if id(one) in hosts and host != one.host:
+                namespaces.setdefault(host, key.namespace)
+                hosts[id(one)].add(host)
+    allowed = limit_local_hosts(namespaces)
+    for one in listeners:
+        issued = map(issue, sorted(hosts[id(one)] & allowed))
+        one.certificates[1:] = [each for each in issued if isinstance(each, Certificate)]
 
 
 def _add_listeners(found: Compiled, addresses: Mapping[ObjectKey, Allocation], sites: Mapping[int, Site]) -> None:

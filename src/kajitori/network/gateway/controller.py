@@ -1,18 +1,21 @@
 """Watches the Gateway API objects, writes their statuses, and passes Envoy's resources to the Ingress controller, which
 runs Envoy."""
 
+import asyncio
 import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
+from pathlib import Path
 
 from kajitori.api.errors import AlreadyExists, Conflict, Invalid, NotFound, StatusError
 from kajitori.api.gateway import kinds
 from kajitori.api.gateway.definitions import GATEWAY_CLASS
-from kajitori.api.kinds.core import CONFIG_MAP, NAMESPACE, SERVICE
-from kajitori.api.meta import Object, ObjectKey, key_of
+from kajitori.api.kinds.core import CONFIG_MAP, NAMESPACE, NODE, SERVICE
+from kajitori.api.meta import Object, ObjectKey, annotations_of, key_of
 from kajitori.api.objects.exposure import is_internal
+from kajitori.api.objects.forwarded_ports import FORWARDED_PORTS, HostAddresses
 from kajitori.api.times import timestamp
 from kajitori.client.cache import Cache
 from kajitori.client.events import EventRecorder
@@ -22,6 +25,7 @@ from kajitori.kit.clock import Clock, within
 from kajitori.kit.duty import Duty, Problems
 from kajitori.network.envoy.control.acceptance import Acceptance
 from kajitori.network.envoy.control.events import NoticeEvents
+from kajitori.network.envoy.control.local_certificates import LocalCertificates
 from kajitori.network.envoy.control.peers import PeerAddresses
 from kajitori.network.envoy.control.secrets import Secrets
 from kajitori.network.envoy.resources.clusters import moved_endpoints
@@ -64,6 +68,8 @@ class GatewayConfig:
     """The ports of the Ingresses."""
     node_name: str = ""
     interval_s: float = 0.05
+    local_ca: Path | None = None
+    """The directory of the CA for local hosts. Without it, they get no certificates."""
 
 
 class Gateways:
@@ -95,6 +101,8 @@ class Gateways:
         self._slices = ServiceSlices(cache)
         self._secrets = Secrets(cache, self.note, one_by_one=not config.pools)
         self._others = PeerAddresses(cache, config.node_name) if config.pools else None
+        self._nodes = cache.informer(NODE) if config.pools else None
+        self._local = LocalCertificates(config.local_ca, "Gateway", clock, problems) if config.local_ca else None
         self._config_maps = SingleObjects(cache, CONFIG_MAP, self.note)
         """Those with CAs."""
         self._tellings = Changes(clock, config.interval_s)
@@ -153,11 +161,16 @@ class Gateways:
         endings.append(self._namespaces.subscribe(self._note_namespace))
         if self._others is not None:
             endings.append(self._others.subscribe(self._tellings.mark))
+        if self._nodes is not None:
+            endings.append(self._nodes.subscribe(self._note_node))
         if self._kernel is not None:
             endings.append(self._kernel.subscribe(self._refresh_addresses))
         self.note()
         try:
-            await self._tellings.follow(self._write_statuses, _RETRY, self._publishing)
+            async with asyncio.TaskGroup() as group:
+                group.create_task(self._tellings.follow(self._write_statuses, _RETRY, self._publishing))
+                if self._local is not None:
+                    group.create_task(self._local.run(self.note))
         finally:
             for end in endings:
                 end()
@@ -181,6 +194,10 @@ class Gateways:
     def _note_namespace(self, kind: str, new: Object, old: Object | None) -> None:
         if old is None or kind == "DELETED" or new["metadata"].get("labels") != old["metadata"].get("labels"):
             self.note()
+
+    def _note_node(self, kind: str, new: Object, old: Object | None) -> None:
+        if old is not None and annotations_of(new).get(FORWARDED_PORTS) != annotations_of(old).get(FORWARDED_PORTS):
+            self._tellings.mark()
 
     async def _make_class(self) -> None:
         failures = 0
@@ -239,6 +256,8 @@ class Gateways:
         if not pools:
             self._secrets.want(found.secrets)
         self._config_maps.want(found.config_maps)
+        if self._local is not None:
+            self._local.retain(found.certificates)
         self._tellings.mark()
         return found
 
@@ -286,6 +305,7 @@ class Gateways:
             config_map=self._config_maps.get,
             rejected={name: reason for name, (_, reason) in self._rejected.items()},
             has_retries=self._experimental.has_retries,
+            local_certificate=self._local.find if self._local else None,
         )
 
     async def _write_statuses(self) -> None:
@@ -302,7 +322,8 @@ class Gateways:
         if (again_s := self._notice_events.report(notices)) is not None:
             self._tellings.mark_in(again_s)
         now = timestamp(self._clock.now())
-        changed = statuses(world, compiled, GatewayAddresses(given, machines, whole), now)
+        on_host = HostAddresses(self._nodes.list() if self._nodes else ())
+        changed = statuses(world, compiled, GatewayAddresses(given, machines, whole, on_host), now)
         await self._writes.make(
             {(each.resource.kind, key_of(each.document)): partial(self._write, each) for each in changed}
         )

@@ -10,7 +10,12 @@ from kajitori.api.gateway import kinds
 from kajitori.api.meta import Object, ObjectKey, key_of, labels_of, name_of
 from kajitori.api.objects.exposure import is_internal
 from kajitori.api.selectors import from_label_selector
-from kajitori.network.envoy.resources.certificates import read_certificate
+from kajitori.network.envoy.resources.certificates import (
+    Certificate,
+    describe_local_limit,
+    limit_local_hosts,
+    read_certificate,
+)
 from kajitori.network.gateway.client_certificates import read_own, read_validation
 from kajitori.network.gateway.grants import Grants
 from kajitori.network.gateway.model import (
@@ -59,11 +64,36 @@ def read_entrances(world: GatewayObjects, grants: Grants) -> dict[ObjectKey, Ent
                 for listener in listeners:
                     listener.conditions["Accepted"] = "False", "UnsupportedValue", exposure
             parent.sets[key] = listener_set, listeners
+    if world.local_certificate:
+        _add_local_certificates(found.values(), world.local_certificate)
     for entrance in found.values():
         _find_conflicts(entrance)
         for listener in entrance.all_listeners:
             _conclude(listener)
     return found
+
+
+def local_listeners(entrances: Iterable[Entrance]) -> list[Listener]:
+    return [one for entrance in entrances for one in entrance.all_listeners if one.wants_local_certificate]
+
+
+def namespaces_of_hosts(listeners: Sequence[Listener]) -> dict[str, str]:
+    """Return the namespace of the first listener for each host."""
+    namespaces: dict[str, str] = {}
+    for listener in listeners:
+        namespaces.setdefault(listener.host, listener.owner[1].namespace)
+    return namespaces
+
+
+def _add_local_certificates(entrances: Iterable[Entrance], issue: Callable[[str], Certificate | str]) -> None:
+    listeners = local_listeners(entrances)
+    allowed = limit_local_hosts(namespaces_of_hosts(listeners))
+    for listener in listeners:
+        found = issue(listener.host) if listener.host in allowed else describe_local_limit(listener.host)
+        if isinstance(found, str):
+            listener.conditions.setdefault("ResolvedRefs", ("False", "InvalidCertificateRef", found))
+        else:
+            listener.certificates.append(found)
 
 
 def is_internal_gateway(gateway: Object, classes: Iterable[Object]) -> bool:
@@ -135,7 +165,7 @@ def _read(
 def _read_certificates(listener: Listener, world: GatewayObjects, grants: Grants) -> Iterable[Condition]:
     kind, owner = listener.owner
     references = (listener.document.get("tls") or {}).get("certificateRefs") or ()
-    if not references:
+    if not references and not (world.local_certificate and listener.wants_local_certificate):
         yield "False", "InvalidCertificateRef", "the listener has no certificate: name a Secret in tls.certificateRefs"
     for reference in references:
         key = ObjectKey(reference.get("namespace") or owner.namespace, reference["name"])

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from kajitori.api.gateway import kinds
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.api.objects.exposure import is_internal
-from kajitori.network.envoy.resources.certificates import Certificate
+from kajitori.network.envoy.resources.certificates import Certificate, is_local_host
 
 Condition = tuple[str, str, str]
 """Status, reason and message."""
@@ -47,6 +47,8 @@ class GatewayObjects:
     """Routes and Gateways that Envoy does not take, with its reason."""
     has_retries: bool = False
     """Whether the installed CRD of HTTPRoutes has the field `retry`."""
+    local_certificate: Callable[[str], Certificate | str] | None = None
+    """Returns the local CA's certificate for a host, or the reason why there is none. None without such a CA."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,6 +100,12 @@ class Listener:
         """Whether connections are decrypted here."""
         mode = (self.document.get("tls") or {}).get("mode") or "Terminate"
         return self.protocol == HTTPS or (self.protocol == TLS and mode == "Terminate")
+
+    @property
+    def wants_local_certificate(self) -> bool:
+        """Whether the listener decrypts for a local host, and names no Secret."""
+        has_references = bool((self.document.get("tls") or {}).get("certificateRefs"))
+        return self.terminates and is_local_host(self.host) and not has_references
 
     @property
     def transport(self) -> str:

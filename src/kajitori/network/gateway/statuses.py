@@ -4,8 +4,10 @@ import copy
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
+from kajitori.api.columns.networks import describe_gateway_on_host
 from kajitori.api.gateway import kinds
 from kajitori.api.meta import Object, ObjectKey, key_of, set_condition, status_of
+from kajitori.api.objects.forwarded_ports import FORWARDED, HostAddresses
 from kajitori.api.resource import Resource
 from kajitori.network.gateway.addresses import Allocation
 from kajitori.network.gateway.compiler import Compiled
@@ -66,7 +68,8 @@ ADDRESSES_MAX, ANCESTORS_MAX = 16, 16
 more."""
 
 
-_PASSING = ("ResolvedRefs", "InsecureFrontendValidationMode")
+_NOT_FORWARDED = HostAddresses(())
+_PASSING = ("ResolvedRefs", "InsecureFrontendValidationMode", FORWARDED)
 """Conditions that a Gateway has only while they mean something."""
 
 
@@ -86,6 +89,7 @@ class GatewayAddresses:
     given: Mapping[ObjectKey, Allocation]
     machines: tuple[str, ...] = ()
     whole: Collection[ObjectKey] = ()
+    on_host: HostAddresses = _NOT_FORWARDED
 
 
 def statuses(world: GatewayObjects, compiled: Compiled, places: GatewayAddresses, now: str) -> Iterator[StatusUpdate]:
@@ -139,6 +143,8 @@ def _of_gateway(entrance: Entrance, places: GatewayAddresses, now: str) -> Statu
     if parameters := (gateway["spec"].get("infrastructure") or {}).get("parametersRef"):
         said = f"parameters of kind {parameters['kind']} are not supported"
         conditions["Accepted"] = "False", "InvalidParameters", said
+    if forwarded := describe_gateway_on_host(gateway, given.addresses, places.on_host):
+        conditions[FORWARDED] = "True", "PortForwarded", forwarded
     before = status_of(gateway)
     present = [c for c in before.get("conditions") or () if c["type"] in conditions or c["type"] not in _PASSING]
     status = _set({**before, "conditions": present}, conditions, gateway, now)

@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 
 from kajitori.api.kinds.networking import DEFAULT_CERTIFICATE
 from kajitori.api.meta import Object, ObjectKey, key_of
-from kajitori.network.envoy.resources.certificates import covers
+from kajitori.network.envoy.resources.certificates import covers, is_local_host
 from kajitori.network.envoy.resources.clusters import Upstream
 from kajitori.network.envoy.resources.filters import AUTH_CLUSTER, auth_cluster
 from kajitori.network.envoy.resources.listeners import ListenConfig
@@ -48,6 +48,8 @@ class Compiler:
         self._with_tls: dict[ObjectKey, Known] = {}
         self._passed: dict[str, PassthroughHost] = {}
         self._clients: dict[str, ClientAuth] = {}
+        self._local: dict[str, ObjectKey] = {}
+        """Local hosts, each with its oldest Ingress."""
         self._ports: Ports | None = None
         self._are_ports_stale = False
 
@@ -122,9 +124,16 @@ class Compiler:
         _put(self._hosts, name, None if after == _NO_HOST else after)
         _put(self._passed, name, after.passed)
         _put(self._clients, name, after.client)
+        if lookup.local_certificate and is_local_host(name):
+            self._note_local_host(name, after)
         self._needs.replace(name, before.needs, after.needs, lookup)
         self._are_ports_stale |= (before.passed, before.client) != (after.passed, after.client)
         return (before.rules, before.passed) != (after.rules, after.passed)
+
+    def _note_local_host(self, name: str, host: Host) -> None:
+        oldest = min({rule.owner for rule in host.rules}, key=lambda key: self._readings.known[key].rank, default=None)
+        self._are_ports_stale |= self._local.get(name) != oldest
+        _put(self._local, name, oldest)
 
     def _plan_by_path(self, name: str, lookup: Lookup) -> Host | None:
         """None for a host that is small, or whose paths depend on each other."""
@@ -154,7 +163,8 @@ class Compiler:
             return before, set()
         by_rank = sorted(self._with_tls.values(), key=lambda known: known.rank)
         entries = [entry for known in by_rank for entry in known.reading.tls]
-        self._ports = compile_ports(entries, self._passed, self._clients, lookup, self._config)
+        local = dict(sorted(self._local.items(), key=lambda each: (self._readings.known[each[1]].rank, each[0])))
+        self._ports = compile_ports(entries, self._passed, self._clients, local, lookup, self._config)
         self._are_ports_stale = False
         names = self._ports.secure_hosts ^ (before.secure_hosts if before else frozenset())
         return self._ports, {host for host in self._hosts if covers(names, host)} - {_DEFAULT} if names else set()

@@ -23,6 +23,7 @@ from kajitori.kit.toggle import Toggle
 from kajitori.network.envoy.control.acceptance import Acceptance, short
 from kajitori.network.envoy.control.events import NoticeEvents
 from kajitori.network.envoy.control.failing_requests import FailingRequests
+from kajitori.network.envoy.control.local_certificates import LocalCertificates
 from kajitori.network.envoy.control.secrets import Secrets
 from kajitori.network.envoy.control.source import Source
 from kajitori.network.envoy.process.directory import fallback_certificate, prepare
@@ -82,6 +83,10 @@ class IngressConfig:
     reads_all_certificates: bool = True
     """Whether the identity may watch all certificates at once, and not only each one that an Ingress names."""
     envoy_group: int | None = None
+    local_ca: Path | None = None
+    """The directory of the CA for local hosts. Without it, they get no certificates."""
+    is_forwarded: bool = False
+    """Whether the cluster is in a sandbox, whose host has the two ports on its loopback."""
     interval_s: float = 0.02
     """The least time between two changes; a change after a quiet spell is written at once. It is short,
     because until Envoy knows that a pod is leaving, it may still send the pod a request that must not be repeated."""
@@ -115,6 +120,7 @@ class IngressController:
         self._services = cache.informer(SERVICE)
         self._secrets = Secrets(cache, self._note_object, one_by_one=not config.reads_all_certificates)
         self._certificates: dict[ObjectKey, tuple[str, Certificate | str]] = {}
+        self._local = LocalCertificates(config.local_ca, INGRESS.kind, clock, problems) if config.local_ca else None
         self._config_maps = SingleObjects(cache, CONFIG_MAP, self._note_object)
         self._slices = ServiceSlices(cache)
         self._resolver = Resolver(clock, self._note_name, prefers_ipv6=":" in config.listen.addresses[0])
@@ -131,8 +137,9 @@ class IngressController:
         self._status: IngressStatusController | None = None
         if own := config.status_addresses:
             name, is_outside = config.node_name, config.is_outside
+            ports = (config.listen.http_port, config.listen.https_port) if config.is_forwarded else ()
             self._status = IngressStatusController(
-                client, cache, clock, name, own, is_outside=is_outside, virtual_ip=config.virtual_ip
+                client, cache, clock, name, own, is_outside=is_outside, virtual_ip=config.virtual_ip, forwarded=ports
             )
         self._rejections: Rejections[str] = Rejections()
         owners: dict[str, tuple[Resource, Callable[[ObjectKey], Object | None]]] = {
@@ -201,6 +208,8 @@ class IngressController:
                 group.create_task(self._resolver.run())
                 group.create_task(keep_log_small(self._config.directory, self.envoy.admin, self._clock, self._rotating))
                 group.create_task(self._failing.run(self._config.directory, self.envoy.admin))
+                if self._local is not None:
+                    group.create_task(self._local.run(self._note_local_certificates))
                 if self._status is not None:
                     group.create_task(self._status.run())
         finally:
@@ -244,6 +253,10 @@ class IngressController:
 
     def _note_object(self, kind: str, found: Object, old: Object | None) -> None:
         self._changed.add(key_of(found))
+        self._note()
+
+    def _note_local_certificates(self) -> None:
+        self._changed.add(DEFAULT_CERTIFICATE)  # they stand in for it
         self._note()
 
     def _note_name(self, name: str) -> None:
@@ -316,6 +329,8 @@ class IngressController:
         self._resources, self._compiler, self._served_streams = resources, compiler, streams
         for key in self._certificates.keys() - resources.secrets:
             del self._certificates[key]
+        if self._local is not None:
+            self._local.retain(resources.certificates)
         self._whole = False
         self.on_written()
         if self._feed.write(resources):
@@ -376,6 +391,7 @@ class IngressController:
             self._certificates,
             config_map,
             self._config.cluster_domain,
+            self._local.find if self._local else None,
         )
 
     def _compile_streams(self) -> Streams:

@@ -1,7 +1,7 @@
 """Shows users where their Ingress is served: status.loadBalancer.ingress."""
 
 import logging
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.kinds.networking import INGRESS
@@ -11,13 +11,17 @@ from kajitori.client.interface import Client, Disconnected, PatchType
 logger = logging.getLogger(__name__)
 
 
-def wanted_status(addresses: Iterable[str]) -> list[Object]:
-    return [{"ip": address} for address in addresses]
+def wanted_status(addresses: Iterable[str], forwarded: Sequence[int] = ()) -> list[Object]:
+    """An Ingress has no conditions, so the `forwarded` ports on a sandbox's host are a last entry, without an `ip`."""
+    entries: list[Object] = [{"ip": address} for address in addresses]
+    if forwarded:
+        entries.append({"hostname": "localhost", "ports": [{"port": port, "protocol": "TCP"} for port in forwarded]})
+    return entries
 
 
 def has_status(ingress: Object, wanted: list[Object]) -> bool:
     found = (status_of(ingress).get("loadBalancer") or {}).get("ingress") or []
-    return [{"ip": entry.get("ip")} for entry in found] == wanted
+    return [{name: value for name, value in entry.items() if value} for entry in found] == wanted
 
 
 async def write_status(client: Client, ingress: Object, wanted: list[Object]) -> bool:

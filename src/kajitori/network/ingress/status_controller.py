@@ -36,8 +36,10 @@ class IngressStatusController:
         *,
         is_outside: bool = False,
         virtual_ip: str = "",
+        forwarded: Sequence[int] = (),
     ) -> None:
-        """With `is_outside`, the machine's addresses take the place of `own`, once its Node has them."""
+        """With `is_outside`, the machine's addresses take the place of `own`, once its Node has them. `forwarded`
+        are the HTTP and the HTTPS port on the host of a sandbox."""
         self._client = client
         self._duty = Duty("publishing the addresses of Ingresses", logger, clock)
         self._ingresses = OwnIngresses(cache)
@@ -48,6 +50,7 @@ class IngressStatusController:
         self._own = tuple(own)
         self._virtual = (virtual_ip,) if virtual_ip else ()
         self._is_outside = is_outside
+        self._forwarded = forwarded
         self._changes = Changes(clock, _INTERVAL_S)
         self._writes = Writes[ObjectKey](clock, self._changes)
 
@@ -66,7 +69,7 @@ class IngressStatusController:
         own = self._own
         if self._is_outside:
             own = await self._others.own() or own
-        wanted = wanted_status(dict.fromkeys((*self._virtual, *own, *await self._others.find())))
+        wanted = wanted_status(dict.fromkeys((*self._virtual, *own, *await self._others.find())), self._forwarded)
         ours = self._ingresses.ours
         keys = self._due if wanted == self._wanted else sorted(ours)
         self._wanted = wanted

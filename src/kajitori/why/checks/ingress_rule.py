@@ -35,7 +35,7 @@ from kajitori.why.view import View
     ),
     tls_host=Text(
         "NoCertificate",
-        "its tls section lists {listed}, but its rule is for {host}, which gets the default certificate",
+        "its tls section lists {listed}, but its rule is for {host}, which does not get that certificate",
         "use the same host in both",
     ),
 )

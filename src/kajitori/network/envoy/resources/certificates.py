@@ -5,7 +5,8 @@ import binascii
 import datetime
 import hashlib
 import re
-from collections.abc import Iterable
+from collections import Counter
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
@@ -16,6 +17,9 @@ if TYPE_CHECKING:
     from cryptography.x509 import Certificate as X509Certificate
 
 Resource = dict[str, Any]
+LOCAL_DOMAINS = ("localhost", "test")
+"""Nobody can register a name below these (RFC 6761), so the local CA may sign any."""
+LOCAL_HOSTS_MAX, LOCAL_HOSTS_OF_NAMESPACE_MAX = 256, 64
 _HOST = re.compile(r"(\*\.)?[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*")
 _PLAIN_SUBJECT = re.compile(r"(?:(?:cn|o|ou|c|l|st|dc|emailaddress)=(?:[a-z0-9 ._@*/:()'&-]|\\,)+(?:,|$))+")
 
@@ -59,6 +63,30 @@ def read_certificate(secret: Object | None) -> Certificate | str:
 def covers(names: Iterable[str], host: str) -> bool:
     """Whether one of a certificate's names covers this host; a wildcard stands for one label (RFC 6125)."""
     return host in names or f"*.{host.partition('.')[2]}" in names
+
+
+def is_local_host(host: str) -> bool:
+    """Whether the host, which may be a wildcard, is one of the local domains or is below one."""
+    return host.rpartition(".")[2] in LOCAL_DOMAINS
+
+
+def limit_local_hosts(namespaces: Mapping[str, str]) -> set[str]:
+    """Return the hosts that get a local certificate. `namespaces` has that of each host, and the oldest host first.
+
+    The namespaces take turns, so that one with many hosts leaves certificates for the others.
+    """
+    counts = Counter[str]()
+    turns: dict[str, int] = {}
+    for host, namespace in namespaces.items():
+        counts[namespace] += 1
+        if counts[namespace] <= LOCAL_HOSTS_OF_NAMESPACE_MAX:
+            turns[host] = counts[namespace]
+    return set(sorted(turns, key=turns.__getitem__)[:LOCAL_HOSTS_MAX])
+
+
+def describe_local_limit(host: str) -> str:
+    limits = f"{LOCAL_HOSTS_OF_NAMESPACE_MAX} hosts of a namespace, and {LOCAL_HOSTS_MAX} in total"
+    return f"{host} gets no certificate: the local CA signs at most {limits}; use a wildcard host or a Secret"
 
 
 def read_pair(secret: Object) -> tuple[bytes, bytes, frozenset[str]]:

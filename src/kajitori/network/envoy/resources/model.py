@@ -54,3 +54,5 @@ class Lookup:
     config_map: Callable[[ObjectKey], Object | None] = lambda _: None
     cluster_domain: str = CLUSTER_DOMAIN
     """Names below it are those of Services."""
+    local_certificate: Callable[[str], Certificate | str] | None = None
+    """Returns the local CA's certificate for a host, or the reason why there is none. None without such a CA."""
