@@ -29,6 +29,7 @@ _OWN_ROLES = {
     "system:kajitori:dns": (
         "list,watch core services,namespaces,pods",
         "list,watch discovery.k8s.io endpointslices",
+        "list,watch networking.k8s.io ingresses",
     ),
     "system:kajitori:ingress": (
         "get,list,watch networking.k8s.io ingresses,ingressclasses",

@@ -1,8 +1,11 @@
 """Resolves one query through the rules of its server block, in the order of CoreDNS's plugins:
 
 acl -> any -> cache -> rewrite -> template -> hosts -> kubernetes -> file -> forward
+
+The local hosts of Ingresses come just before `forward`.
 """
 
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
 import dns.exception
@@ -13,7 +16,7 @@ import dns.rrset
 
 from kajitori.kit.clock import Clock
 from kajitori.network.dns.acl import Action, action_for
-from kajitori.network.dns.answers import ALIASES_MAX, TTL_S, Answer, Name, RdataType
+from kajitori.network.dns.answers import ALIASES_MAX, TTL_S, Answer, Name, RdataType, addresses
 from kajitori.network.dns.arguments import ROOT, within
 from kajitori.network.dns.custom_rules import CustomRules, ZoneRules
 from kajitori.network.dns.forwards import Forward
@@ -24,6 +27,10 @@ from kajitori.network.dns.rewrites import clamp_ttls, rewrite
 from kajitori.network.dns.upstream import Unreachable, Upstream
 from kajitori.network.dns.wire import Malformed, has_answers, lifetime_s
 from kajitori.network.dns.zone import Zone
+from kajitori.network.envoy.resources.certificates import is_local_host
+
+IngressAddresses = Callable[[str], Sequence[str]]
+"""Returns the addresses of an Ingress's host."""
 
 _FOREVER_S = float("inf")
 _HOST_RESOLVERS = Forward(ROOT)
@@ -65,14 +72,25 @@ def _failure(plugin: str, rcode: dns.rcode.Rcode = dns.rcode.SERVFAIL) -> Result
     return Result(plugin, Answer(rcode), keep_s=0)
 
 
+def _host_of(name: Name) -> str:
+    return name.to_text(omit_final_dot=True).lower()
+
+
 class Chain:
     """Applies one version of the rules."""
 
     def __init__(
-        self, custom_rules: CustomRules, zone: Zone, upstream: Upstream, clock: Clock, metrics: DnsMetrics
+        self,
+        custom_rules: CustomRules,
+        zone: Zone,
+        upstream: Upstream,
+        clock: Clock,
+        metrics: DnsMetrics,
+        of_ingresses: IngressAddresses | None = None,
     ) -> None:
         self._custom_rules = custom_rules
         self._zone = zone
+        self._of_ingresses = of_ingresses
         self._host = upstream
         self._clock = clock
         self._metrics = metrics
@@ -129,7 +147,17 @@ class Chain:
             return _failure("hosts")
         if (answer := rules.filed(name, kind)) is not None:
             return await self._followed(Result("file", answer), lookup)
+        if ips := self._find_ingress(rules, name):
+            return Result("hosts", addresses(kind, name, ips), EVERYTHING)
         return await self._forwarded(rules, lookup)
+
+    def _find_ingress(self, rules: ZoneRules, name: Name) -> Sequence[str]:
+        """Return the addresses of a local host, unless a rule gives its domain to another DNS server."""
+        if self._of_ingresses is None or not is_local_host(_host_of(name)):
+            return ()
+        if rules.zone != ROOT or any(forward.zone != ROOT for forward in rules.forwards_of(name)):
+            return ()
+        return self._of_ingresses(_host_of(name))
 
     def _from_cluster(self, rules: ZoneRules, lookup: Lookup) -> Result | None:
         """A server block for a part of the cluster domain takes its names over, unless it has `kubernetes` too."""
@@ -180,6 +208,7 @@ class Chain:
             keep_s = 0
         # The cluster may get a record for this name at any time.
         may_be_ours = is_reverse(lookup.name) or within(lookup.name, rules.cluster_fallthrough)
+        may_be_ours |= is_local_host(_host_of(lookup.name))
         result = Result("forward", response, EVERYTHING if may_be_ours else NOTHING, keep_s)
         if lookup.wire is not None:
             return result
