@@ -179,6 +179,23 @@ def test_the_back_off_outlives_the_failed_pods_and_a_restart() -> None:
     assert plan_for(make_job() | {"status": {"failed": 2}}, left, NOW_S).again_s == 20
 
 
+def test_an_ignored_failure_lengthens_the_back_off_once_however_long_its_finalizer_stays() -> None:
+    job = make_job(podFailurePolicy={"rules": [{"action": "Ignore", "onExitCodes": {"operator": "In", "values": [1]}}]})
+    past = None
+    for _ in range(3):
+        todo = plan_for(job, [pod("a", "Failed")], NOW_S, past)
+        assert todo.again_s == 10
+        past = todo.failures
+    assert plan_for(job, [pod("a", "Failed"), pod("b", "Failed")], NOW_S, past).again_s == 20
+
+
+def test_a_succeeded_index_resets_the_back_off_once_however_long_its_finalizer_stays() -> None:
+    job = indexed()
+    done = pod("a", "Succeeded", index=0, ended=NOW_S - 5)
+    past = plan_for(job, [done, pod("b", "Failed", index=1)], NOW_S).failures
+    assert plan_for(job, [done], NOW_S, past).again_s == 10
+
+
 def test_a_deleted_pod_is_replaced_after_the_back_off_unless_the_policy_waits_for_its_end() -> None:
     leaving = pod("a", deleting=True)
     todo = plan_for(make_job(), [leaving], NOW_S)

@@ -3,10 +3,10 @@
 A deleted pod counts as failed, as it does upstream.
 """
 
-from collections.abc import Iterable
+from collections.abc import Sequence
 from dataclasses import dataclass
 
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, uid_of
 from kajitori.controllers.job.pods import finished_at_s
 from kajitori.kit.backoff import Backoff
 
@@ -24,18 +24,22 @@ class Failures:
 
     count: int = 0
     last_s: float = 0.0
+    seen: frozenset[str] = frozenset()
+    """The uids of the pods in the last update. The Job's status does not record every pod that has ended, so such a
+    pod comes again in each round until its finalizer is removed."""
 
-    def after(self, succeeded: Iterable[Object], failed: Iterable[Object]) -> "Failures":
-        """Return the record updated with pods that have just ended.
+    def after(self, succeeded: Sequence[Object], failed: Sequence[Object]) -> "Failures":
+        """Return the record updated with pods that have ended, except those that the last update had too.
 
         A success resets the count to the later failures.
         """
-        success_times_s = [finished_at_s(pod) for pod in succeeded]
-        failure_times_s = [finished_at_s(pod) for pod in failed]
+        seen = frozenset(uid_of(pod) for pod in (*succeeded, *failed))
+        success_times_s = [finished_at_s(pod) for pod in succeeded if uid_of(pod) not in self.seen]
+        failure_times_s = [finished_at_s(pod) for pod in failed if uid_of(pod) not in self.seen]
         if not success_times_s:
-            return Failures(self.count + len(failure_times_s), max([self.last_s, *failure_times_s]))
+            return Failures(self.count + len(failure_times_s), max([self.last_s, *failure_times_s]), seen)
         later = [time_s for time_s in failure_times_s if time_s > max(success_times_s)]
-        return Failures(len(later), max(later, default=0.0))
+        return Failures(len(later), max(later, default=0.0), seen)
 
     def wait_s(self, now_s: float) -> float:
         return wait_s(self.count, self.last_s, now_s)
