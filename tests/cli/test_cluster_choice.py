@@ -217,6 +217,7 @@ def test_no_message_advises_up_without_the_clusters_that_exist(arrange):
     [
         ("--name dev", "run `kajitori down --purge`", " (commands for this cluster need `--name dev`)"),
         ("--data-dir /srv/absent", "it failed", " (commands for this cluster need `--data-dir /srv/absent`)"),
+        ("--name dev", "run:\n  kubectl get pods", "\n(commands for this cluster need `--name dev`)"),
         ("", "run `kajitori down --purge`", ""),
     ],
 )

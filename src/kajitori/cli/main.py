@@ -124,7 +124,10 @@ class _Root(Group):
         except CommandError as error:
             from kajitori.cli.options.selection import describe_selection  # slow to import
 
-            error.args = (f"{error}{describe_selection()}",)
+            if reminder := describe_selection():
+                # The last of several lines may be a command to copy.
+                separator = "\n" if "\n" in str(error) else " "
+                error.args = (f"{error}{separator}{reminder}",)
             raise
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:

@@ -45,6 +45,8 @@ class NodeFilesConfig:
     """The keys of `mounts` that pods may not write to."""
     shows_host: bool = True
     """Whether the node has the host's files too."""
+    has_host_settings: bool = True
+    """Whether its agent and runtime use the host's settings even without the host's files. kind's nodes do not."""
     links_own: bool = False
     """Whether own files in private directories get a link there, for the programs of a CNI plugin."""
     check_directory: Callable[[], None] = field(default=lambda: None, compare=False)

@@ -8,10 +8,12 @@ import pytest
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.nodes.configurations import kubelet_config
+from kajitori.kubelet.plugins.paths import host_path
 from kajitori.kubelet.runtime.credentials import places
 from kajitori.kubelet.runtime.registries.hosts_files import hosts_files, write_hosts_files
 from kajitori.kubelet.runtime.registries.model import BadRegistry, logins_for
 from tests.support.cluster.used_directory import used_directory
+from tests.support.doubles import write_files
 
 TABLE = '[plugins."io.containerd.grpc.v1.cri".registry]\n'
 PULLS = {"capabilities": ["pull", "resolve"]}
@@ -20,6 +22,8 @@ PULLS = {"capabilities": ["pull", "resolve"]}
 @pytest.fixture
 def read(tmp_path):
     """Each file is a mount of its own, relative to /etc/containerd. On the host, it is named by its number."""
+
+    Layout(tmp_path / "data").kind.mkdir(parents=True)  # so that this machine's own settings do not count
 
     def run(files, **options):
         for number, text in enumerate(files.values()):
@@ -146,3 +150,20 @@ def test_writing_follows_changes_and_never_reaches_the_hosts_files(read, tmp_pat
     write_hosts_files(own, read({}, registry_ca=("a.test=/ca",)))
     assert [tomllib.loads(file.read_text())["server"] for file in own.glob("*/*")] == ["https://a.test"]
     assert not list(host.iterdir())
+
+
+@pytest.mark.parametrize(("is_of_kind", "servers"), [(False, ["a.test", "own.test"]), (True, ["own.test"])])
+def test_a_node_without_the_hosts_files_has_its_mirrors_and_its_pods_do_not(tmp_path, monkeypatch, is_of_kind, servers):
+    hosts = tmp_path / "certs.d"
+    monkeypatch.setattr("kajitori.kubelet.runtime.registries.host_settings.CERTIFICATES", hosts)
+    layout = Layout(tmp_path / "data")
+    if is_of_kind:
+        layout.kind.mkdir(parents=True)
+    config = kubelet_config(layout, ClusterRecord(host_files=False), "node-1")
+    own = host_path(config, hosts)
+    write_files(hosts, {"a/hosts.toml": 'server = "a.test"', "b/hosts.toml": 'server = "b.test"'})
+    write_files(own, {"b/hosts.toml": 'server = "own.test"'})
+
+    assert own.is_relative_to(layout.root)
+    assert sorted(each.host for each in config.containerd.registries().servers.values()) == servers
+    assert config.node_auth.is_relative_to(layout.root) == is_of_kind

@@ -147,7 +147,7 @@ def _say(line: str) -> None:
 
 
 def describe_selection() -> str:
-    """Return a reminder for the end of an error, with its leading space; empty for the default cluster.
+    """Return a reminder for the end of an error; empty for the default cluster.
 
     Typed as it stands, advice such as `kajitori down --purge` would act on another cluster.
     """
@@ -155,4 +155,4 @@ def describe_selection() -> str:
 
     data_dir = selection().used_data_dir
     option = option_unless_default(data_dir).strip() if data_dir else ""
-    return f" (commands for this cluster need `{option}`)" if option else ""
+    return f"(commands for this cluster need `{option}`)" if option else ""

@@ -38,6 +38,7 @@ from kajitori.cluster.sandbox.mounts import reach_host
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.config import KubeletConfig, NodeFilesConfig
 from kajitori.kubelet.node_files import LOCAL_PATH_DATA, NodeFiles, normalize
+from kajitori.kubelet.node_settings import NodeSettings
 from kajitori.kubelet.plugins.paths import STANDARD_ROOT, host_path, node_files
 from kajitori.kubelet.pods.log_links import SYSTEM_LOGS
 from kajitori.kubelet.runtime.containerd_config import CDI_DIR
@@ -96,7 +97,7 @@ def kubelet_config(layout: Layout, record: ClusterRecord, node: str) -> KubeletC
     )
     if has_own_files and (files := node_files(config)):
         config = _with_node_settings(config, files, has_pod_network=record.has_pod_network)
-    containerd = replace(config.containerd, registries=lambda: read_registries(record, node_files(config)))
+    containerd = replace(config.containerd, registries=lambda: read_registries(record, config))
     return replace(config, containerd=containerd)
 
 
@@ -120,6 +121,7 @@ def _files_config(layout: Layout, record: ClusterRecord, node: str) -> NodeFiles
         mounts={target: reach_host(each.source) if this_sandbox() else each.source for target, each in mounts.items()},
         read_only=frozenset(target for target, each in mounts.items() if each.is_read_only),
         shows_host=record.host_files,
+        has_host_settings=not layout.kind.is_dir(),
         links_own=not record.has_pod_network,
         check_directory=VolumeGuard(layout).begin_use,
     )
@@ -131,7 +133,8 @@ def _provider_id(layout: Layout, node: str) -> str:
 
 def _with_node_settings(config: KubeletConfig, files: NodeFiles, *, has_pod_network: bool) -> KubeletConfig:
     """The kubelet and containerd read their settings from the node's files."""
-    containerd = replace(config.containerd, host_config=files.locate(config.containerd.host_config))
+    settings = NodeSettings(config)
+    containerd = replace(config.containerd, host_config=settings.locate(config.containerd.host_config))
     if not has_pod_network:
         containerd = replace(
             containerd,
@@ -140,9 +143,9 @@ def _with_node_settings(config: KubeletConfig, files: NodeFiles, *, has_pod_netw
         )
     return replace(
         config,
-        node_auth=files.locate(config.node_auth),
-        credential_providers=files.locate(config.credential_providers),
-        credential_programs=files.locate(config.credential_programs),
+        node_auth=settings.locate(config.node_auth),
+        credential_providers=settings.locate(config.credential_providers),
+        credential_programs=settings.locate(config.credential_programs),
         claims_dir=None if files.is_read_only(LOCAL_PATH_DATA) else files.mounted(LOCAL_PATH_DATA),
         containerd=containerd,
     )

@@ -7,7 +7,10 @@ from urllib.parse import urlsplit
 
 from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.kit.errors import CommandError
-from kajitori.kubelet.node_files import CA_DIRECTORY, MachineFiles, NodeFiles
+from kajitori.kubelet.config import KubeletConfig
+from kajitori.kubelet.node_files import CA_DIRECTORY, MachineFiles
+from kajitori.kubelet.node_settings import NodeSettings
+from kajitori.kubelet.plugins.paths import node_files
 from kajitori.kubelet.runtime.credentials import BadCredentials, file_places
 from kajitori.kubelet.runtime.registries.host_settings import has_certificates, read_host_settings
 from kajitori.kubelet.runtime.registries.model import ANY, Endpoint, Registries, Tls, mirror_at, registry_name
@@ -48,12 +51,13 @@ def _check_credentials(file: Path) -> None:
         )
 
 
-def read_registries(record: ClusterRecord, files: NodeFiles | None) -> Registries:
-    """Options remove nothing, and their mirrors come first. `files` is None for a node with the machine's files."""
-    found = read_host_settings(files or MachineFiles())
+def read_registries(record: ClusterRecord, node: KubeletConfig | None) -> Registries:
+    """Options remove nothing, and their mirrors come first. Without `node`, these are the machine's settings."""
+    found = read_host_settings(NodeSettings(node) if node else MachineFiles())
     tls = dict(found.tls)
     for host, _, file in (text.partition("=") for text in record.registry_ca):
         tls[host] = tls.get(host, Tls()) | Tls(cas=(Path(file),))
+    files = node_files(node) if node else None
     mounted = files.mounted_entries(CA_DIRECTORY) if files else ()
     return replace(
         found,

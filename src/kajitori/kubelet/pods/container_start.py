@@ -17,7 +17,7 @@ from kajitori.client.interface import Disconnected
 from kajitori.kubelet.cgroups.limits import container_limits, container_resources
 from kajitori.kubelet.devices.edits import DeviceProblem
 from kajitori.kubelet.images.puller import ImageProblem
-from kajitori.kubelet.plugins.paths import host_path
+from kajitori.kubelet.node_settings import NodeSettings
 from kajitori.kubelet.pods.actions import StartContainer
 from kajitori.kubelet.pods.admission import STRICT_GROUPS_REJECTED
 from kajitori.kubelet.pods.container_mounts import ContainerMounts
@@ -191,7 +191,7 @@ class ContainerStarter:
         seccomp = security.seccomp
         if seccomp.kind is ProfileKind.LOCALHOST:
             # The profile's path is one of the node, whose files may be elsewhere on the machine.
-            seccomp = replace(seccomp, local=str(host_path(config, seccomp.local)))
+            seccomp = replace(seccomp, local=str(NodeSettings(config).locate(Path(seccomp.local))))
             security = replace(security, seccomp=seccomp)
         return Resolved(
             image=image.id or name,
