@@ -5,7 +5,6 @@ import difflib
 import json
 import re
 import shlex
-import time
 from collections.abc import Callable, Mapping
 
 from kajitori.kubelet.pods.termination import GRACE_DEFAULT_S
@@ -221,10 +220,14 @@ class Suite:
 
     def _power_off(self) -> None:
         self._run(INSTALL_CONTAINERD_2)
-        began_s = time.monotonic()
+        # The guest's clock counts, because a busy host slows the guest down.
+        began_s = float(self._run("cut -d' ' -f1 /proc/uptime"))
         self._guest.power_off()
-        took_s = time.monotonic() - began_s
-        if took_s >= 90 + GRACE_DEFAULT_S or "Waiting for process" in self._guest.console.read_text(errors="replace"):
+        console = self._guest.console.read_text(errors="replace")
+        if not (ends := re.findall(r"([0-9.]+)\] reboot: Power down", console)):
+            raise VmError(f"the guest's kernel did not report a power-off; see {self._guest.console}")
+        took_s = float(ends[-1]) - began_s
+        if took_s >= 90 + GRACE_DEFAULT_S or "Waiting for process" in console:
             raise VmError(f"systemd had to wait for processes ({took_s:.0f} s); see {self._guest.console}")
 
     def _reboot(self) -> None:
