@@ -244,8 +244,8 @@ def test_a_package_that_fails_is_named_with_its_error(tmp_path: Path, monkeypatc
 
 def test_definition_in_another_encoding_is_rejected_with_the_fix(tmp_path: Path) -> None:
     path = _write(tmp_path, "")
-    path.write_bytes(DEFINITION.encode("utf-16"))
-    with pytest.raises(CommandError, match="save it as UTF-8"):
+    path.write_bytes(f"# 画像\n{DEFINITION}".encode("shift_jis"))
+    with pytest.raises(CommandError, match=r"line 1.*as UTF-8"):
         read_definition(path)
 
 

@@ -10,6 +10,7 @@ from unittest.mock import AsyncMock, Mock, call
 import pytest
 
 from kajitori.kit.http_messages import Failure, Request
+from kajitori.kit.streams import copy_both_ways
 from kajitori.kubelet.pods.component_pods import LogQuery, MirroredComponent, Run
 from kajitori.kubelet.runtime.interface import RuntimeFailure
 from kajitori.kubelet.runtime.log_lines import parse_line
@@ -90,7 +91,7 @@ async def test_a_stream_reaches_its_container_with_only_the_requested_channels(n
     command = [["ls", "-l"]] if verb == "exec" else []
     channels = {name: name in streams for name in ("stdin", "stdout", "stderr", "tty")}
     assert url.call_args_list == [call(node.runtime.running("main").id, *command, **channels)]
-    assert relay.call_args.args[-1] == "of the runtime"
+    assert relay.call_args.args[-2:] == ("of the runtime", copy_both_ways)
 
 
 async def test_logs_are_those_of_the_current_or_the_previous_run(node):
