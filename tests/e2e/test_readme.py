@@ -26,8 +26,10 @@ def test_the_demo_the_tests_and_the_quick_start_work_one_after_another(tmp_path:
         trial[0]: f"{sys.prefix}/bin/{trial[0].partition('--from . ')[2]}",
         ".venv/bin/kajitori down": f"{sys.prefix}/bin/kajitori down",
         quick_start[0]: f". {shlex.quote(sys.prefix)}/bin/activate",
-        "./run demo": "url=$(./run demo | tail -n 1); curl -fsS --resolve notes.localhost:80:127.0.0.1 $url",
+        "./run demo": "url=$(KUBECONFIG=/of/another/cluster ./run demo | tail -n 1); "
+        "curl -fsS --resolve notes.localhost:80:127.0.0.1 $url",
         "./run test": f"./run e2e -p no:cacheprovider --basetemp {tmp_path}/tests {FIRST_TEST}",
+        "kajitori kubeconfig --merge": f"export KUBECONFIG={tmp_path}/kubeconfig; kajitori kubeconfig --merge",
         "kajitori dashboard": OPEN_DASHBOARD,
     }
     commands = [*trial, *install, *quick_start]
@@ -35,7 +37,7 @@ def test_the_demo_the_tests_and_the_quick_start_work_one_after_another(tmp_path:
     for definition in NOTES.glob("*/image.toml"):
         subprocess.run([sys.executable, "-m", "kajitori", "image", "build", definition], check=True)
     busybox_archive()
-    variables = (f"KAJITORI_VENV={sys.prefix}", f"KUBECONFIG={tmp_path}/kubeconfig", "BROWSER=true")
+    variables = (f"KAJITORI_VENV={sys.prefix}", "BROWSER=true")
     script = "\n".join([f"cd {shlex.quote(str(ROOT))}", *(instead.get(command, command) for command in commands)])
     with laboratory(tmp_path / f"readme-{os.getpid()}", a=1) as machines:
         shell = machines["a1"].command("env", *variables, "bash", "-exc", script)
