@@ -19,7 +19,7 @@ class NodeSettings:
         self._files = node_files(config)
 
     def locate(self, path: Path) -> Path:
-        found = host_path(self._config, path)
+        found = self._files.locate(path) if self._files else host_path(self._config, path)
         return path if self._falls_back(path) and not os.path.lexists(found) else found
 
     def entries(self, directory: Path) -> dict[str, Path]:
