@@ -136,6 +136,17 @@ async def test_the_journal_names_the_write_that_ended_the_health_and_who_deleted
         assert "bob deleted it at" in str(error)
 
 
+async def test_a_scan_of_many_namespaces_still_names_the_change():
+    async with simulated_cluster(2, journal=True) as cluster:
+        await cluster.apply([behave("image: 'web:2', runsFor: 1s, exitCode: 1"), WEB])
+        for name in (f"a{number}" for number in range(100)):
+            await cluster.apply([doc("Namespace", name), WEB | {"metadata": {"name": "web", "namespace": name}}])
+        await cluster.advance(30)
+        await cluster.apply(app(f"{PORT}, image: 'web:2'"))
+        await cluster.advance(30)
+        assert "Changed: " in render_scan(await scan(view_of(cluster)))
+
+
 async def test_a_log_cannot_control_the_terminal_forge_a_fix_or_ask_for_permissions(cluster):
     denial = r"User \"mallory\" cannot get resource \"secrets\" in API group \"\""
     await cluster.apply(

@@ -125,10 +125,9 @@ async def _write_behind(root: Ref, view: View) -> Write | None:
     return max(filter(None, found), key=lambda each: each.time_s, default=None)
 
 
-async def last_change(ref: Ref, view: View) -> tuple[Change, list[Command]] | None:
-    """Return the last change of an object, and what would revert it."""
+async def last_change(ref: Ref, view: View) -> Change | None:
     write = await _last_write(ref, view)
-    return (_summarize(write), await _undo(write, view)) if write else None
+    return _summarize(write) if write else None
 
 
 async def _last_write(ref: Ref, view: View) -> Write | None:

@@ -109,7 +109,7 @@ async def _absence(view: View, resource: Resource, name: str, namespace: str) ->
     kind, ref = resource.kind.lower(), Ref.to(resource, name, namespace)
     where, option = (f" in the namespace {namespace!r}", f" -n {namespace}") if resource.namespaced else ("", "")
     text, history = f"{kind} {name!r} was not found{where}", f"`kajitori history {kind}/{name}{option}`"
-    change, _ = await last_change(ref, view) or (None, [])
+    change = await last_change(ref, view)
     if change and change.type == "deleted":
         text = f"{text}: {change.user} deleted it at {change.time}; {history} shows more"
         if resource in (core.POD, *WORKLOADS) and await has_kept_logs(resource.kind, name, namespace, view):

@@ -18,7 +18,9 @@ from kajitori.why.repairs import template_of
 from kajitori.why.view import Unreadable, View
 
 _AGE_MAX_S = 86400
-_NAMESPACES_MAX, _ENTRIES_MAX = 100, 300
+_NAMESPACES_MAX = 400
+"""As many as the logs that a scan reads, so that it lacks a history only if it also reports a missing log."""
+_ENTRIES_MAX = 300
 _CONTENT = ("spec", "data", "binaryData", "rules", "subjects", "webhooks")
 _RESTRICTING = [each.qualified_name for each in (networking.NETWORK_POLICY, core.RESOURCE_QUOTA, core.LIMIT_RANGE)]
 """The kinds whose mere creation takes something away from what runs."""
@@ -104,7 +106,7 @@ async def recent_writes(namespace: str, view: View) -> Sequence[Write]:
 
     async def read() -> list[Write]:
         try:
-            view.spend(Message("histories"), _NAMESPACES_MAX)
+            view.spend(Message("histories of namespaces"), _NAMESPACES_MAX)
             # Most namespaces have no such write, and the states of their objects are large.
             listed = await query("none", 0)
             revisions = [int(each["revision"]) for each in listed if _may_break(each)]
