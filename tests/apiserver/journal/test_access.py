@@ -11,16 +11,16 @@ from kajitori.api.errors import Forbidden
 from kajitori.api.kinds import apps, core, rbac
 from kajitori.api.redaction import CHANGED, HIDDEN
 from kajitori.apiserver.extension import Extension
+from kajitori.apiserver.journal.earlier_values import mask_earlier_values, may_have_values
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, User, Verdict
 from kajitori.apiserver.requests.types import Request
 from kajitori.history.reading import NoJournal, changes, snapshot
 from kajitori.testing.simulated import simulated_cluster
-from kajitori.why.changes import last_change
-from kajitori.why.explanation import Ref
-from kajitori.why.view import View
+from kajitori.why.objects import explain
 from tests.support.apiserver.journal import config_map, journaled, reasons, revision_of, set_data
 from tests.support.why import grant, pod
+from tests.why.catalogue.manifests import app, behave
 
 
 @asynccontextmanager
@@ -189,13 +189,46 @@ async def test_earlier_values_need_the_permission_for_secrets_in_their_namespace
                 assert ["-password" in str(each) for each in (page, then)] == [is_shown, is_shown]
 
 
+@pytest.mark.parametrize(
+    "place",
+    [
+        lambda value: {"containers": [{"name": "app", "args": ["serve", f"--password={value}"]}]},
+        lambda value: {"lifecycle": {"postStart": {"exec": {"command": ["login", value]}}}},
+        lambda value: {"command": f"login {value}"},
+        lambda value: {"httpGet": {"httpHeaders": [{"name": "Authorization", "value": value}]}},
+        lambda value: {"database": {"adminPassword": value}},
+        lambda value: {"API_KEY": value},
+    ],
+)
+def test_only_a_password_that_the_object_no_longer_has_is_masked(place):
+    def state(value):
+        spec = {"image": f"web:{len(value)}", "secretName": f"tls-{len(value)}", **place(value)}
+        return {"metadata": {"annotations": {"copy": orjson.dumps(spec).decode()}}, "spec": spec}
+
+    first, second, present = state("first-hunter2"), state("second-hunter2"), state("present")
+    assert may_have_values(orjson.dumps(first["spec"]))
+    mask_earlier_values(first, second, present)
+    assert "hunter2" not in str((first, second))
+    assert (HIDDEN in str(first["spec"]), CHANGED in str(second["spec"])) == (True, True)
+    assert (first["spec"]["image"], first["spec"]["secretName"]) == ("web:13", "tls-13")
+    mask_earlier_values(None, latest := state("present"), present)
+    assert latest == present
+
+
+def test_an_argument_that_has_only_moved_is_not_masked():
+    old = {"args": ["--token=hunter2", "serve"]}
+    mask_earlier_values(None, old, {"args": ["serve"]})
+    assert old == {"args": [HIDDEN, "serve"]}
+
+
 async def test_why_reverts_no_change_to_a_masked_value():
-    async with two_teams() as cluster:
-        await cluster.client.create(apps.DEPLOYMENT, with_password("old-password"))
+    async with simulated_cluster(1, journal=True) as cluster:
+        crash = behave("image: 'web:2', runsFor: 1s, exitCode: 1")
+        reader = [*grant("ann", ["get", "list"], "deployments"), *grant("ann", ["get", "list"], "replicasets")]
+        await cluster.apply([crash, app("args: [--mode=old]"), *reader, *grant("ann", ["get", "list"], "pods")])
         await cluster.advance(30)
-        await cluster.client.patch(apps.DEPLOYMENT, "web", with_password("new"), namespace="a")
-        await cluster.apply(grant("ann", ["get", "list"], "deployments", "a"))
-        await cluster.advance(1)
-        for client, commands in ((cluster.client, 1), (cluster.client_of("ann"), 0)):
-            _, undo = await last_change(Ref.to(apps.DEPLOYMENT, "web", "a"), View(client))
-            assert len(undo) == commands
+        await cluster.apply(app("image: 'web:2', args: [--mode=new]"))
+        await cluster.advance(30)
+        for client, has_undo in ((cluster.client, True), (cluster.client_of("ann"), False)):
+            (cause, *_) = (await explain(client, "deploy", "web", "default", cluster.clock)).root_causes()
+            assert bool(cause.change.undo) == has_undo

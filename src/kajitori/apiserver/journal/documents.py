@@ -50,7 +50,7 @@ def change_document(entry: Entry, process: str) -> Object:
 def details(entry: Entry, before: bytes, after: bytes, visible: bytes | None, *, with_states: bool) -> Object:
     """The further fields of a change. An empty state is absent or lost.
 
-    `visible` is the present state, beyond which the user sees no values of ConfigMaps and variables; None for all."""
+    `visible` is the present state, beyond which the user sees no values that may be passwords; None for all."""
     line = entry.line
     old, new = _decoded(before, line.previous), _decoded(after, line.revision)
     old, new = _redacted(before, old), _redacted(after, new, old)

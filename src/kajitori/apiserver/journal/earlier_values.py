@@ -1,8 +1,9 @@
-"""Masks the values of ConfigMaps and environment variables that an object no longer has. Pure.
+"""Masks the values that an object no longer has, in the fields that can hold a password. Pure.
 
 A password that was moved into a Secret must not stay readable for those who cannot read that Secret.
 """
 
+import re
 from collections.abc import Iterator
 from typing import Any
 
@@ -10,16 +11,22 @@ from kajitori.api.meta import Object
 from kajitori.api.redaction import CHANGED, HIDDEN
 
 _DATA = ("data", "binaryData")
-_COPIES = ('"env"', '"data"', '"binaryData"')
-"""An annotation with one of these is a copy of such values, like that of `kubectl apply`."""
+_VARIABLES = ("env", "httpHeaders")
+_COMMANDS = ("command", "args")
+_CREDENTIALS = ("password", "token", "secret", "apikey", "api-key", "api_key")
+"""The ends of field names, in lower case."""
+_FIELD_NAMES = [f'"{name}' for name in (*_DATA, *_VARIABLES, *_COMMANDS)] + list(_CREDENTIALS)
+_FIELD = re.compile(rf'(?i)(?:{"|".join(_FIELD_NAMES)})\\*"'.encode())
+"""Finds one of these fields in JSON, also in an annotation that copies the object, like that of `kubectl apply`."""
 
 Path = tuple[str | int, ...]
-"""The way to a value. An element of a list is found by its name, or else by its index."""
+"""The way to a value. An element of a list is found by its name, or else by its index. A word is its own name.
+"""
 
 
 def may_have_values(body: bytes) -> bool:
     """A cheap test of a stored document."""
-    return b'"env' in body or b'"ConfigMap"' in body
+    return _FIELD.search(body) is not None
 
 
 def mask_earlier_values(old: Object | None, new: Object | None, current: Object | None) -> None:
@@ -29,17 +36,20 @@ def mask_earlier_values(old: Object | None, new: Object | None, current: Object 
         for path, holder, key in list(_find_values(state, ())):
             value = holder[key]
             if visible.get(path) != value:
-                holder[key] = HIDDEN if before.get(path, value) == value else CHANGED
+                is_new_word = isinstance(holder, list) and old is not None and path not in before
+                holder[key] = CHANGED if is_new_word or before.get(path, value) != value else HIDDEN
 
 
 def _read_values(state: Object | None) -> dict[Path, Any]:
     return {path: holder[key] for path, holder, key in _find_values(state, ())}
 
 
-def _find_values(node: Any, path: Path) -> Iterator[tuple[Path, Object, str]]:
-    """Yield the path of each value, with the dictionary that holds it and its key there."""
+def _find_values(node: Any, path: Path) -> Iterator[tuple[Path, Any, str | int]]:
+    """Yield the path of each value, with the dictionary or list that holds it and its key there."""
     if isinstance(node, list):
         for index, item in enumerate(node):
+            if isinstance(item, str) and path[-1] in _COMMANDS:
+                yield (*path, item), node, index
             name = item.get("name") if isinstance(item, dict) else None
             yield from _find_values(item, (*path, name if isinstance(name, str) else index))
     elif isinstance(node, dict):
@@ -53,13 +63,16 @@ def _find_values(node: Any, path: Path) -> Iterator[tuple[Path, Object, str]]:
 
 
 def _own_values(node: Object, path: Path) -> list[str]:
-    """Return the keys of this dictionary whose values are variables or copies."""
-    if path[-2:-1] == ("env",) and "value" in node:
+    """Return the keys of this dictionary whose values are variables, credentials or copies."""
+    if len(path) > 1 and path[-2] in _VARIABLES and "value" in node:
         return ["value"]
     texts = {key: value for key, value in node.items() if isinstance(value, str)}
     # Custom resources also write variables as a map. But `env` can also be the name of a container or a volume.
     if path[-1:] == ("env",) and node.get("name") != "env":
         return list(texts)
-    if path[-1:] == ("annotations",):
-        return [key for key, text in texts.items() if any(mark in text for mark in _COPIES)]
-    return []
+    has_copies = path[-1:] == ("annotations",)
+    return [key for key, text in texts.items() if _is_sensitive(key) or (has_copies and may_have_values(text.encode()))]
+
+
+def _is_sensitive(key: str) -> bool:
+    return key in _COMMANDS or key.lower().endswith(_CREDENTIALS)
