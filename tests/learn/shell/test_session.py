@@ -78,6 +78,7 @@ async def test_output_and_exit_code_are_those_of_bash(text, tmp_path):
         ("let 'a = 1 << 40'", "bitwise"),
         ("a=1+2; echo $(($a * 3))", "omit the $"),
         ("a=08; echo $(($a + 1))", "10#$a"),
+        ("a=08; echo $((a + 1))", "10#$a"),
         ("a=4; echo $((a >> 40))", "a / 2**n"),
         ("a=(4); echo $((a[0] /= 2))", "NAME[KEY] = NAME[KEY] /"),
         ("sort --parallel=2 a.yaml", "--parallel"),

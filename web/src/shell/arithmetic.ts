@@ -106,14 +106,14 @@ function checkOperands(node: Expression): Expression {
         alternate: check(node.alternate),
       };
     case "ArithUnary":
-      if (node.operator === "++" || node.operator === "--") return node;
+      if (node.operator === "++" || node.operator === "--") return checkIncrement(node);
       return node.operator === "~"
         ? binary(number(-1), "-", check(node.operand))
         : { ...node, operand: check(node.operand) };
     case "ArithAssignment":
       return checkAssignment(node);
     case "ArithVariable":
-      return node.hasDollarPrefix ? checkExpanded(node.name) : node;
+      return node.hasDollarPrefix ? checkExpanded(node.name) : readVariable(node.name);
     default:
       return node;
   }
@@ -137,25 +137,49 @@ function checkAssignment(node: Extract<Expression, { type: "ArithAssignment" }>)
   return { ...node, value: check(node.value) };
 }
 
+const asDecimal = (name: string): Expression => ({ type: "ArithBracedExpansion", content: name });
+const asLiteral = (name: string): Expression => ({ type: "ArithDynamicNumber", prefix: name, suffix: "" });
+
+/** The library's own value of a variable ignores a leading zero, which means octal. */
+function ifOctal(name: string, use: (octal: Expression) => Expression, alternate: Expression): Expression {
+  if (CHANGING.includes(name)) return alternate;
+  const [decimal, literal] = [asDecimal(name), asLiteral(name)];
+  const differs = binary(binary(literal, "!=", decimal), "&&", binary(decimal, "!=", number(0)));
+  const problem = t(
+    `a decimal number with a leading zero is not available here, as in bash: write 10#$${name}`,
+    `0で始まる10進数は、bashと同じく、ここでも使えません。10#$${name} と書いてください`,
+  );
+  return {
+    type: "ArithTernary",
+    condition: binary(differs, "&&", binary(variable(name), "==", decimal)),
+    consequent: use(orFail(binary(literal, "<", decimal), literal, problem)),
+    alternate,
+  };
+}
+
+const readVariable = (name: string) => ifOctal(name, (octal) => octal, variable(name));
+
+function checkIncrement(node: Extract<Expression, { type: "ArithUnary" }>): Expression {
+  if (node.operand.type !== "ArithVariable") return node;
+  const name = node.operand.name;
+  const assign = (value: Expression): Expression => ({ type: "ArithAssignment", operator: "=", variable: name, value });
+  return ifOctal(name, (octal) => binary(assign(octal), ",", node), node);
+}
+
 /** bash inserts the text of `$name`. That is the same as its value only if the text is a number. */
 function checkExpanded(name: string): Expression {
   const value = variable(name);
   if (CHANGING.includes(name)) return value;
-  const asDecimal: Expression = { type: "ArithBracedExpansion", content: name };
-  const asLiteral: Expression = { type: "ArithDynamicNumber", prefix: name, suffix: "" };
-  const isDecimalOrHex = binary(value, "==", asLiteral);
-  // The library's own value of a variable ignores a leading zero.
-  const isOctal = binary(binary(value, "==", asDecimal), "&&", binary(asLiteral, "<", asDecimal));
-  const isEmpty = binary(binary(value, "==", number(0)), "&&", binary(asDecimal, "==", number(0)));
+  const isEmpty = binary(binary(value, "==", number(0)), "&&", binary(asDecimal(name), "==", number(0)));
   const problem = t(
-    `$${name} without a plain number is not available here: omit the $ if it holds an expression, or write 10#$${name} if it has a leading zero`,
-    `$${name} の値が数でないため、ここでは使えません。式なら$を省き、0で始まる数なら 10#$${name} と書いてください`,
+    `$${name} without a plain number is not available here: omit the $ if it holds an expression`,
+    `$${name} の値が数でないため、ここでは使えません。式なら$を省いてください`,
   );
   return {
     type: "ArithTernary",
-    condition: binary(isDecimalOrHex, "||", isOctal),
-    consequent: asLiteral,
-    alternate: orFail(isEmpty, number(0), problem),
+    condition: binary(value, "==", asLiteral(name)),
+    consequent: value,
+    alternate: ifOctal(name, (octal) => octal, orFail(isEmpty, number(0), problem)),
   };
 }
 
