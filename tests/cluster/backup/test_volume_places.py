@@ -8,6 +8,7 @@ import shutil
 import subprocess
 from contextlib import closing
 from dataclasses import replace
+from pathlib import Path
 from unittest.mock import AsyncMock, Mock
 
 import apsw
@@ -17,7 +18,7 @@ from kajitori.api.objects.local_path import NODE_ANNOTATION
 from kajitori.api.objects.machines import VOLUMES_DIR
 from kajitori.app.commands.status import _data_status
 from kajitori.cli.commands import backup as cli
-from kajitori.cluster.backup import copy_choice, save_volumes, volume_move
+from kajitori.cluster.backup import copy_choice, restore_copies, save, save_volumes, volume_move
 from kajitori.cluster.backup import restore as restoring
 from kajitori.cluster.backup.coverage import claim_backups, note_backups
 from kajitori.cluster.backup.restore import restore, restore_volumes
@@ -32,7 +33,7 @@ from kajitori.cluster.datadir.record import require_record, write_record
 from kajitori.cluster.datadir.saved_volumes import saved_annotation
 from kajitori.cluster.datadir.volume_claims import read_claims
 from kajitori.cluster.datadir.volume_copies import describe_unusable
-from kajitori.cluster.datadir.volume_disk import purge_disk
+from kajitori.cluster.datadir.volume_disk import is_on_system_disk, purge_disk
 from kajitori.cluster.datadir.volume_mark import next_mark, read_mark, write_mark
 from kajitori.cluster.datadir.volume_objects import record_volumes
 from kajitori.cluster.datadir.volume_use import end_use
@@ -282,6 +283,31 @@ def test_nothing_succeeds_on_an_empty_mount_point(layout, disk, tmp_path, capsys
     restore((new := Layout(tmp_path / "new")).root, archive, volume_dir=str(disk))
     assert rows(new).read_text() == "first"
     assert volumes_in(disk / "kajitori-volumes") == [rows(new).resolve().parent]
+
+
+@pytest.mark.parametrize("command", [restore, restore_volumes])
+def test_a_new_machine_asks_for_a_disk_that_was_mounted_at_the_volumes(layout, tmp_path, monkeypatch, command):
+    def mount_disk(*, is_mounted):
+        for module in (save, restore_copies):
+            monkeypatch.setattr(module, "is_on_system_disk", lambda path: not (is_mounted and path == layout.volumes))
+
+    mount_disk(is_mounted=True)
+    back_up(layout.root, archive := tmp_path / "archive")
+    command((rehearsal := Layout(tmp_path / "rehearsal")).root, archive)
+    assert (rehearsal.volumes / "pvc-a/rows").read_text() == "first"
+
+    shutil.rmtree(layout.root)
+    mount_disk(is_mounted=False)
+    with pytest.raises(CommandError, match=r"were on a separate disk.* Mount their disk") as error:
+        command(layout.root, archive)
+    assert not layout.root.exists()
+    cli.restore.main([*shlex.split(str(error.value).split("`")[1])[2:], "--yes"], standalone_mode=False)
+    assert (layout.volumes / "pvc-a/rows").read_text() == "first"
+
+
+def test_a_path_is_on_the_disk_of_its_nearest_existing_directory():
+    assert is_on_system_disk(Path("/kajitori-absent/volumes"))
+    assert not is_on_system_disk(Path("/dev/kajitori-absent/volumes"))
 
 
 def test_a_reinstalled_machine_adopts_the_volumes_on_its_disk(layout, disk, tmp_path):

@@ -29,6 +29,7 @@ from kajitori.cluster.backup.restore_copies import (
     choose_kept,
     describe_absent_copy,
     describe_both,
+    describe_unmounted_disk,
     find_other_disk,
     prepare_marks,
     saved_claims,
@@ -256,7 +257,10 @@ def _plan_volumes(
         # The cluster knows its disk, so a copy on any other is one that it has left.
         disk = Disk(layout.volumes)
         other = None
-    copies = Copies(disk.present, other, describe_absent_copy(layout, saved, disk.present))
+    absent = describe_absent_copy(layout, saved, disk.present)
+    if not absent and present is None and command.volume_dir is None:
+        absent = describe_unmounted_disk(saved)
+    copies = Copies(disk.present, other, absent)
     kept = choose_kept(saved, names, copies, command)
     installed = names - kept
     claims = saved_claims(saved) | read_claims(disk.present) | known_claims(layout)

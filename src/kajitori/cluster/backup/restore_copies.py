@@ -11,7 +11,7 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from pathlib import Path
 
-from kajitori.cluster.datadir.archive_format import CLAIMS_FIELD, MARK_FIELD
+from kajitori.cluster.datadir.archive_format import CLAIMS_FIELD, DISK_FIELD, MARK_FIELD
 from kajitori.cluster.datadir.data_dir import volume_directories
 from kajitori.cluster.datadir.layout import VOLUME_MARK, VOLUMES_ON_DISK, Layout
 from kajitori.cluster.datadir.record import require_record
@@ -19,7 +19,7 @@ from kajitori.cluster.datadir.restore_commit import Move
 from kajitori.cluster.datadir.stored_objects import stored_volumes
 from kajitori.cluster.datadir.volume_claims import decode_claims
 from kajitori.cluster.datadir.volume_copies import describe_copy
-from kajitori.cluster.datadir.volume_disk import is_linked_elsewhere, moved_to
+from kajitori.cluster.datadir.volume_disk import is_linked_elsewhere, is_on_system_disk, moved_to
 from kajitori.cluster.datadir.volume_inventory import is_same_place, read_volume_list, take_inventory
 from kajitori.cluster.datadir.volume_mark import (
     Expected,
@@ -93,7 +93,7 @@ class Copies:
     other: Path | None
     """The result of `find_other_disk`."""
     absent: str
-    """The result of `describe_absent_copy`."""
+    """The result of `describe_absent_copy` or `describe_unmounted_disk`."""
 
     def is_on_other_disk(self, name: str) -> bool:
         """Whether the machine's latest copy of a volume is where pods would not find it."""
@@ -116,6 +116,19 @@ def describe_absent_copy(layout: Layout, saved: Layout, present: Path) -> str:
     return (
         f"The volumes that were {expected.describe_age()} may have newer data than the backup (made at {made}), but "
         f"they are not in {present.resolve()}."
+    )
+
+
+def describe_unmounted_disk(saved: Layout) -> str:
+    """Return the sentence about a disk of the backup's machine that this one lacks; empty if there is none. A new
+    machine has no mark that would prove a newer copy."""
+    place = json.loads(saved.record.read_bytes()).get(DISK_FIELD)
+    if not isinstance(place, str) or not is_on_system_disk(Path(place)):
+        return ""
+    made = format_time(saved.record.stat().st_mtime)
+    return (
+        f"The volumes in {place} were on a separate disk, and may have newer data than the backup (made at {made}), "
+        "but no disk is mounted there."
     )
 
 
