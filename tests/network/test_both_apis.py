@@ -30,11 +30,11 @@ class Shop:
     served: Served
     is_ingress: bool
 
-    def serve(self, service="web", *, canary="", weight=50, sessions=False, auth="", **more):
+    def serve(self, service="web", *, canary="", weight=50, sessions=False, auth="", copied="X-User", **more):
         if self.is_ingress:
             notes = {"affinity": "cookie"} if sessions else {}
             if auth:
-                notes |= {"auth_url": f"http://{auth}.shop.svc/check", "auth_response_headers": "x-user"}
+                notes |= {"auth_url": f"http://{auth}.shop.svc/check", "auth_response_headers": copied}
                 notes |= {"proxy_read_timeout": "2"}
             others = [site(name="b", service=canary, canary="true", canary_weight=str(weight))] if canary else []
             return serve_both(self.served, site(service=service, **notes), *others, **more)
@@ -42,7 +42,7 @@ class Shop:
         if sessions:
             rule["sessionPersistence"] = {"type": "Cookie"}
         if auth:
-            http = {"path": "/check", "allowedHeaders": ["Cookie"], "allowedResponseHeaders": ["X-User"]}
+            http = {"path": "/check", "allowedHeaders": ["Cookie"], "allowedResponseHeaders": [copied]}
             wanted = {"protocol": "HTTP", "backendRef": to(auth), "http": http}
             rule |= {"filters": [{"type": "ExternalAuth", "externalAuth": wanted}], "timeouts": {"request": "2s"}}
         return serve_both(self.served, routes=[shop_route(rule)], **more)
@@ -113,6 +113,14 @@ def test_the_authentication_service_decides_and_its_headers_cannot_be_forged(sho
         responses = [shop.served.ask(path, {"cookie": f"user={status}"}) for status in (401, 403, 503)]
         assert [each.status for each in responses] == [401, 403, 500]
         assert not any(each.seen.get("port") in shop.served.ports["web"] for each in responses)
+
+
+@pytest.mark.parametrize("listed", ["X-Role", "X_Role"])
+def test_a_listed_header_that_the_service_does_not_send_is_removed_in_every_spelling(shop, listed):
+    shop.serve(auth="other", copied=listed)
+    forged = dict.fromkeys(("X-Role", "x-role", "x_role", "x.role"), "root")
+    seen = shop.served.ask(headers={"cookie": "user=anna", "x-roles": "kept", **forged}).seen["headers"]
+    assert {name: value for name, value in seen.items() if "role" in name} == {"x-roles": "kept"}
 
 
 @pytest.mark.parametrize("service", ["missing", "empty", "broken", pytest.param("slow", marks=pytest.mark.slow)])

@@ -301,15 +301,21 @@ local function authenticate(request, wanted)
   reject(request, wanted, status, response)
 end
 
--- The backend trusts these headers, so the client's own are removed, also those that are spelled with _ or a dot.
+-- Backends such as CGI programs read _ and a dot in a header's name as a dash.
+local function with_dashes(name)
+  return (name:gsub("[_.]", "-"))
+end
+
+-- The backend trusts these headers, so the client's own are removed, in every spelling.
 local function copy_to_request(request, response, wanted)
-  local names, forged = {}, {}
+  local names, trusted, forged = {}, {}, {}
   for _, name in ipairs(wanted.response_headers) do names[name] = not NOT_COPIED[name] or nil end
   for name in pairs(wanted.copies_all_headers and response or {}) do
     if is_copied(name) and not name:find("^content%-") then names[name] = true end
   end
+  for name in pairs(names) do trusted[with_dashes(name)] = true end
   for name in pairs(request.headers) do
-    if names[(name:gsub("[_.]", "-"))] then forged[#forged + 1] = name end
+    if trusted[with_dashes(name)] then forged[#forged + 1] = name end
   end
   for _, name in ipairs(forged) do request.headers:remove(name) end
   for name in pairs(names) do set_header(request.headers, name, table.concat(as_list(response[name]), ", ")) end
