@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 
 from kajitori.api.gateway import kinds
 from kajitori.api.gateway.grants import ReferenceGrants
+from kajitori.api.gateway.ownership import parent_of
 from kajitori.api.kinds import core
 from kajitori.api.meta import Object, ObjectKey, condition_of, key_of, status_of
 from kajitori.api.objects.exposure import is_internal
@@ -14,7 +15,7 @@ from kajitori.kit.translations import Message
 from kajitori.network.envoy.resources.clusters import Backend
 from kajitori.network.gateway import attachments, model
 from kajitori.network.gateway.hosts import covers, specificity
-from kajitori.network.gateway.listeners import NamespaceAt, is_internal_gateway, new_listener, parent_of
+from kajitori.network.gateway.listeners import NamespaceAt, is_internal_gateway, new_listener
 from kajitori.network.gateway.matches import http_match
 from kajitori.network.gateway.model import age
 from kajitori.network.gateway.virtual_hosts import Order, first_to_last

@@ -7,7 +7,7 @@ import pytest
 
 from kajitori.api.errors import AlreadyExists, Invalid
 from kajitori.api.gateway import kinds
-from kajitori.api.gateway.definitions import definitions
+from kajitori.api.gateway.definitions import GATEWAY_CLASS, definitions
 from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION as CRD
 from kajitori.api.meta import Object, condition_is
 from kajitori.apiserver.authz.ingress import IngressAuthorizer
@@ -113,6 +113,7 @@ async def test_joined_node_reads_objects_that_gateways_may_reference() -> None:
         ca = {"group": "", "kind": "ConfigMap", "name": "people"}
         made["spec"]["tls"] = {"frontend": {"default": {"validation": {"caCertificateRefs": [ca]}}}}
         await plane.client.create(kinds.GATEWAY, made)
+        await plane.client.create(kinds.GATEWAY_CLASS, GATEWAY_CLASS)
         await plane.virtual.advance(1)
         assert may("secrets", "site")
         assert may("configmaps", "people")
@@ -149,6 +150,34 @@ async def test_joined_node_reads_objects_that_gateways_may_reference() -> None:
         await plane.client.delete(kinds.REFERENCE_GRANT, "right", "other")
         await plane.virtual.advance(1)
         assert not may("secrets", "far", "other")
+
+
+@pytest.mark.parametrize(
+    ("controller", "has_ingress", "verdict"),
+    [
+        (kinds.CONTROLLER, True, Verdict.ALLOW),
+        (kinds.CONTROLLER, False, Verdict.NO_OPINION),
+        ("example.com/other", True, Verdict.NO_OPINION),
+        (None, True, Verdict.NO_OPINION),
+    ],
+)
+async def test_joined_node_reads_only_the_secrets_of_served_gateways(controller, has_ingress, verdict) -> None:
+    async with plane_with_crds() as (plane, _):
+        authorizer = IngressAuthorizer(plane.server.objects, plane.registry, has_ingress=has_ingress)
+        if controller:
+            await plane.client.create(kinds.GATEWAY_CLASS, GATEWAY_CLASS | {"spec": {"controllerName": controller}})
+        await plane.client.create(kinds.GATEWAY, gateway(SECURE))
+        for parent in ("gateway", "missing"):
+            listener = SECURE | {"tls": {"certificateRefs": [{"name": f"of-{parent}"}]}}
+            head = {"apiVersion": kinds.LISTENER_SET.api_version, "kind": kinds.LISTENER_SET.kind}
+            spec = {"parentRef": {"name": parent}, "listeners": [listener]}
+            document = {**head, "metadata": {"name": parent, "namespace": "default"}, "spec": spec}
+            await plane.client.create(kinds.LISTENER_SET, document)
+        await plane.virtual.advance(1)
+        node = User("system:node:n1", ("system:nodes",))
+        for name, expected in {"t": verdict, "of-gateway": verdict, "of-missing": Verdict.NO_OPINION}.items():
+            asked = Attributes(node, "get", "", "v1", "secrets", namespace="default", name=name)
+            assert authorizer.authorize(asked)[0] is expected, name
 
 
 @pytest.mark.parametrize("patch_type", [PatchType.APPLY, PatchType.MERGE, None])

@@ -1,8 +1,8 @@
 """Allows the Ingress server to read certificates and the Secrets that Ingresses name. RBAC cannot express this.
 
 Joined nodes serve Ingresses and Gateways with their own identity. They may read only the Secrets and ConfigMaps that
-a served Ingress, a Gateway or a BackendTLSPolicy names. A Gateway of another
-namespace counts only while a ReferenceGrant lets it refer to the object.
+a served Ingress, a served Gateway or a BackendTLSPolicy names. A Gateway of another namespace counts only while a
+ReferenceGrant lets it refer to the object. While every server runs with `--disable ingress`, nodes may read none.
 """
 
 from collections import Counter
@@ -11,11 +11,14 @@ from collections.abc import Iterable
 from kajitori.api.gateway import kinds
 from kajitori.api.gateway.grants import ReferenceGrants
 from kajitori.api.gateway.named import named_by
-from kajitori.api.kinds import networking
-from kajitori.api.meta import Object, ObjectKey, key_of
+from kajitori.api.gateway.ownership import class_names, parent_of
+from kajitori.api.kinds import core, networking
+from kajitori.api.meta import Object, ObjectKey, annotations_of, key_of, labels_of
 from kajitori.api.objects import ingresses
+from kajitori.api.objects.machines import SERVES_INGRESS
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
+from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
 from kajitori.apiserver.authz.node import node_of
 from kajitori.apiserver.requests.interfaces import Attributes, Objects, Verdict
 
@@ -26,12 +29,15 @@ _KINDS = {"secrets": "Secret", "configmaps": "ConfigMap"}
 _READS = frozenset(("get", "list", "watch"))
 _ACROSS_NAMESPACES = {kind.kind: kind for kind in (kinds.GATEWAY, kinds.LISTENER_SET)}
 """Kinds of the Gateway API that may refer to Secrets and ConfigMaps of other namespaces."""
+_DISABLED = "no server runs the built-in Ingress controller, so nodes read no Secrets for it: see --disable ingress"
 
 
 class IngressAuthorizer:
     """Follows Ingresses through `Objects.subscribe`, and allows reads of the Secrets that they name."""
 
-    def __init__(self, objects: Objects, registry: Registry) -> None:
+    def __init__(self, objects: Objects, registry: Registry, *, has_ingress: bool = True) -> None:
+        """`has_ingress` is whether this server's own machine serves Ingresses."""
+        self._has_ingress = has_ingress
         self._objects = objects
         self._registry = registry
         self._named: dict[ObjectKey, tuple[str, frozenset[tuple[str, ObjectKey]]]] = {}
@@ -46,6 +52,19 @@ class IngressAuthorizer:
             return Verdict.NO_OPINION, ""
         if asked.verb not in _READS or asked.subresource:
             return Verdict.NO_OPINION, ""
+        verdict, reason = self._authorize_read(asked, is_server=is_server)
+        if verdict is Verdict.ALLOW and not is_server and not self._any_server_has_ingress():
+            return Verdict.NO_OPINION, _DISABLED
+        return verdict, reason
+
+    def _any_server_has_ingress(self) -> bool:
+        """A worker's annotation does not count, because it writes that itself. It cannot give itself the label."""
+        return self._has_ingress or any(
+            LABEL_ROLE_CONTROL_PLANE in labels_of(node) and SERVES_INGRESS in annotations_of(node)
+            for node in self._objects.cached_list(core.NODE)
+        )
+
+    def _authorize_read(self, asked: Attributes, *, is_server: bool) -> tuple[Verdict, str]:
         key, kind = ObjectKey(asked.namespace, asked.name), _KINDS[asked.resource]
         if (
             asked.name
@@ -76,7 +95,21 @@ class IngressAuthorizer:
             for source, namespace in grants.sources(kind, key)
             if source in _ACROSS_NAMESPACES
         }
-        return any((kind, key) in named_by(found) for source in sources for found in self._list(*source))
+        return any(
+            (kind, key) in named_by(found) and self._is_served(source, found)
+            for source, namespace in sources
+            for found in self._list(source, namespace)
+        )
+
+    def _is_served(self, kind: Resource, found: Object) -> bool:
+        """Whether the object is for the built-in controller. A BackendTLSPolicy is for all controllers."""
+        if kind is kinds.BACKEND_TLS_POLICY:
+            return True
+        if kind is kinds.LISTENER_SET:
+            parent = parent_of(found)
+            gateways = self._list(kinds.GATEWAY, parent.namespace)
+            return any(key_of(each) == parent and self._is_served(kinds.GATEWAY, each) for each in gateways)
+        return found["spec"]["gatewayClassName"] in class_names(self._list(kinds.GATEWAY_CLASS, ""))
 
     def _list(self, kind: Resource, namespace: str) -> Iterable[Object]:
         served = self._registry.by_path(kind.group, kind.version, kind.plural)

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Sequence
 
 from kajitori.api.errors import BadRequest
 from kajitori.api.gateway import kinds
+from kajitori.api.gateway.ownership import class_names, parent_of
 from kajitori.api.meta import Object, ObjectKey, key_of, labels_of, name_of
 from kajitori.api.objects.exposure import is_internal
 from kajitori.api.selectors import from_label_selector
@@ -39,7 +40,7 @@ _HOST_TAKEN = "HostnameConflict"
 
 def our_gateways(world: GatewayObjects) -> list[Object]:
     """The Gateways of our classes. Other controllers serve the others."""
-    classes = {c["metadata"]["name"] for c in world.classes if c["spec"]["controllerName"] == kinds.CONTROLLER}
+    classes = class_names(world.classes)
     return [gateway for gateway in world.gateways if gateway["spec"]["gatewayClassName"] in classes]
 
 
@@ -99,11 +100,6 @@ def _add_local_certificates(entrances: Iterable[Entrance], issue: Callable[[str]
 def is_internal_gateway(gateway: Object, classes: Iterable[Object]) -> bool:
     own_class = (each for each in classes if name_of(each) == gateway["spec"]["gatewayClassName"])
     return is_internal(gateway) or any(map(is_internal, own_class))
-
-
-def parent_of(listener_set: Object) -> ObjectKey:
-    parent = listener_set["spec"]["parentRef"]
-    return ObjectKey(parent.get("namespace") or listener_set["metadata"]["namespace"], parent["name"])
 
 
 def may_join(gateway: Object, listener_set: Object, world: GatewayObjects) -> bool:

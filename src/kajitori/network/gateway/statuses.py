@@ -6,12 +6,13 @@ from dataclasses import dataclass
 
 from kajitori.api.columns.networks import describe_gateway_on_host
 from kajitori.api.gateway import kinds
+from kajitori.api.gateway.ownership import parent_of
 from kajitori.api.meta import Object, ObjectKey, key_of, set_condition, status_of
 from kajitori.api.objects.forwarded_ports import FORWARDED, HostAddresses
 from kajitori.api.resource import Resource
 from kajitori.network.gateway.addresses import Allocation
 from kajitori.network.gateway.compiler import Compiled
-from kajitori.network.gateway.listeners import may_join, parent_of
+from kajitori.network.gateway.listeners import may_join
 from kajitori.network.gateway.model import Conditions, Entrance, GatewayObjects, Listener
 
 FEATURES = (
