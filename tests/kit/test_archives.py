@@ -81,6 +81,12 @@ def test_an_entry_cannot_lead_back_to_its_own_header(read):
         read(header(0) + header(-512) + bytes(10240))
 
 
+@pytest.mark.parametrize("damaged", [b"x" + header(0)[1:] + bytes(10240), header(0)[:300]], ids=["checksum", "cut"])
+def test_a_damaged_header_is_not_the_end_of_the_archive(read, damaged):
+    with pytest.raises(tarfile.ReadError):
+        read(header(0) + damaged)
+
+
 @pytest.mark.parametrize(("limit", "value"), [("ENTRIES_MAX", 9), ("KEPT_HEADER_BYTES_MAX", 20_000)])
 def test_only_the_entries_that_are_kept_count(tmp_path, monkeypatch, limit, value):
     monkeypatch.setattr(archives, limit, value)

@@ -1,6 +1,7 @@
 """Reads tar archives and compressed files from outside, within bounds. Nothing is extracted to disk.
 
-`tarfile` alone reads a header of any size into memory, and keeps every entry that it has seen.
+`tarfile` alone reads a header of any size into memory, keeps every entry that it has seen, and takes a damaged header
+for the end of the archive.
 """
 
 import bz2
@@ -13,7 +14,7 @@ import zlib
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import IO, Any, cast
+from typing import IO, Any, Self, cast
 
 ENTRIES_MAX = 500_000
 HEADER_BYTES_MAX = 1 << 20
@@ -82,7 +83,8 @@ class _HeaderSource:
         self._file, self._left_bytes = file, left_bytes
 
     def read(self, size: int) -> bytes:
-        if not 0 <= size <= HEADER_BYTES_MAX:
+        # Newer Pythons read a longer header in pieces of exactly this size.
+        if not 0 <= size < HEADER_BYTES_MAX:
             raise TooLarge(f"a header is longer than {HEADER_BYTES_MAX >> 20} MiB")
         self.read_bytes += size
         if self.read_bytes > self._left_bytes:
@@ -90,7 +92,17 @@ class _HeaderSource:
         return cast(bytes, self._file.read(size))
 
 
+class _StrictEntry(tarfile.TarInfo):
+    @classmethod
+    def fromtarfile(cls, archive: tarfile.TarFile) -> Self:
+        try:
+            return super().fromtarfile(archive)
+        except (tarfile.InvalidHeaderError, tarfile.TruncatedHeaderError) as error:  # type: ignore[attr-defined]
+            raise tarfile.ReadError(str(error)) from None
+
+
 class _BoundedTar(tarfile.TarFile):
+    tarinfo = _StrictEntry
     members: list[tarfile.TarInfo]
     _kept_bytes = 0
 
