@@ -288,7 +288,7 @@ def build(
     rng = rng or BlockRandom()
     keys = Keyring(())
     roles, graph = RbacAuthorizer(objects), NodeGraph(objects)
-    ingress = IngressAuthorizer(objects, registry, has_ingress=config.has_ingress)
+    ingress = IngressAuthorizer(objects, registry)
     in_memory: dict[str, Authorizer] = {NODE: NodeAuthorizer(graph, node_rules()), RBAC: roles, PARTS: ingress}
     access = _access(config, keys, in_memory, objects, clock)
     authenticator, authorizer = access.authenticator, access.authorizer

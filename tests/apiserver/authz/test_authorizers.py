@@ -255,31 +255,6 @@ def test_a_node_keeps_its_own_node_lease_and_pods() -> None:
     assert reason == "no relationship found between node 'n1' and this object"
 
 
-@pytest.mark.parametrize(
-    ("has_ingress", "serving", "verdict"),
-    [
-        (True, "", Verdict.ALLOW),
-        (False, "", Verdict.NO_OPINION),
-        (False, "worker", Verdict.NO_OPINION),
-        (False, "server", Verdict.ALLOW),
-    ],
-)
-async def test_nodes_read_secrets_of_ingresses_only_while_a_server_serves_them(has_ingress, serving, verdict) -> None:
-    objects = FakeObjects()
-    authorizer = IngressAuthorizer(objects, Registry(), has_ingress=has_ingress)
-    for name, labels in {"server": {"node-role.kubernetes.io/control-plane": ""}, "worker": {}}.items():
-        annotations = {"kajitori.io/serves-ingress": "true"} if name == serving else {}
-        objects.put(core.NODE, {"metadata": {"name": name, "labels": labels, "annotations": annotations}})
-    # The class remains after a restart with `--disable ingress`.
-    objects.put(networking.INGRESS_CLASS, {"metadata": {"name": "web"}, "spec": {"controller": "kajitori.io/ingress"}})
-    spec = {"ingressClassName": "web", "tls": [{"secretName": "site"}]}
-    objects.put(networking.INGRESS, {"metadata": {"name": "i", "namespace": "a"}, "spec": spec})
-    node = User("system:node:worker", ("system:nodes",))
-    for namespace, name in (("a", "site"), ("kube-system", "default-certificate")):
-        asked = Attributes(node, "watch", "", "v1", "secrets", namespace=namespace, name=name)
-        assert authorizer.authorize(asked)[0] is verdict
-
-
 async def test_ingress_controller_reads_tls_secrets_and_referenced_objects() -> None:
     objects = FakeObjects()
     authorizer = IngressAuthorizer(objects, Registry())

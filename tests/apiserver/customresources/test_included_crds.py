@@ -153,17 +153,16 @@ async def test_joined_node_reads_objects_that_gateways_may_reference() -> None:
 
 
 @pytest.mark.parametrize(
-    ("controller", "has_ingress", "verdict"),
+    ("controller", "verdict"),
     [
-        (kinds.CONTROLLER, True, Verdict.ALLOW),
-        (kinds.CONTROLLER, False, Verdict.NO_OPINION),
-        ("example.com/other", True, Verdict.NO_OPINION),
-        (None, True, Verdict.NO_OPINION),
+        (kinds.CONTROLLER, Verdict.ALLOW),
+        ("example.com/other", Verdict.NO_OPINION),
+        (None, Verdict.NO_OPINION),
     ],
 )
-async def test_joined_node_reads_only_the_secrets_of_served_gateways(controller, has_ingress, verdict) -> None:
+async def test_joined_node_reads_only_the_secrets_of_served_gateways(controller, verdict) -> None:
     async with plane_with_crds() as (plane, _):
-        authorizer = IngressAuthorizer(plane.server.objects, plane.registry, has_ingress=has_ingress)
+        authorizer = IngressAuthorizer(plane.server.objects, plane.registry)
         if controller:
             await plane.client.create(kinds.GATEWAY_CLASS, GATEWAY_CLASS | {"spec": {"controllerName": controller}})
         await plane.client.create(kinds.GATEWAY, gateway(SECURE))

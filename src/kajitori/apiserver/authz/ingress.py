@@ -2,7 +2,7 @@
 
 Joined nodes serve Ingresses and Gateways with their own identity. They may read only the Secrets and ConfigMaps that
 a served Ingress, a served Gateway or a BackendTLSPolicy names. A Gateway of another namespace counts only while a
-ReferenceGrant lets it refer to the object. While every server runs with `--disable ingress`, nodes may read none.
+ReferenceGrant lets it refer to the object.
 """
 
 from collections import Counter
@@ -12,13 +12,11 @@ from kajitori.api.gateway import kinds
 from kajitori.api.gateway.grants import ReferenceGrants
 from kajitori.api.gateway.named import named_by
 from kajitori.api.gateway.ownership import class_names, parent_of
-from kajitori.api.kinds import core, networking
-from kajitori.api.meta import Object, ObjectKey, annotations_of, key_of, labels_of
+from kajitori.api.kinds import networking
+from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.api.objects import ingresses
-from kajitori.api.objects.machines import SERVES_INGRESS
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
-from kajitori.api.well_known import LABEL_ROLE_CONTROL_PLANE
 from kajitori.apiserver.authz.node import node_of
 from kajitori.apiserver.requests.interfaces import Attributes, Objects, Verdict
 
@@ -29,15 +27,12 @@ _KINDS = {"secrets": "Secret", "configmaps": "ConfigMap"}
 _READS = frozenset(("get", "list", "watch"))
 _ACROSS_NAMESPACES = {kind.kind: kind for kind in (kinds.GATEWAY, kinds.LISTENER_SET)}
 """Kinds of the Gateway API that may refer to Secrets and ConfigMaps of other namespaces."""
-_DISABLED = "no server runs the built-in Ingress controller, so nodes read no Secrets for it: see --disable ingress"
 
 
 class IngressAuthorizer:
     """Follows Ingresses through `Objects.subscribe`, and allows reads of the Secrets that they name."""
 
-    def __init__(self, objects: Objects, registry: Registry, *, has_ingress: bool = True) -> None:
-        """`has_ingress` is whether this server's own machine serves Ingresses."""
-        self._has_ingress = has_ingress
+    def __init__(self, objects: Objects, registry: Registry) -> None:
         self._objects = objects
         self._registry = registry
         self._named: dict[ObjectKey, tuple[str, frozenset[tuple[str, ObjectKey]]]] = {}
@@ -52,19 +47,6 @@ class IngressAuthorizer:
             return Verdict.NO_OPINION, ""
         if asked.verb not in _READS or asked.subresource:
             return Verdict.NO_OPINION, ""
-        verdict, reason = self._authorize_read(asked, is_server=is_server)
-        if verdict is Verdict.ALLOW and not is_server and not self._any_server_has_ingress():
-            return Verdict.NO_OPINION, _DISABLED
-        return verdict, reason
-
-    def _any_server_has_ingress(self) -> bool:
-        """A worker's annotation does not count, because it writes that itself. It cannot give itself the label."""
-        return self._has_ingress or any(
-            LABEL_ROLE_CONTROL_PLANE in labels_of(node) and SERVES_INGRESS in annotations_of(node)
-            for node in self._objects.cached_list(core.NODE)
-        )
-
-    def _authorize_read(self, asked: Attributes, *, is_server: bool) -> tuple[Verdict, str]:
         key, kind = ObjectKey(asked.namespace, asked.name), _KINDS[asked.resource]
         if (
             asked.name
