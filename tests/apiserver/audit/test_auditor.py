@@ -32,6 +32,7 @@ class Kept:
     def __init__(self) -> None:
         self.entries: list[Entry] = []
         self.works = True
+        self.is_backlogged = False
         self.losses = DropCounter("log", VirtualClock())
 
     def put(self, entry: Entry) -> bool:
@@ -211,6 +212,18 @@ async def test_policy_matches_the_real_user_and_the_event_names_both() -> None:
         assert document["impersonatedUser"] == {"username": "jim", "groups": ["system:authenticated"]}
 
         assert "impersonatedUser" not in kept.documents[0], "what was received came before anybody was impersonated"
+
+
+async def test_a_backlog_rejects_only_the_requests_for_objects_that_would_be_logged():
+    unlogged = Rule(decision=Decision(Level.NONE), verbs=frozenset({"list"}))
+    async with audited(Level.METADATA, unlogged) as (plane, kept):
+        kept.is_backlogged = True
+        response = await ask(plane, "POST", CONFIG_MAPS, CREATED)
+        assert (response.status, dict(response.headers)["Retry-After"], kept.entries) == (429, "1", [])
+        assert [(await ask(plane, "GET", path)).status for path in (CONFIG_MAPS, "/livez")] == [200, 200]
+
+        kept.is_backlogged = False
+        assert (await ask(plane, "POST", CONFIG_MAPS, CREATED)).status == 201
 
 
 def test_queued_event_has_a_stable_size_and_keeps_the_first_decoded_body() -> None:

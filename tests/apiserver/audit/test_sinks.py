@@ -45,44 +45,39 @@ async def test_a_batch_file_writes_all_in_order_and_only_its_owner_reads_it(tmp_
     assert path.stat().st_mode & 0o777 == 0o600
 
 
-@pytest.mark.parametrize(("bound", "body"), [("QUEUED_MAX", b""), ("QUEUED_BYTES_MAX", b'{"a": "long"}')])
-async def test_a_full_queue_waits_for_the_disk_and_loses_nothing(tmp_path, monkeypatch, bound, body):
-    monkeypatch.setattr(sinks, bound, 3)
-    monkeypatch.setattr(sinks, "STALLED_S", 600.0)
-
-    sink = BatchFile(LogFile(tmp_path / "a", Rotation()), json_line, VirtualClock())
-    for number in range(200):
-        assert sink.put(entry(number, body))
-    await sink.close()
-    assert [int(line["auditID"]) for line in lines(tmp_path / "a")] == list(range(200))
-    assert sink.losses.count == 0
-
-
-async def test_a_stalled_disk_delays_one_request_and_the_log_resumes_after_it(tmp_path, monkeypatch, caplog):
-    writes, responds = threading.Semaphore(0), threading.Event()
+@pytest.mark.parametrize(("bound", "body"), [("QUEUED_MAX", b""), ("QUEUED_BYTES_MAX", b"1")])
+async def test_a_stalled_disk_is_a_backlog_before_any_event_is_lost(tmp_path, monkeypatch, bound, body):
+    writes, responds = threading.Event(), threading.Event()
 
     class StalledFile(LogFile):
         def write(self, lines, now_s):
-            writes.release()
+            writes.set()
             responds.wait()
             super().write(lines, now_s)
 
-    monkeypatch.setattr(sinks, "QUEUED_MAX", 1)
+    monkeypatch.setattr(sinks, bound, 4)
     sink = BatchFile(StalledFile(tmp_path / "a", Rotation()), json_line, VirtualClock())
     sink.put(entry(0))
-    writes.acquire()
-    sink.put(entry(1))
-    monkeypatch.setattr(sinks, "STALLED_S", 0.0)
-    assert sink.put(entry(2))
-    monkeypatch.setattr(sinks, "STALLED_S", 600.0)  # another wait would time the test out
-    assert sink.put(entry(3))
-
+    writes.wait()
+    backlogs = [sink.put(entry(number, body)) and sink.is_backlogged for number in range(1, 5)]
     responds.set()
-    writes.acquire()
-    sink.put(entry(4))
     await sink.close()
-    assert [line["auditID"] for line in lines(tmp_path / "a")] == ["0", "1", "4"]
+    assert backlogs == [False, True, True, True]
+    assert [line["auditID"] for line in lines(tmp_path / "a")] == list("01234")
+    assert not sink.is_backlogged
+
+
+async def test_full_queue_drops_and_counts_events_without_blocking_requests(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr(sinks, "QUEUED_MAX", 0)
+
+    sink = BatchFile(LogFile(tmp_path / "a", Rotation()), json_line, VirtualClock())
+    assert sink.put(entry())
+    assert sink.put(entry())
     assert sink.losses.count == 2
+    await sink.close()
+    assert (tmp_path / "a").read_bytes() == b""
     assert len([r for r in caplog.records if "lost" in r.message]) == 1
 
 

@@ -78,6 +78,8 @@ def test_built_in_controllers_and_reviews_are_not_logged(policy: Policy) -> None
 
 
 class Log:
+    is_backlogged = False
+
     def __init__(self) -> None:
         self.entries: list[Entry] = []
         self.losses = DropCounter("log", VirtualClock())

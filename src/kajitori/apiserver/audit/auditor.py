@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import orjson
 
-from kajitori.api.errors import InternalError
+from kajitori.api.errors import InternalError, TooManyRequests
 from kajitori.api.meta import Object
 from kajitori.apiserver.audit.event import EventData, Stage, reports
 from kajitori.apiserver.audit.policy import COMPLETE, PANIC, RECEIVED, STARTED, Decision, Level, Policy
@@ -42,7 +42,7 @@ class Auditor:
         self._sinks = tuple(sinks)
         self.events = 0
         self.rejected = 0
-        """Requests rejected because a strict log could not be written."""
+        """Requests rejected because they could not be logged."""
         self._concerns: BoundedCache[tuple[str, ...], bool] = BoundedCache(
             shortcuts.cache_size("access-decisions", _REMEMBERED_MAX)
         )
@@ -54,6 +54,10 @@ class Auditor:
         if known is None:
             known = self._concerns[asked] = self.policy.may_log(attributes_of(_NOBODY, info, _NO_QUERY))
         return known
+
+    @property
+    def is_backlogged(self) -> bool:
+        return any(sink.is_backlogged for sink in self._sinks)
 
     def begin(self, request: Request) -> "RequestTrail":
         return RequestTrail(self, request)
@@ -102,12 +106,16 @@ class RequestTrail:
         return self._facts is not None and self._facts.decision.level >= Level.REQUEST
 
     def log_request_received(self, user: User, info: RequestInfo) -> bool:
-        """Raises InternalError when the log is strict and cannot be written."""
+        """Raises TooManyRequests while the disk is behind, and InternalError if a strict log cannot be written."""
         asked = attributes_of(user, info, self._request.query)
         decision = self._auditor.policy.decide(asked)
         if decision.level is Level.NONE:
             return False
         self._facts = self._gathered(asked, decision)
+        if asked.is_resource and self._auditor.is_backlogged:  # health checks go on, because a restart would not help
+            self._over = True
+            self._auditor.rejected += 1
+            raise TooManyRequests("the disk of the audit log is too slow: try again later")
         if not self._put(Stage(RECEIVED, self._received_s)):
             self._auditor.rejected += 1
             raise InternalError("failed to store audit event")

@@ -1,7 +1,8 @@
 """Destinations of audit events: a log file, written at once or by its own thread, and a webhook that receives lists.
 
-The queues are bounded by events and by bytes of bodies. When that of the file is full, requests wait for the disk. An
-event is lost only if the disk has stalled or the webhook's queue is full. It is counted, and logged once a minute.
+The queues are bounded by events and by bytes of bodies. While that of the file is half full, the server rejects the
+requests that it would log, and the other half is for those that have begun. An event that finds its queue full is lost
+and counted, and an error is logged once a minute: the event loop must not wait for a disk, and memory must not grow.
 """
 
 import asyncio
@@ -28,8 +29,6 @@ BATCH_MAX = 400
 BATCH_WAIT_S = 30.0
 GATHERED_S = 0.1
 """The time in which events for the log file gather after the first."""
-STALLED_S = 5.0
-"""The longest wait for the disk to take one batch. It stops the whole server, so it is shorter than a lease."""
 _COMPLAIN_EVERY_S = 60.0
 
 
@@ -51,6 +50,10 @@ class Entry(NamedTuple):
 class Sink(Protocol):
     @property
     def losses(self) -> "DropCounter": ...
+
+    @property
+    def is_backlogged(self) -> bool:
+        """Whether new requests must come back later, so that no event is lost."""
 
     def put(self, entry: Entry) -> bool:
         """Queues or writes the event. Returns False when the request must fail because it could not be stored. Never
@@ -88,6 +91,8 @@ def fitting(entries: Sequence[Entry], limits: Limits, losses: DropCounter) -> li
 class BlockingFile:
     """Writes each event before the request continues. With `strict`, a request whose first event cannot be written is
     rejected."""
+
+    is_backlogged = False
 
     def __init__(
         self,
@@ -133,31 +138,25 @@ class BatchFile:
         self._bytes = 0
         self._some = threading.Condition()
         self._closing = False
-        self._is_stalled = False
         self.losses = DropCounter("log", clock)
         self._thread = threading.Thread(target=self._run, name="audit log", daemon=True)
         self._thread.start()
 
+    @property
+    def is_backlogged(self) -> bool:
+        return len(self._waiting) >= QUEUED_MAX // 2 or self._bytes >= QUEUED_BYTES_MAX // 2
+
     def put(self, entry: Entry) -> bool:
         with self._some:
-            if self._is_full() and not self._is_stalled:
-                self._some.notify()
-                self._is_stalled = not self._some.wait_for(lambda: not self._is_full(), STALLED_S)
-            if self._is_stalled:
-                self.losses.add(1, f"the disk has not accepted a write for {STALLED_S:.0f} s")
-                return True
-
-            self._waiting.append(entry)
-            self._bytes += entry.size
-            if len(self._waiting) in (1, BATCH_MAX):
-                self._some.notify()
+            full = len(self._waiting) >= QUEUED_MAX or self._bytes + entry.size > QUEUED_BYTES_MAX
+            if not full:
+                self._waiting.append(entry)
+                self._bytes += entry.size
+                if len(self._waiting) in (1, BATCH_MAX) or self.is_backlogged:
+                    self._some.notify()
+        if full:
+            self.losses.add(1, "the disk is too slow (the queue is full)")
         return True
-
-    def _is_full(self) -> bool:
-        return len(self._waiting) >= QUEUED_MAX or self._bytes >= QUEUED_BYTES_MAX
-
-    def _has_batch(self) -> bool:
-        return len(self._waiting) >= BATCH_MAX or self._is_full() or self._closing
 
     async def close(self) -> None:
         with self._some:
@@ -166,6 +165,9 @@ class BatchFile:
         await asyncio.to_thread(self._thread.join)
         self._file.close()
 
+    def _has_batch(self) -> bool:
+        return len(self._waiting) >= BATCH_MAX or self.is_backlogged or self._closing
+
     def _run(self) -> None:
         while True:
             with self._some:
@@ -173,8 +175,6 @@ class BatchFile:
                 self._some.wait_for(self._has_batch, GATHERED_S)
                 batch = [self._waiting.popleft() for _ in range(min(len(self._waiting), BATCH_MAX))]
                 self._bytes -= sum(entry.size for entry in batch)
-                self._is_stalled = False
-                self._some.notify()
             if not batch:
                 return
             self._write(batch)
@@ -204,7 +204,10 @@ class Batches:
 
 
 class Webhook:
-    """Sends EventLists: when enough events wait, or the first has waited long enough. A full queue drops events."""
+    """Sends EventLists: when enough events wait, or the first has waited long enough. The queue is bounded as above."""
+
+    is_backlogged = False
+    """A webhook that is down must not stop the cluster, which may be what runs it."""
 
     def __init__(
         self, caller: Caller, clock: Clock, batches: Batches | None = None, limits: Limits = NO_LIMITS
