@@ -221,6 +221,14 @@ def test_an_argument_that_has_only_moved_is_not_masked():
     assert old == {"args": [HIDDEN, "serve"]}
 
 
+def test_a_change_shows_although_all_its_values_are_masked():
+    old = {"args": ["a", "b"], "password": 1234, "automountServiceAccountToken": True}
+    new = {"args": ["b", "a"], "password": 5678, "automountServiceAccountToken": False}
+    mask_earlier_values(old, new, {})
+    assert old == {"args": [HIDDEN, HIDDEN], "password": HIDDEN, "automountServiceAccountToken": True}
+    assert new == {"args": [CHANGED, CHANGED], "password": CHANGED, "automountServiceAccountToken": False}
+
+
 async def test_why_reverts_no_change_to_a_masked_value():
     async with simulated_cluster(1, journal=True) as cluster:
         crash = behave("image: 'web:2', runsFor: 1s, exitCode: 1")

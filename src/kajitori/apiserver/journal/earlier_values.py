@@ -20,8 +20,7 @@ _FIELD = re.compile(rf'(?i)(?:{"|".join(_FIELD_NAMES)})\\*"'.encode())
 """Finds one of these fields in JSON, also in an annotation that copies the object, like that of `kubectl apply`."""
 
 Path = tuple[str | int, ...]
-"""The way to a value. An element of a list is found by its name, or else by its index. A word is its own name.
-"""
+"""The way to a value. An element of a list is found by its name, or else by its index."""
 
 
 def may_have_values(body: bytes) -> bool:
@@ -31,17 +30,17 @@ def may_have_values(body: bytes) -> bool:
 
 def mask_earlier_values(old: Object | None, new: Object | None, current: Object | None) -> None:
     """Mask the states before and after a change in place. A masked value of `new` shows whether it has changed."""
-    visible, before = _read_values(current), _read_values(old)
+    visible = {_identify(path, holder, key) for path, holder, key in _find_values(current, ())}
+    before = {path: holder[key] for path, holder, key in _find_values(old, ())}
     for state in (old, new):
         for path, holder, key in list(_find_values(state, ())):
-            value = holder[key]
-            if visible.get(path) != value:
-                is_new_word = isinstance(holder, list) and old is not None and path not in before
-                holder[key] = CHANGED if is_new_word or before.get(path, value) != value else HIDDEN
+            if _identify(path, holder, key) not in visible:
+                holder[key] = HIDDEN if before.get(path, holder[key]) == holder[key] else CHANGED
 
 
-def _read_values(state: Object | None) -> dict[Path, Any]:
-    return {path: holder[key] for path, holder, key in _find_values(state, ())}
+def _identify(path: Path, holder: Any, key: str | int) -> tuple[Path, str]:
+    """Return a value with its place. A word of a command stays the same wherever it stands in that command."""
+    return path[:-1] if isinstance(holder, list) else path, repr(holder[key])
 
 
 def _find_values(node: Any, path: Path) -> Iterator[tuple[Path, Any, str | int]]:
@@ -49,7 +48,7 @@ def _find_values(node: Any, path: Path) -> Iterator[tuple[Path, Any, str | int]]
     if isinstance(node, list):
         for index, item in enumerate(node):
             if isinstance(item, str) and path[-1] in _COMMANDS:
-                yield (*path, item), node, index
+                yield (*path, index), node, index
             name = item.get("name") if isinstance(item, dict) else None
             yield from _find_values(item, (*path, name if isinstance(name, str) else index))
     elif isinstance(node, dict):
@@ -71,7 +70,10 @@ def _own_values(node: Object, path: Path) -> list[str]:
     if path[-1:] == ("env",) and node.get("name") != "env":
         return list(texts)
     has_copies = path[-1:] == ("annotations",)
-    return [key for key, text in texts.items() if _is_sensitive(key) or (has_copies and may_have_values(text.encode()))]
+    copies = [key for key, text in texts.items() if has_copies and may_have_values(text.encode())]
+    # A flag such as `automountServiceAccountToken` is no credential, but a password of digits can be a number.
+    credentials = [key for key, value in node.items() if type(value) in (str, int) and _is_sensitive(key)]
+    return list({*copies, *credentials})
 
 
 def _is_sensitive(key: str) -> bool:
