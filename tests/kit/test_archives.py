@@ -87,6 +87,11 @@ def test_a_damaged_header_is_not_the_end_of_the_archive(read, damaged):
         read(header(0) + damaged)
 
 
+@pytest.mark.parametrize("end", [b"", b"\n", bytes(300)])
+def test_an_archive_may_lack_its_end_blocks(read, end):
+    assert read(header(0) + end) == read(header(0) + bytes(1024))
+
+
 @pytest.mark.parametrize(("limit", "value"), [("ENTRIES_MAX", 9), ("KEPT_HEADER_BYTES_MAX", 20_000)])
 def test_only_the_entries_that_are_kept_count(tmp_path, monkeypatch, limit, value):
     monkeypatch.setattr(archives, limit, value)

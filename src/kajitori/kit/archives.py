@@ -89,7 +89,9 @@ class _HeaderSource:
         self.read_bytes += size
         if self.read_bytes > self._left_bytes:
             raise TooLarge(f"its headers are longer than {KEPT_HEADER_BYTES_MAX >> 20} MiB")
-        return cast(bytes, self._file.read(size))
+        data = cast(bytes, self._file.read(size))
+        is_padding = len(data) < size and not data.strip(b"\0\r\n")  # not a header that was cut off
+        return b"" if is_padding else data
 
 
 class _StrictEntry(tarfile.TarInfo):
