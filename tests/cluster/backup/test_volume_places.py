@@ -18,7 +18,7 @@ from kajitori.api.objects.local_path import NODE_ANNOTATION
 from kajitori.api.objects.machines import VOLUMES_DIR
 from kajitori.app.commands.status import _data_status
 from kajitori.cli.commands import backup as cli
-from kajitori.cluster.backup import copy_choice, restore_copies, save, save_volumes, volume_move
+from kajitori.cluster.backup import copy_choice, save_volumes, saved_disk, volume_move
 from kajitori.cluster.backup import restore as restoring
 from kajitori.cluster.backup.coverage import claim_backups, note_backups
 from kajitori.cluster.backup.restore import restore, restore_volumes
@@ -33,7 +33,7 @@ from kajitori.cluster.datadir.record import require_record, write_record
 from kajitori.cluster.datadir.saved_volumes import saved_annotation
 from kajitori.cluster.datadir.volume_claims import read_claims
 from kajitori.cluster.datadir.volume_copies import describe_unusable
-from kajitori.cluster.datadir.volume_disk import is_on_system_disk, purge_disk
+from kajitori.cluster.datadir.volume_disk import purge_disk
 from kajitori.cluster.datadir.volume_mark import next_mark, read_mark, write_mark
 from kajitori.cluster.datadir.volume_objects import record_volumes
 from kajitori.cluster.datadir.volume_use import end_use
@@ -285,19 +285,23 @@ def test_nothing_succeeds_on_an_empty_mount_point(layout, disk, tmp_path, capsys
     assert volumes_in(disk / "kajitori-volumes") == [rows(new).resolve().parent]
 
 
-@pytest.mark.parametrize("command", [restore, restore_volumes])
-def test_a_new_machine_asks_for_a_disk_that_was_mounted_at_the_volumes(layout, tmp_path, monkeypatch, command):
-    def mount_disk(*, is_mounted):
-        for module in (save, restore_copies):
-            monkeypatch.setattr(module, "is_on_system_disk", lambda path: not (is_mounted and path == layout.volumes))
+@pytest.fixture
+def mounts(layout, monkeypatch):
+    """The machine's mount points. A disk is mounted at the volumes."""
+    mounts = {"/", str(layout.volumes)}
+    monkeypatch.setattr(saved_disk, "find_mount_point", lambda path: path)
+    monkeypatch.setattr(os.path, "ismount", mounts.__contains__)
+    return mounts
 
-    mount_disk(is_mounted=True)
+
+@pytest.mark.parametrize("command", [restore, restore_volumes])
+def test_a_new_machine_asks_for_a_disk_that_was_mounted_at_the_volumes(layout, tmp_path, mounts, command):
     back_up(layout.root, archive := tmp_path / "archive")
     command((rehearsal := Layout(tmp_path / "rehearsal")).root, archive)
     assert (rehearsal.volumes / "pvc-a/rows").read_text() == "first"
 
     shutil.rmtree(layout.root)
-    mount_disk(is_mounted=False)
+    mounts.remove(str(layout.volumes))
     with pytest.raises(CommandError, match=r"were on a separate disk.* Mount their disk") as error:
         command(layout.root, archive)
     assert not layout.root.exists()
@@ -305,9 +309,35 @@ def test_a_new_machine_asks_for_a_disk_that_was_mounted_at_the_volumes(layout, t
     assert (layout.volumes / "pvc-a/rows").read_text() == "first"
 
 
-def test_a_path_is_on_the_disk_of_its_nearest_existing_directory():
-    assert is_on_system_disk(Path("/kajitori-absent/volumes"))
-    assert not is_on_system_disk(Path("/dev/kajitori-absent/volumes"))
+def test_a_machine_that_was_started_before_its_restore_asks_for_the_disk_too(layout, tmp_path, mounts):
+    back_up(layout.root, archive := tmp_path / "archive")
+    shutil.rmtree(layout.volumes)
+    layout.expected_mark.unlink(missing_ok=True)
+    mounts.remove(str(layout.volumes))
+    with pytest.raises(CommandError, match="were on a separate disk"):
+        restore(layout.root, archive, force=True)
+
+
+def test_a_new_machine_asks_for_the_link_that_its_user_had_made(layout, disk, tmp_path):
+    layout.volumes.rename(place := disk / "my data")
+    layout.volumes.symlink_to(place)
+    back_up(layout.root, archive := tmp_path / "archive")
+    (place / "pvc-a/rows").write_text("second")
+    restore((rehearsal := Layout(tmp_path / "rehearsal")).root, archive)
+    assert (rehearsal.volumes / "pvc-a/rows").read_text() == "first"
+
+    shutil.rmtree(layout.root)
+    with pytest.raises(CommandError, match="exist twice") as error:
+        restore(layout.root, archive)
+    link, keep = str(error.value).split("`")[1:4:2]
+    subprocess.run(["sh", "-c", link], check=True)
+    cli.restore.main([*shlex.split(keep)[2:], "--yes"], standalone_mode=False)
+    assert (layout.volumes / "pvc-a/rows").read_text() == "second"
+
+
+def test_the_mount_point_is_the_top_of_a_file_system():
+    assert saved_disk.find_mount_point(Path("/proc/sys/kernel")) == Path("/proc")
+    assert saved_disk.find_mount_point(Path("/")) == Path("/")
 
 
 def test_a_reinstalled_machine_adopts_the_volumes_on_its_disk(layout, disk, tmp_path):

@@ -31,7 +31,9 @@ from kajitori.cluster.backup.restore_copies import (
     describe_both,
     describe_unmounted_disk,
     find_other_disk,
+    knows_its_volumes,
     prepare_marks,
+    reject_missing_link,
     saved_claims,
 )
 from kajitori.cluster.backup.restore_place import (
@@ -258,8 +260,9 @@ def _plan_volumes(
         disk = Disk(layout.volumes)
         other = None
     absent = describe_absent_copy(layout, saved, disk.present)
-    if not absent and present is None and command.volume_dir is None:
-        absent = describe_unmounted_disk(saved)
+    if command.volume_dir is None and not knows_its_volumes(layout, saved):
+        reject_missing_link(layout, saved, names, command)
+        absent = absent or describe_unmounted_disk(saved)
     copies = Copies(disk.present, other, absent)
     kept = choose_kept(saved, names, copies, command)
     installed = names - kept

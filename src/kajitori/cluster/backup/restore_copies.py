@@ -11,7 +11,8 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from pathlib import Path
 
-from kajitori.cluster.datadir.archive_format import CLAIMS_FIELD, DISK_FIELD, MARK_FIELD
+from kajitori.cluster.backup.saved_disk import find_missing_link, find_missing_mount
+from kajitori.cluster.datadir.archive_format import CLAIMS_FIELD, MARK_FIELD
 from kajitori.cluster.datadir.data_dir import volume_directories
 from kajitori.cluster.datadir.layout import VOLUME_MARK, VOLUMES_ON_DISK, Layout
 from kajitori.cluster.datadir.record import require_record
@@ -19,7 +20,7 @@ from kajitori.cluster.datadir.restore_commit import Move
 from kajitori.cluster.datadir.stored_objects import stored_volumes
 from kajitori.cluster.datadir.volume_claims import decode_claims
 from kajitori.cluster.datadir.volume_copies import describe_copy
-from kajitori.cluster.datadir.volume_disk import is_linked_elsewhere, is_on_system_disk, moved_to
+from kajitori.cluster.datadir.volume_disk import is_linked_elsewhere, moved_to
 from kajitori.cluster.datadir.volume_inventory import is_same_place, read_volume_list, take_inventory
 from kajitori.cluster.datadir.volume_mark import (
     Expected,
@@ -65,8 +66,10 @@ def describe_both(directory: Path, saved: Layout, names: Collection[str]) -> str
     """Return the sentence about the volumes that exist twice; empty if none does."""
     if not (twice := present_in(directory, names)):
         return ""
-    made = format_time(saved.record.stat().st_mtime)
-    return f"{len(twice)} volume(s) exist twice: in {describe_copy(directory)}, and in the backup (made at {made})."
+    return (
+        f"{len(twice)} volume(s) exist twice: in {describe_copy(directory)}, and in the backup "
+        f"({_describe_age(saved)})."
+    )
 
 
 def find_other_disk(layout: Layout, saved: Layout, present: Path) -> Path | None:
@@ -112,24 +115,42 @@ def describe_absent_copy(layout: Layout, saved: Layout, present: Path) -> str:
         is_unchanged = of_backup.id == expected.id and not expected.is_in_use
         if is_unchanged or of_backup.is_after(expected):
             return ""
-    made = format_time(saved.record.stat().st_mtime)
     return (
-        f"The volumes that were {expected.describe_age()} may have newer data than the backup (made at {made}), but "
-        f"they are not in {present.resolve()}."
+        f"The volumes that were {expected.describe_age()} may have newer data than the backup "
+        f"({_describe_age(saved)}), but they are not in {present.resolve()}."
     )
+
+
+def knows_its_volumes(layout: Layout, saved: Layout) -> bool:
+    """Whether the machine has marks of the backup's cluster, which say more than the backup does."""
+    expected, of_backup = read_expected(layout), saved_mark(saved)
+    return expected is not None and of_backup is not None and expected.cluster == of_backup.cluster
 
 
 def describe_unmounted_disk(saved: Layout) -> str:
-    """Return the sentence about a disk of the backup's machine that this one lacks; empty if there is none. A new
-    machine has no mark that would prove a newer copy."""
-    place = json.loads(saved.record.read_bytes()).get(DISK_FIELD)
-    if not isinstance(place, str) or not is_on_system_disk(Path(place)):
+    """Return the sentence about a disk of the backup's machine that this one lacks; empty if there is none."""
+    if not (mount_point := find_missing_mount(saved)):
         return ""
-    made = format_time(saved.record.stat().st_mtime)
     return (
-        f"The volumes in {place} were on a separate disk, and may have newer data than the backup (made at {made}), "
-        "but no disk is mounted there."
+        f"The volumes were on a separate disk, and may have newer data than the backup ({_describe_age(saved)}), but "
+        f"no disk is mounted at {mount_point}."
     )
+
+
+def reject_missing_link(layout: Layout, saved: Layout, names: Collection[str], command: Invocation) -> None:
+    """Stop if the volumes have survived in a directory to which only the user's own link led."""
+    if command.keep_volumes is False or not (missing := find_missing_link(layout, saved, names)):
+        return
+    place, link = missing
+    raise CommandError(
+        f"{describe_both(place, saved, names)} To keep the disk's data, run `{link}`, and then "
+        f"`{command.repeat_with('--keep-volumes', None)}`; to return to the backup's, run "
+        f"`{command.repeat_with('--replace-volumes', None)}`"
+    )
+
+
+def _describe_age(saved: Layout) -> str:
+    return f"made at {format_time(saved.record.stat().st_mtime)}"
 
 
 def choose_kept(saved: Layout, names: Collection[str], copies: Copies, command: Invocation) -> set[str]:

@@ -23,6 +23,7 @@ from kajitori.cluster.backup.archive_writer import ArchiveWriter
 from kajitori.cluster.backup.coverage import report_saved
 from kajitori.cluster.backup.omissions import omitted_by_backup, read_contents
 from kajitori.cluster.backup.save_volumes import VolumePlan, plan_volumes, save_volumes
+from kajitori.cluster.backup.saved_disk import encode_disk
 from kajitori.cluster.backup.volume_data import read_inventory
 from kajitori.cluster.datadir.archive_format import CLAIMS_FIELD, DISK_FIELD, HISTORY_FIELD, MARK_FIELD, VOLUMES_FIELD
 from kajitori.cluster.datadir.claim_history import encode_history, pruned, read_history
@@ -33,7 +34,6 @@ from kajitori.cluster.datadir.lost_state import has_content
 from kajitori.cluster.datadir.record import ETCD, ClusterRecord, encode_record, require_record
 from kajitori.cluster.datadir.space_limit import read_space_limit
 from kajitori.cluster.datadir.volume_claims import known_claims
-from kajitori.cluster.datadir.volume_disk import is_on_system_disk
 from kajitori.cluster.datadir.volume_mark import encode_mark, read_expected
 from kajitori.kit import durability
 from kajitori.kit.console import progress, warn
@@ -221,8 +221,7 @@ class Backup:
             document[VOLUMES_FIELD] = {each.volume.name: asdict(each.saved) for each in included}
             document[CLAIMS_FIELD] = {name: claims[name] for name in sorted(names & claims.keys())}
             document[HISTORY_FIELD] = encode_history(pruned(read_history(layout.volumes), names))
-            if not is_on_system_disk(layout.volumes):
-                document[DISK_FIELD] = str(layout.volumes.resolve())
+            document[DISK_FIELD] = encode_disk(layout)
         return json.dumps(document, indent=2).encode()
 
 

@@ -22,8 +22,8 @@ CLAIMS_FIELD = "volume_claims"
 """The claim of each saved volume."""
 HISTORY_FIELD = "claim_history"
 """The directories that these claims have used."""
-DISK_FIELD = "volumes_on_disk"
-"""The path of the volumes, if they are not on the system disk."""
+DISK_FIELD = "volumes_disk"
+"""The place of the volumes, and the mount point of its disk."""
 
 PIECE_BYTES = 1 << 20
 

@@ -32,12 +32,6 @@ def linked_place(layout: Layout) -> Path | None:
     return place if place and place.is_absolute() and place.name == VOLUMES_ON_DISK else None
 
 
-def is_on_system_disk(path: Path) -> bool:
-    """Whether a path is on the root file system, or would be created there."""
-    existing = next(each for each in (path, *path.parents) if os.access(each, os.F_OK))
-    return existing.stat().st_dev == Path("/").stat().st_dev
-
-
 def with_linked_disk(layout: Layout, record: ClusterRecord) -> ClusterRecord:
     """Return the record with the option that the link shows, which outlives a rollback and `--keep-volumes`."""
     place = linked_place(layout)
