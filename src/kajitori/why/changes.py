@@ -50,7 +50,7 @@ async def _add_change(cause: Cause, examined: Object | None, view: View) -> Caus
     assert cause.root is not None
     own = None if cause.is_symptom else await _write_behind(cause.root, view)
     pod = examined if examined and is_a(examined, core.POD) else None
-    trigger = await find_trigger(pod, view) if pod else None
+    trigger = await find_trigger(pod, cause.origin.destination, view) if pod else None
     if examined and is_a(examined, networking.INGRESS, *ROUTES):
         trigger = await find_trigger_behind(examined, view)
     workload = Ref.of((await view.owners(pod))[-1]) if pod else None

@@ -438,7 +438,8 @@ def _trace_failure(verdict: Verdict, others: list[Verdict], servers: Standing, b
 def origin_of(verdict: Verdict, subject: Subject) -> Origin:
     """Return what `merge` needs to know about the cause that is made of a verdict."""
     seen = verdict.observation
-    origin = Origin(0, seen.call is not None, seen.signature, rests_on=tuple(seen.rests_on))
+    destination = (seen.call.host, seen.call.port) if seen.call else None
+    origin = Origin(0, destination, seen.signature, rests_on=tuple(seen.rests_on))
     if isinstance(seen, Symptom | Hint):
         return origin._replace(distance=2, reaches=subject.reaches)
     return origin._replace(distance=1) if isinstance(seen, Failure) else origin

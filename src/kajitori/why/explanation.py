@@ -98,8 +98,8 @@ class Origin(NamedTuple):
 
     distance: int = 0
     """From the mistake: 0 for a setting, 1 for a reported failure, and 2 for a symptom."""
-    is_of_client: bool = False
-    """It was seen in a failing call."""
+    destination: tuple[str, int] | None = None
+    """The host and the port of the failing call in which it was seen."""
     signature: str = ""
     """What the same failure in other workloads has in common with this one."""
     reaches: frozenset[Ref] = frozenset()
@@ -108,6 +108,10 @@ class Origin(NamedTuple):
     """The further objects without which it would not hold."""
     follows_change: bool = False
     """The failure began after the cause's `change`."""
+
+    @property
+    def is_of_client(self) -> bool:
+        return self.destination is not None
 
 
 @dataclass(frozen=True, slots=True)

@@ -20,13 +20,15 @@ from kajitori.why.kinds import has_pod_spec
 from kajitori.why.view import Unreadable, View
 
 
-async def find_trigger(pod: Object, view: View) -> Write | None:
-    """Return the change after which a pod's calls began to fail, its log changed, or it ceased to be ready."""
+async def find_trigger(pod: Object, destination: tuple[str, int] | None, view: View) -> Write | None:
+    """Return the change after which a pod's calls began to fail, its log changed, or it ceased to be ready.
+
+    For the failure of a call to `destination`, a change that has stopped the pod's other calls does not count."""
     if not (writes := await writes_on_path(pod, view)):
         return None
     with suppress(Unreadable):
         for address in await all_addresses(pod, view):
-            if address.trigger:
+            if address.trigger and (destination is None or address.is_for(*destination)):
                 return address.trigger
     for container in containers(pod):
         if turn := await find_turn(container, view):
