@@ -12,6 +12,7 @@ from kajitori.why.facts import behavior, network_log
 from kajitori.why.facts.access_log import status_in
 from kajitori.why.facts.kept_logs import KeptRun
 from kajitori.why.facts.log_text import TimedLine
+from kajitori.why.facts.triggers import find_trigger
 from kajitori.why.scan import scan
 from kajitori.why.text import render_scan
 from kajitori.why.view import View
@@ -243,6 +244,30 @@ async def test_a_silent_client_suffers_from_a_policy_that_came_while_it_ran(worl
     denied = {"type": "Denied", "host": address, "port": 80, "protocol": "TCP", "count": 33, "ageSeconds": 1}
     world.records["worker"] = {"items": [denied]}
     assert [each for each in await world.findings() if each[2] == "blocked"] == found
+
+
+@pytest.mark.parametrize("is_repair", [False, True])
+async def test_a_change_to_one_call_is_not_blamed_for_the_failure_of_another(world, is_repair):
+    policy = doc("NetworkPolicy", "closed", "spec: {podSelector: {matchLabels: {app: store}}}")
+    caller = app("env: [{name: STORE_HOST, value: store}, {name: URLS, value: 'other:81 other:80'}]", name="caller")
+    await world.cluster.apply([*[policy] * is_repair, service(name="other"), caller])
+    await world.run(40)
+    await world.cluster.apply(policy | {"spec": policy["spec"] | {"ingress": [{}] * is_repair}})
+    await world.run(30)
+    store, other = [await world.cluster.client.get(core.SERVICE, each, "default") for each in ("store", "other")]
+    failures = [("Denied", store, 80, 30 if is_repair else 1), ("Unserved", other, 81, 1)]
+    items = [
+        {"type": kind, "host": to["spec"]["clusterIP"], "port": port, "protocol": "TCP", "count": 9, "ageSeconds": age}
+        for kind, to, port, age in failures
+    ]
+    world.records["caller"] = {"items": items}
+    found = ("Deployment", "caller", "port") if is_repair else ("NetworkPolicy", "closed", "blocked")
+    assert await world.findings() == [found]
+
+    (pod,) = (await world.cluster.client.list(core.POD, "default", label_selector="app=caller")).items
+    view = View(world.cluster.client, world.cluster.clock)
+    blamed = [bool(await find_trigger(pod, call, view)) for call in (None, ("store", 80), ("other", 81))]
+    assert blamed == [not is_repair, not is_repair, False]
 
 
 @pytest.mark.parametrize(("lookups", "found"), [(1, []), (20, [("Deployment", "store", "errors")])])
