@@ -106,7 +106,7 @@ class RequestTrail:
         return self._facts is not None and self._facts.decision.level >= Level.REQUEST
 
     def log_request_received(self, user: User, info: RequestInfo) -> bool:
-        """Raises TooManyRequests while the disk is behind, and InternalError if a strict log cannot be written."""
+        """Raises TooManyRequests while the log is behind, and InternalError if a strict log cannot be written."""
         asked = attributes_of(user, info, self._request.query)
         decision = self._auditor.policy.decide(asked)
         if decision.level is Level.NONE:
@@ -115,7 +115,7 @@ class RequestTrail:
         if asked.is_resource and self._auditor.is_backlogged:  # health checks go on, because a restart would not help
             self._over = True
             self._auditor.rejected += 1
-            raise TooManyRequests("the disk of the audit log is too slow: try again later")
+            raise TooManyRequests("too many events wait for the audit log: try again later")
         if not self._put(Stage(RECEIVED, self._received_s)):
             self._auditor.rejected += 1
             raise InternalError("failed to store audit event")

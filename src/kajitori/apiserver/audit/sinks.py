@@ -26,6 +26,8 @@ QUEUED_MAX = 10_000
 QUEUED_BYTES_MAX = 32 << 20
 BATCH_MAX = 400
 """Most events that are written or sent together."""
+_BATCH_BYTES = 1 << 20
+"""The bodies that are worth a write, long before they are a backlog."""
 BATCH_WAIT_S = 30.0
 GATHERED_S = 0.1
 """The time in which events for the log file gather after the first."""
@@ -152,7 +154,7 @@ class BatchFile:
             if not full:
                 self._waiting.append(entry)
                 self._bytes += entry.size
-                if len(self._waiting) in (1, BATCH_MAX) or self.is_backlogged:
+                if len(self._waiting) == 1 or self._has_batch():
                     self._some.notify()
         if full:
             self.losses.add(1, "the disk is too slow (the queue is full)")
@@ -166,7 +168,7 @@ class BatchFile:
         self._file.close()
 
     def _has_batch(self) -> bool:
-        return len(self._waiting) >= BATCH_MAX or self.is_backlogged or self._closing
+        return len(self._waiting) >= BATCH_MAX or self._bytes >= _BATCH_BYTES or self._closing
 
     def _run(self) -> None:
         while True:
