@@ -267,7 +267,7 @@ async def test_a_change_to_one_call_is_not_blamed_for_the_failure_of_another(wor
     (pod,) = (await world.cluster.client.list(core.POD, "default", label_selector="app=caller")).items
     view = View(world.cluster.client, world.cluster.clock)
     blamed = [bool(await find_trigger(pod, call, view)) for call in (None, ("store", 80), ("other", 81))]
-    assert blamed == [not is_repair, not is_repair, False]
+    assert blamed == [not is_repair, True, False]
 
 
 @pytest.mark.parametrize(("lookups", "found"), [(1, []), (20, [("Deployment", "store", "errors")])])

@@ -114,9 +114,6 @@ class Address:
     def is_unresolved(self) -> bool:
         return bool(self.failure and not self.protocol) or any(UNRESOLVABLE.search(e.text) for e in self.evidence)
 
-    def is_for(self, host: str, port: int) -> bool:
-        return self.host == host and self.port in (0, port)
-
     async def find_server(self, view: View) -> tuple[Object, tuple[str, int]] | None:
         """Return a pod to which the address leads, with the protocol and the port there."""
         if self.service is None:
@@ -281,8 +278,7 @@ async def _find_trigger(address: Address, view: View) -> Write | None:
             else []
         )
     started_s = parse_timestamp(address.container.started_at) + CLOCK_ERROR_S
-    # A write after which the call has not failed again may be the one that has repaired it.
-    writes = [each for each in writes if started_s < each.time_s < failure.last_s - CLOCK_ERROR_S]
+    writes = [each for each in writes if started_s < each.time_s < failure.last_s + CLOCK_ERROR_S]
     writes = writes or await _find_introductions(address, view)
     return max(writes, key=lambda each: each.time_s, default=None)
 

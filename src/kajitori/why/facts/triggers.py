@@ -8,6 +8,7 @@ from kajitori.api.meta import Object, condition_of, namespace_of, uid_of
 from kajitori.api.objects.pods import is_ready
 from kajitori.api.times import parse_timestamp
 from kajitori.why.explanation import Ref
+from kajitori.why.facts.addresses import Address
 from kajitori.why.facts.behavior import EFFECT_S, RELEASES_MAX, choose_write, find_turn
 from kajitori.why.facts.calls import all_addresses
 from kajitori.why.facts.containers import containers
@@ -28,7 +29,7 @@ async def find_trigger(pod: Object, destination: tuple[str, int] | None, view: V
         return None
     with suppress(Unreadable):
         for address in await all_addresses(pod, view):
-            if address.trigger and (destination is None or address.is_for(*destination)):
+            if _has_relevant_trigger(address, destination):
                 return address.trigger
     for container in containers(pod):
         if turn := await find_turn(container, view):
@@ -41,6 +42,16 @@ async def find_trigger(pod: Object, destination: tuple[str, int] | None, view: V
     if is_new and not any(map(_was_working, preceding[:RELEASES_MAX])):
         return None
     return choose_write(preceding, preceding[0].time_s)
+
+
+def _has_relevant_trigger(address: Address, destination: tuple[str, int] | None) -> bool:
+    if address.trigger is None or address.failure is None:
+        return False
+    if destination is not None:
+        host, port = destination
+        return address.host == host and address.port in (0, port)
+    # A write after which the call has not failed again may be the one that has repaired it.
+    return address.trigger.time_s < address.failure.last_s - CLOCK_ERROR_S
 
 
 async def find_trigger_behind(front: Object, view: View) -> Write | None:
