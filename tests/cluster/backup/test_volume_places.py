@@ -288,9 +288,8 @@ def test_nothing_succeeds_on_an_empty_mount_point(layout, disk, tmp_path, capsys
 @pytest.fixture
 def mounts(layout, monkeypatch):
     """The machine's mount points. A disk is mounted at the volumes."""
-    mounts = {"/", str(layout.volumes)}
-    monkeypatch.setattr(saved_disk, "find_mount_point", lambda path: path)
-    monkeypatch.setattr(os.path, "ismount", mounts.__contains__)
+    mounts = {Path("/"), layout.volumes}
+    monkeypatch.setattr(saved_disk, "is_mount_point", mounts.__contains__)
     return mounts
 
 
@@ -301,7 +300,7 @@ def test_a_new_machine_asks_for_a_disk_that_was_mounted_at_the_volumes(layout, t
     assert (rehearsal.volumes / "pvc-a/rows").read_text() == "first"
 
     shutil.rmtree(layout.root)
-    mounts.remove(str(layout.volumes))
+    mounts.remove(layout.volumes)
     with pytest.raises(CommandError, match=r"were on a separate disk.* Mount their disk") as error:
         command(layout.root, archive)
     assert not layout.root.exists()
@@ -313,12 +312,13 @@ def test_a_machine_that_was_started_before_its_restore_asks_for_the_disk_too(lay
     back_up(layout.root, archive := tmp_path / "archive")
     shutil.rmtree(layout.volumes)
     layout.expected_mark.unlink(missing_ok=True)
-    mounts.remove(str(layout.volumes))
+    mounts.remove(layout.volumes)
     with pytest.raises(CommandError, match="were on a separate disk"):
         restore(layout.root, archive, force=True)
 
 
-def test_a_new_machine_asks_for_the_link_that_its_user_had_made(layout, disk, tmp_path):
+@pytest.mark.parametrize("has_directory", [False, True])
+def test_a_new_machine_asks_for_the_link_that_its_user_had_made(layout, disk, tmp_path, has_directory):
     layout.volumes.rename(place := disk / "my data")
     layout.volumes.symlink_to(place)
     back_up(layout.root, archive := tmp_path / "archive")
@@ -327,6 +327,8 @@ def test_a_new_machine_asks_for_the_link_that_its_user_had_made(layout, disk, tm
     assert (rehearsal.volumes / "pvc-a/rows").read_text() == "first"
 
     shutil.rmtree(layout.root)
+    if has_directory:
+        layout.volumes.mkdir(parents=True)
     with pytest.raises(CommandError, match="exist twice") as error:
         restore(layout.root, archive)
     link, keep = str(error.value).split("`")[1:4:2]
@@ -334,10 +336,19 @@ def test_a_new_machine_asks_for_the_link_that_its_user_had_made(layout, disk, tm
     cli.restore.main([*shlex.split(keep)[2:], "--yes"], standalone_mode=False)
     assert (layout.volumes / "pvc-a/rows").read_text() == "second"
 
+    shutil.rmtree(layout.root)
+    shutil.copytree(place, layout.volumes)
+    restore(layout.root, archive, keep_volumes=True)
+    assert (layout.volumes.is_symlink(), (layout.volumes / "pvc-a/rows").read_text()) == (False, "second")
 
-def test_the_mount_point_is_the_top_of_a_file_system():
-    assert saved_disk.find_mount_point(Path("/proc/sys/kernel")) == Path("/proc")
-    assert saved_disk.find_mount_point(Path("/")) == Path("/")
+
+def test_a_mount_point_is_the_top_of_one_of_the_hosts_file_systems(monkeypatch):
+    paths = [Path(each) for each in ("/", "/proc", "/proc/sys", "/kajitori-absent")]
+    assert list(map(saved_disk.is_mount_point, paths)) == [True, True, False, False]
+
+    monkeypatch.setattr(saved_disk, "this_sandbox", Mock())
+    monkeypatch.setattr(saved_disk, "reach_host", lambda path: Path("/proc") if path.name == "hidden" else path)
+    assert saved_disk.is_mount_point(Path("/hidden"))
 
 
 def test_a_reinstalled_machine_adopts_the_volumes_on_its_disk(layout, disk, tmp_path):

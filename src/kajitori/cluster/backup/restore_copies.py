@@ -11,7 +11,7 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from pathlib import Path
 
-from kajitori.cluster.backup.saved_disk import find_missing_link, find_missing_mount
+from kajitori.cluster.backup.saved_disk import find_missing_link, find_missing_mount, present_in
 from kajitori.cluster.datadir.archive_format import CLAIMS_FIELD, MARK_FIELD
 from kajitori.cluster.datadir.data_dir import volume_directories
 from kajitori.cluster.datadir.layout import VOLUME_MARK, VOLUMES_ON_DISK, Layout
@@ -56,10 +56,6 @@ def saved_claims(saved: Layout) -> dict[str, str]:
     objects = stored_volumes(saved.store, require_record(saved)) or ()
     of_objects = {Path(each.path).name: each.claim for each in objects if each.claim}
     return of_objects | decode_claims(json.loads(saved.record.read_bytes()).get(CLAIMS_FIELD))
-
-
-def present_in(directory: Path, names: Collection[str]) -> set[str]:
-    return {name for name in names if os.path.lexists(directory / name)}
 
 
 def describe_both(directory: Path, saved: Layout, names: Collection[str]) -> str:

@@ -10,7 +10,8 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from kajitori.cluster.backup.restore_copies import present_in, saved_mark
+from kajitori.cluster.backup.restore_copies import saved_mark
+from kajitori.cluster.backup.saved_disk import present_in
 from kajitori.cluster.backup.volume_data import read_inventory, relocate_volumes
 from kajitori.cluster.backup.volume_move import move_volumes, reject_moved
 from kajitori.cluster.datadir.data_dir import volume_directories, volumes_in
