@@ -30,7 +30,7 @@ def _reach(path: Path) -> Path:
 
 def is_mount_point(path: Path) -> bool:
     """Whether a file system of the host begins there."""
-    if not os.path.isdir(_reach(path)):
+    if not os.access(_reach(path), os.F_OK):
         return False
     return path == _ROOT or _reach(path).stat().st_dev != _reach(path.parent).stat().st_dev
 
