@@ -1,4 +1,4 @@
-FROM python:3.13-slim
+FROM python:3.15-slim
 COPY --chown=1000:1000 site /site
 USER 1000:1000
 STOPSIGNAL SIGINT

@@ -1,5 +1,5 @@
 # Any image with Python works as the base, also one that `kajitori image load` has loaded.
-ARG BASE=python:3.13-slim
+ARG BASE=python:3.15-slim
 FROM $BASE
 COPY server.py /app/server.py
 USER 1000:1000

@@ -37,7 +37,7 @@ export function* filesOf(archive: ArrayBuffer): Generator<[string, Uint8Array<Ar
   const decoder = new TextDecoder();
   const field = (start: number, length: number) =>
     decoder.decode(bytes.subarray(start, start + length)).split("\0")[0] ?? "";
-  for (let header = 0; bytes[header]; ) {
+  for (let header = 0; bytes[header];) {
     const path = [field(header + 345, 155), field(header, 100)].filter(Boolean).join("/");
     const [start, size] = [header + TAR_BLOCK, Number.parseInt(field(header + 124, 12), 8)];
     yield [path, bytes.subarray(start, start + size)];

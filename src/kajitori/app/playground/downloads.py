@@ -32,8 +32,8 @@ class Pin:
 
 
 PYODIDE = Pin("pyodide", "314.0.8", "9a52704e0ae5b07aaacb8e4fed9f1658e8024694a078695ea45ac79dee4cefcb")
-RE2JS = Pin("re2js", "2.10.0", "5c208af14c130ec211e69c2deb190b526785abf16435307c242f2125b9de206f")
-NUMPY = Pin("numpy", "2.6.0rc1", "e716de8a724cf127b8a0accf200d13cc1f985021dfa99894085ea60c16755da8", is_wheel=True)
+RE2JS = Pin("re2js", "2.14.0", "fa7389e8341996de9e3700a9659fbdcf329c3781f56d13d8ad6142c1d6306b21")
+NUMPY = Pin("numpy", "2.6.0", "25d2d483a1f15de63ea4a840f2ba0995bcf6e752a51394d67d3460632022a7fc", is_wheel=True)
 APSW = Pin("apsw", "3.55.0.0", "02591f133abdbfaaf51ed28b0ae99127201bae73762fecf9f9e14efa939d50bf", is_wheel=True)
 
 

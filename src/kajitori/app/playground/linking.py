@@ -42,7 +42,7 @@ def _run(folder: Path, name: str, *arguments: str) -> None:
     program = shutil.which(name)
     if failure := failure_of([program, *arguments], folder) if program else f"{name} is missing":
         raise CommandError(
-            "cannot build the playground's engines: install Node.js 18 or later with npm, and check the network, "
+            "cannot build the playground's engines: install Node.js 26 or later with npm, and check the network, "
             f"or copy {cache_folder()} from another machine\n{failure}"
         )
 

@@ -115,7 +115,7 @@ def _describe_machine(call: Call) -> Object:
         "pid": call.pid,
         "uid": machine.files.user.uid,
         "gid": machine.files.user.gid,
-        "version": ".".join([*(version_of(machine.image) or "22").split("."), "0", "0"][:3]) + "-quickjs",
+        "version": ".".join([*(version_of(machine.image) or "26").split("."), "0", "0"][:3]) + "-quickjs",
         "hostname": machine.hostname,
         "address": machine.network.address,
         "cores": max(1, int(machine.node_cores)),

@@ -199,7 +199,7 @@ steps:
         - port: 80
           targetPort: 8080
     Dockerfile: |
-      FROM node:22-alpine
+      FROM node:26-alpine
       WORKDIR /app
       RUN npm install pg@8
       COPY server.js .
