@@ -3,23 +3,23 @@
 
 # Each word is PACKAGE, or PACKAGE:PROGRAM if the program may come from elsewhere: Docker's containerd.io provides
 # containerd and runc, and conflicts with Debian's packages of them.
-NODE_PACKAGES="python3-venv containerd:containerd runc:runc containernetworking-plugins nftables:nft iptables:iptables
+NODE_PACKAGES="containerd:containerd runc:runc containernetworking-plugins nftables:nft iptables:iptables
     iproute2:ip conntrack:conntrack procps:sysctl kmod:modprobe mmdebstrap:mmdebstrap debian-archive-keyring curl:curl
     openssl:openssl e2fsprogs:resize2fs rootlesskit:rootlesskit slirp4netns:slirp4netns uidmap:newuidmap"
+# Debian's own Python only installs uv there.
 # shellcheck disable=SC2034 # only laptop/provision.sh uses it
-LAPTOP_PACKAGES="$NODE_PACKAGES buildah:buildah netavark ca-certificates dbus-user-session"
-TEST_PACKAGES="etcd-server:etcd zstd:zstd git:git"
+LAPTOP_PACKAGES="$NODE_PACKAGES python3-venv buildah:buildah netavark ca-certificates dbus-user-session"
+TEST_PACKAGES="etcd-server:etcd git:git"
 SLOW_PACKAGES="make:make systemd:systemd-analyze"
 MACHINE_PACKAGES="keepalived:keepalived wireguard-go wireguard-tools:wg tcpdump:tcpdump openssh-server:sshd"
 IMAGE_PACKAGES="buildah:buildah docker-registry:docker-registry skopeo:skopeo"
 SANDBOX_PACKAGES="bubblewrap:bwrap"
 LINT_PACKAGES="shellcheck:shellcheck"
-WEB_PACKAGES="nodejs:node npm:npm"
 BROWSER_PACKAGES="chromium:chromium"
-VM_PACKAGES="python3-venv qemu-system-x86:qemu-system-x86_64 qemu-utils:qemu-img e2fsprogs:mke2fs openssh-client:ssh
+VM_PACKAGES="qemu-system-x86:qemu-system-x86_64 qemu-utils:qemu-img e2fsprogs:mke2fs openssh-client:ssh
     curl:curl git:git mmdebstrap:mmdebstrap debian-archive-keyring"
-BARE_PACKAGES="python3-venv git:git slirp4netns:slirp4netns mmdebstrap:mmdebstrap debian-archive-keyring"
-WINE_PACKAGES="python3-venv iproute2:ip mmdebstrap:mmdebstrap debian-archive-keyring"
+BARE_PACKAGES="git:git slirp4netns:slirp4netns mmdebstrap:mmdebstrap debian-archive-keyring"
+WINE_PACKAGES="iproute2:ip mmdebstrap:mmdebstrap debian-archive-keyring"
 
 # Where the machine's /etc and /usr are; tests point it at a directory.
 SYSTEM_ROOT=${SYSTEM_ROOT_FOR_PACKAGES:-}

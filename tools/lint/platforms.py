@@ -34,7 +34,7 @@ _OF_PLATFORM = re.compile(r"kit/system/.*: error: |: error: Module ")
 """Other errors come from the imports that are not read."""
 _OPTIONS = (
     "--config-file=",
-    "--python-version=3.11",
+    "--python-version=3.14",
     "--follow-imports=skip",
     "--ignore-missing-imports",
     "--no-site-packages",

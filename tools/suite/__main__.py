@@ -103,7 +103,7 @@ def run_pythons(report: Report, *arguments: str) -> None:
     cluster_test = _SERVING_TEST if has_root(report) else ""
     with tempfile.TemporaryDirectory() as wheels:
         report.run([build_wheel(Path(wheels))])
-        versions = ("system", *os.environ["PYTHONS"].split())
+        versions = os.environ["PYTHONS"].split()
         report.run([check_wheel(Path(wheels), each, cluster_test, *arguments) for each in versions])
 
 

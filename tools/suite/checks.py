@@ -44,7 +44,7 @@ def build_wheel(directory: Path) -> Phase:
 
 
 def check_wheel(wheels: Path, version: str, cluster_test: str, *arguments: str) -> Phase:
-    """Install the wheel on a version of Python, or on the `system`'s, and run a cluster and fast tests there."""
+    """Install the wheel on a version of Python, and run a cluster and fast tests there."""
     programs = Path(f"{sys.prefix}-pythons", version, "bin")
     commands: list[Command] = [
         ("./run", "python-environment", version),
