@@ -35,7 +35,7 @@ def _ask_git(root: Path, *arguments: str) -> str:
     git = ("git", "--no-optional-locks", f"--git-dir={root / '.git'}", f"--work-tree={root}")
     try:
         done = subprocess.run((*git, *arguments), cwd=root, capture_output=True, check=True)
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return ""
     return done.stdout.decode(errors="replace").strip()
 

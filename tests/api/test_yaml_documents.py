@@ -43,7 +43,7 @@ def same(found: Any, wanted: Any) -> bool:
             isinstance(found, dict) and found.keys() == wanted.keys() and all(same(found[k], wanted[k]) for k in found)
         )
     if isinstance(wanted, list):
-        return isinstance(found, list) and len(found) == len(wanted) and all(map(same, found, wanted))
+        return isinstance(found, list) and len(found) == len(wanted) and all(map(same, found, wanted, strict=False))
     if isinstance(wanted, float):
         return isinstance(found, int | float) and math.isclose(found, wanted, rel_tol=1e-15)
     return type(found) is type(wanted) and bool(found == wanted)

@@ -198,7 +198,7 @@ def test_the_clients_do_what_kubectl_does(front, monkeypatch, name, reference):
             monkeypatch.setenv(variable, value)
         try:
             works = client(case.get("flags", {})) == {"ok": True}
-        except (subprocess.CalledProcessError, KubeconfigError, Disconnected, ApiFailure, OSError, ValueError):
+        except subprocess.CalledProcessError, KubeconfigError, Disconnected, ApiFailure, OSError, ValueError:
             works = False
         assert works == (name in WORKS), client.__name__
         if not works:

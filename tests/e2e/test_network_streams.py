@@ -65,7 +65,7 @@ async def ask(port: int, lines: bytes) -> bytes:
         first = await asyncio.wait_for(reader.readline(), RESPONSE_S)
         writer.write_eof()
         return first + await asyncio.wait_for(reader.read(), RESPONSE_S)
-    except (OSError, TimeoutError):
+    except OSError, TimeoutError:
         return b""
 
 
@@ -78,7 +78,7 @@ async def send(port: int, data: bytes) -> bytes:
         try:
             await loop.sock_sendall(client, data)
             return await asyncio.wait_for(loop.sock_recv(client, 65_536), 0.5)
-        except (OSError, TimeoutError):
+        except OSError, TimeoutError:
             return b""
 
 

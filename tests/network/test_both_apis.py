@@ -187,7 +187,7 @@ def after_proxy_header(served, source, port=80, *, tls=False, client=CLIENT):
         link.sendall(f"GET / HTTP/1.1\r\nhost: shop.test\r\n{forged}\r\nconnection: close\r\n\r\n".encode())
         with link.makefile("rb") as response:
             return response.read().decode()
-    except (ConnectionError, ssl.SSLError):
+    except ConnectionError, ssl.SSLError:
         return ""
     finally:
         link.close()

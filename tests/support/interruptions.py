@@ -149,7 +149,7 @@ class Machine:
         sys.addaudithook(observe)
         try:
             operate()
-        except (OSError, CommandError):
+        except OSError, CommandError:
             return _FAILED
         except BaseException:
             (self.memory / "traceback").write_text(traceback.format_exc())

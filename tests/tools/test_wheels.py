@@ -22,6 +22,6 @@ def test_a_python_or_an_extra_needs_a_wheel_for_each_architecture():
 
 def test_the_page_and_the_readme_are_held_to_the_result():
     systems = {"old": {"3.14": []}}
-    assert not list(find_faults(systems, PYTHONS, "| old | 3.14 | none |", 'uvx --python 3.14 --from .'))
+    assert not list(find_faults(systems, PYTHONS, "| old | 3.14 | none |", "uvx --python 3.14 --from ."))
     row, command = find_faults(systems, PYTHONS, "| old | 3.14, 3.15 | none |", "uvx --from .")
     assert "| old | 3.14 | none |" in row and "may choose Python 3.15" in command

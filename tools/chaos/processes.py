@@ -45,7 +45,7 @@ class Load:
         self.reads: list[Read] = []
         self.watches: list[list[Seen]] = [[] for _ in range(WATCHERS)]
 
-    async def __aenter__(self) -> "Load":
+    async def __aenter__(self) -> Load:
         since = (await self._clients[0].list(core.CONFIG_MAP, _NAMESPACE)).resource_version
         watchers = zip(self._clients[CLIENTS:], self.watches, strict=True)
         self._watching = asyncio.gather(*(self._watch(client, since, seen) for client, seen in watchers))
@@ -91,7 +91,7 @@ class Load:
             began_s = time.monotonic()
             try:
                 found = await client.list(core.CONFIG_MAP, _NAMESPACE, field_selector=f"metadata.name={key}")
-            except (Disconnected, StatusError):
+            except Disconnected, StatusError:
                 await asyncio.sleep(_RETRY_S)
                 continue
             value, modified = (found.items[0]["data"]["value"], _revision(found.items[0])) if found.items else (None, 0)
@@ -105,9 +105,9 @@ class Load:
         obj = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"value": write.value}}
         try:
             stored = await (client.update if expect else client.create)(core.CONFIG_MAP, obj)
-        except (Conflict, AlreadyExists):
+        except Conflict, AlreadyExists:
             write.outcome = Outcome.REJECTED
-        except (Disconnected, StatusError):
+        except Disconnected, StatusError:
             await asyncio.sleep(_RETRY_S)
         else:
             write.outcome, write.revision, write.ended_s = Outcome.DONE, _revision(stored), time.monotonic()

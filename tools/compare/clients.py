@@ -31,7 +31,7 @@ def _send(form: ClientForm, port: int, method: str, path: str, headers: Mapping[
         try:
             connection.request(method, path, "{}" if method == "POST" else None, headers)
             response = connection.getresponse()
-        except (ssl.SSLError, ConnectionError):
+        except ssl.SSLError, ConnectionError:
             return HTTPStatus.UNAUTHORIZED, ""
         return response.status, response.read().decode()
 

@@ -53,7 +53,7 @@ class Response:
     records: tuple[str, ...] = ()
     ttl_s: int = 0
 
-    def agrees(self, other: "Response") -> bool:
+    def agrees(self, other: Response) -> bool:
         is_same = (self.rcode, self.records) == (other.rcode, other.records)
         return is_same and abs(self.ttl_s - other.ttl_s) <= _TTL_SLACK_S
 

@@ -357,5 +357,5 @@ def _direct(document: Any, chance: random.Random) -> None:
 def _yaml(document: Any) -> bytes:
     try:
         return dump_yaml(document)
-    except (RecursionError, ValueError):
+    except RecursionError, ValueError:
         return dumps(document)

@@ -77,7 +77,7 @@ def find_breaks(snapshot: Snapshot) -> Iterator[str]:
     for path, released in snapshot.items():
         try:
             members = members_of(resolve_name(path))
-        except (ImportError, AttributeError):
+        except ImportError, AttributeError:
             yield f"{path} is gone"
             continue
         for name, parameters in released.items():

@@ -87,7 +87,7 @@ class Cluster:
         self.environment["PATH"] = f"{Path(sys.executable).parent}:{self.environment['PATH']}"
 
     @classmethod
-    def at(cls, data_dir: Path) -> "Cluster":
+    def at(cls, data_dir: Path) -> Cluster:
         """The cluster that runs in this data directory."""
         record = json.loads((data_dir / "cluster.json").read_text())
         return cls(data_dir, record["port"], record["http_port"], record["https_port"])
@@ -175,7 +175,7 @@ class Load:
         self._slowest_s = 0.0
         self._threads = [threading.Thread(target=self._work, daemon=True) for _ in range(workers)]
 
-    def __enter__(self) -> "Load":
+    def __enter__(self) -> Load:
         for thread in self._threads:
             thread.start()
         return self

@@ -27,7 +27,7 @@ class Target:
         content = f"Content-Type: {media_type}\r\nContent-Length: {len(body)}\r\n" if body else ""
         return f"{method} {path} HTTP/1.1\r\n{self._head}{content}\r\n".encode() + body
 
-    async def open(self, connection: "Connection") -> "Connection":
+    async def open(self, connection: Connection) -> Connection:
         loop = asyncio.get_running_loop()
         await loop.create_connection(lambda: connection, self.host, self.port, ssl=self.tls)
         return connection

@@ -94,7 +94,7 @@ def _controllers() -> list[tuple[Path, str, str]]:
 class Machine:
     """One machine. Its disk outlives `kill`, and `boot` starts it again."""
 
-    def __init__(self, laboratory: "Laboratory", link: str, number: int) -> None:
+    def __init__(self, laboratory: Laboratory, link: str, number: int) -> None:
         self.name = f"{link}{number}"
         self.link, self.address = link, f"{LINKS[link]}.{10 + number}"
         self._laboratory = laboratory

@@ -32,7 +32,7 @@ class SilentWire:
         return await self._wire.request(method, target, body, headers)
 
     @asynccontextmanager
-    async def stream(self, target: str, accept: str = "") -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
+    async def stream(self, target: str, accept: str = "") -> AsyncGenerator[tuple[int, AsyncIterator[bytes]]]:
         await self._responds.wait()
         async with self._wire.stream(target, accept) as (status, pieces):
             yield status, self._held_back(pieces)

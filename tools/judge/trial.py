@@ -115,7 +115,7 @@ class Bench:
         done = self._run([*shlex.split(why), "-n", namespace, "-o", "json"], namespace)
         try:
             return list(json.loads(done.stdout)["findings"])
-        except (ValueError, KeyError):
+        except ValueError, KeyError:
             raise TrialError(f"`{why}` printed no scan: {done.stderr}") from None
 
     def is_working(self, namespace: str) -> bool:

@@ -98,7 +98,7 @@ def format_row(name: str, support: Support) -> str:
 
 def find_faults(systems: Mapping[str, Support], pythons: Collection[str], page: str, readme: str) -> Iterator[str]:
     """Yield the rows that the page lacks, and the Pythons that a command of the README may choose in vain."""
-    commands = re.findall(r'^(?:uvx|uv tool install|pipx install)(?: --python (\S+))?', readme, re.MULTILINE)
+    commands = re.findall(r"^(?:uvx|uv tool install|pipx install)(?: --python (\S+))?", readme, re.MULTILINE)
     chosen = {python for named in commands for python in pythons if named in ("", python)}
     for name, support in systems.items():
         row = format_row(name, support)

@@ -46,7 +46,7 @@ class Recorder:
 class Selector:
     """A pytest plugin that runs the given tests in their order, and ends the process when one fails or hangs."""
 
-    def __init__(self, seconds: dict[str, float], watchdog: "Watchdog") -> None:
+    def __init__(self, seconds: dict[str, float], watchdog: Watchdog) -> None:
         self._seconds = seconds
         self._watchdog = watchdog
 

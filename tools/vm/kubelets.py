@@ -9,7 +9,6 @@ import subprocess
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeVar
 
 from kajitori.api.meta import Object, condition_is
 from kajitori.cluster.host.kubectl import kubectl_path
@@ -17,7 +16,6 @@ from kajitori.kubelet.runtime.pause_image import sandbox_image
 from tools.vm.disks import VmError
 from tools.vm.guest import LIMIT_S, Guest
 
-T = TypeVar("T")
 OURS, UPSTREAM = "node-1", "upstream"
 NODES = (OURS, UPSTREAM)
 POLL_S = 5
@@ -60,7 +58,7 @@ options.SystemdCgroup = {systemd}
 """
 
 
-def until(look: Callable[[], T | None], what: str) -> T:
+def until[T](look: Callable[[], T | None], what: str) -> T:
     """Repeat `look` until it returns something true. Raises VmError after the limit."""
     deadline_s, problem = time.monotonic() + LIMIT_S, ""
     while time.monotonic() < deadline_s:

@@ -22,7 +22,7 @@ class StatusError(Exception):
     """The HTTP status of this class of errors."""
     reason: ClassVar[str] = ""
     """The reason of this class of errors, such as `NotFound`."""
-    _by_reason: ClassVar[dict[str, type["StatusError"]]] = {}
+    _by_reason: ClassVar[dict[str, type[StatusError]]] = {}
 
     def __init_subclass__(cls, **kwargs: Any) -> None:
         super().__init_subclass__(**kwargs)
@@ -53,7 +53,7 @@ class StatusError(Exception):
         return document
 
     @staticmethod
-    def from_status(status: Object) -> "StatusError":
+    def from_status(status: Object) -> StatusError:
         """The exception for a Status that a server sent."""
         kind = StatusError._by_reason.get(status.get("reason", ""), StatusError)
         error = kind.__new__(kind)
@@ -111,7 +111,7 @@ class InternalError(StatusError):
     code, reason = 500, "InternalError"
 
     @classmethod
-    def of(cls, why: str) -> "InternalError":
+    def of(cls, why: str) -> InternalError:
         return cls(f"Internal error occurred: {why}", {"causes": [{"message": why}]})
 
 
@@ -123,7 +123,7 @@ class Timeout(StatusError):
     code, reason = 504, "Timeout"
 
     @classmethod
-    def too_large(cls, revision: int, current: int) -> "Timeout":
+    def too_large(cls, revision: int, current: int) -> Timeout:
         """The revision did not come in time, and may never come: list again from nothing."""
         cause = {"reason": _TOO_LARGE, "message": "Too large resource version"}
         message = f"Timeout: Too large resource version: {revision}, current: {current}"
@@ -161,7 +161,7 @@ class NotFound(StatusError):
     code, reason = 404, "NotFound"
 
     @classmethod
-    def of(cls, group: str, plural: str, name: str) -> "NotFound":
+    def of(cls, group: str, plural: str, name: str) -> NotFound:
         """The error for an object, with upstream's message."""
         return cls(f'{_qualified(group, plural)} "{name}" not found', _details(group, plural, name))
 
@@ -172,7 +172,7 @@ class AlreadyExists(StatusError):
     code, reason = 409, "AlreadyExists"
 
     @classmethod
-    def of(cls, group: str, plural: str, name: str) -> "AlreadyExists":
+    def of(cls, group: str, plural: str, name: str) -> AlreadyExists:
         """The error for an object, with upstream's message."""
         return cls(f'{_qualified(group, plural)} "{name}" already exists', _details(group, plural, name))
 
@@ -183,13 +183,13 @@ class Conflict(StatusError):
     code, reason = 409, "Conflict"
 
     @classmethod
-    def of(cls, group: str, plural: str, name: str, why: str) -> "Conflict":
+    def of(cls, group: str, plural: str, name: str, why: str) -> Conflict:
         """The error for an object, with this explanation."""
         message = f'Operation cannot be fulfilled on {_qualified(group, plural)} "{name}": {why}'
         return cls(message, _details(group, plural, name))
 
     @classmethod
-    def modified(cls, group: str, plural: str, name: str) -> "Conflict":
+    def modified(cls, group: str, plural: str, name: str) -> Conflict:
         """The error for an outdated resourceVersion."""
         why = "the object has been modified; please apply your changes to the latest version and try again"
         return cls.of(group, plural, name, why)
@@ -217,7 +217,7 @@ class Invalid(StatusError):
     code, reason = 422, "Invalid"
 
     @classmethod
-    def of(cls, group: str, kind: str, name: str, errors: Iterable[FieldError]) -> "Invalid":
+    def of(cls, group: str, kind: str, name: str, errors: Iterable[FieldError]) -> Invalid:
         """The error for an object, with one cause for each field error."""
         found = _bearable(errors)
         said = list(dict.fromkeys(str(e) for e in found))  # the message has each error once, the causes have all

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
-from typing import Any, TypeVar
+from typing import Any
 
 import orjson
 
@@ -94,10 +94,9 @@ ERRORS_MAX = 1000
 
 
 _PATHS_LENGTH_MAX = 1 << 20
-Error = TypeVar("Error", FieldError, str)
 
 
-def first_errors(errors: Iterable[Error]) -> list[Error]:
+def first_errors[Error: (FieldError, str)](errors: Iterable[Error]) -> list[Error]:
     """Stops a validation once a response is full: one request can have millions of errors, and each can repeat a key of
     a megabyte in its path."""
     found: list[Error] = []

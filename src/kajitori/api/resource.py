@@ -115,13 +115,13 @@ class Resource:
     """Name of the schema in the OpenAPI document, such as `io.k8s.api.apps.v1.Deployment`."""
     schema: Object | None = None
     """A custom resource's structural schema; None for a built-in kind, whose schema is found by `definition`."""
-    stored_as: "Resource | None" = None
+    stored_as: Resource | None = None
     """The version that is stored, when this one is converted from it (autoscaling/v1, events.k8s.io/v1)."""
     to_stored: Callable[[Object], Object] | None = None
     """Converts an object to the version `stored_as`."""
     from_stored: Callable[[Object], Object] | None = None
     """Converts an object from the version `stored_as`."""
-    adapt_version: "Callable[[Resource], Resource] | None" = None
+    adapt_version: Callable[[Resource], Resource] | None = None
     """Adjusts a copy of this declaration for the API version of another release, where its fields differ."""
     shown: Callable[[bytes], bytes] | None = None
     """Turns a whole stored document into the served one: `from_stored` with a memory."""

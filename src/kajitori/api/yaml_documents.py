@@ -248,7 +248,7 @@ def _scalar_value(event: Any) -> Any:
     if tag == f"{_TAG}binary":
         try:
             return base64.b64decode(text, validate=False).decode(errors="replace")
-        except (ValueError, binascii.Error):
+        except ValueError, binascii.Error:
             raise YamlError(f"{_line(event)}: !!binary value contains invalid base64 data") from None
     wanted = {"int": int, "float": float, "bool": bool, "null": type(None)}.get(tag.removeprefix(_TAG))
     if not tag.startswith(_TAG) or wanted is None:
@@ -276,7 +276,7 @@ def _plain(text: str) -> Any:
             if not math.isfinite(found):
                 return text
             return int(found) if found.is_integer() and abs(found) < 2**63 else found  # 1.0 is 1 in Go's JSON
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return text
     if _NOT_FINITE.fullmatch(text):
         raise YamlError(f"json: unsupported value: {text}")

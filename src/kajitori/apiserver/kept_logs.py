@@ -93,7 +93,7 @@ class KeptLogs:
             for node in nodes:
                 try:
                     responses[node] = await within(self._clock, _NODE_MAX_S, self._ask(node, target))
-                except (StatusError, OSError, orjson.JSONDecodeError):
+                except StatusError, OSError, orjson.JSONDecodeError:
                     continue
 
         async with self._queries:

@@ -48,7 +48,7 @@ class _ChunkBuffer(Sink):
         if self._wakeup is not None and not self._wakeup.done():
             self._wakeup.set_result(None)
 
-    async def chunks(self) -> AsyncGenerator[bytes, None]:
+    async def chunks(self) -> AsyncGenerator[bytes]:
         self._source.start(self)
         try:
             while True:
@@ -87,7 +87,7 @@ class ServerWire:
         self._agent = user_agent
         self._component = component
 
-    def impersonate(self, name: str, groups: Sequence[str]) -> "ServerWire":
+    def impersonate(self, name: str, groups: Sequence[str]) -> ServerWire:
         """A wire of another user. Raises Forbidden unless this one is the administrator's."""
         if self._user != ADMIN:
             raise Forbidden(f'User "{self._user.name}" cannot impersonate "{name}"')
@@ -103,7 +103,7 @@ class ServerWire:
         return WireResponse(response.status, {"content-type": response.content_type, **responded}, whole)
 
     @asynccontextmanager
-    async def stream(self, target: str, accept: str = "") -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
+    async def stream(self, target: str, accept: str = "") -> AsyncGenerator[tuple[int, AsyncIterator[bytes]]]:
         response = await self._respond("GET", target, b"", {"Accept": accept} if accept else {})
         async with aclosing(_pieces(response)) as pieces:
             yield response.status, pieces
@@ -120,7 +120,7 @@ class ServerWire:
         return await self._server.respond(request, self._user)
 
 
-async def _pieces(response: Response) -> AsyncGenerator[bytes, None]:
+async def _pieces(response: Response) -> AsyncGenerator[bytes]:
     if response.source is not None:
         async with aclosing(_ChunkBuffer(response.source).chunks()) as chunks:
             async for chunk in chunks:

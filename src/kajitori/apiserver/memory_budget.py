@@ -40,7 +40,7 @@ class Account:
         "retains",
     )
 
-    def __init__(self, budget: "MemoryBudget", evict: Callable[[], None]) -> None:
+    def __init__(self, budget: MemoryBudget, evict: Callable[[], None]) -> None:
         self._budget = budget
         self._mark = self._queued = 0
         self.evict = evict

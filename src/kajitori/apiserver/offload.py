@@ -8,16 +8,12 @@ is one thread: several would leave the loop a smaller share each, and large docu
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextvars import ContextVar
-from typing import ParamSpec, TypeVar
 
 from kajitori.kit.computation import compute
 from kajitori.kit.shares import SharedSlots
 
 LARGE_BYTES = 64 * 1024
 """Documents up to this size cost less than a tenth of a second, whatever their content; offloading costs 0.1 ms."""
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 NAMESPACE: ContextVar[str] = ContextVar("namespace", default="")
@@ -44,14 +40,14 @@ class Offloader:
         self.busy = 0
         """The number of calls that are queued or running in the thread."""
 
-    async def run(self, size_bytes: int, work: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
+    async def run[**P, T](self, size_bytes: int, work: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
         """The result of `work`, which must touch nothing that the event loop changes meanwhile. It runs inline
         unless `size_bytes` is large."""
         if size_bytes <= LARGE_BYTES:
             return work(*args, **kwargs)
         return await self._in_thread(lambda: work(*args, **kwargs))
 
-    async def attempt(self, size_bytes: int, work: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
+    async def attempt[**P, T](self, size_bytes: int, work: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
         """The same for work whose duration its size does not predict: it may raise TooSlowForLoop."""
         if size_bytes <= LARGE_BYTES:
             token = _is_inline.set(True)
@@ -63,7 +59,7 @@ class Offloader:
                 _is_inline.reset(token)
         return await self._in_thread(lambda: work(*args, **kwargs))
 
-    async def _in_thread(self, work: Callable[[], T]) -> T:
+    async def _in_thread[T](self, work: Callable[[], T]) -> T:
         if self._thread is None:
             self._thread = ThreadPoolExecutor(1, thread_name_prefix=self._thread_name)
         self.busy += 1

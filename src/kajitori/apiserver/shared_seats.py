@@ -25,7 +25,7 @@ def key_of_level(name: str) -> int:
 class Row:
     """All but `level` have a value for each worker."""
 
-    def __init__(self, place: int, values: "memoryview[float]", workers: int) -> None:
+    def __init__(self, place: int, values: memoryview[float], workers: int) -> None:
         self.place = place
         self.level, self.of_workers = values[:_LEVEL_FIELDS], values[_LEVEL_FIELDS:]
         columns = (self.of_workers[field * workers : (field + 1) * workers] for field in range(_WORKER_FIELDS))

@@ -201,14 +201,14 @@ class Security:
     families: Sequence[Family]
     trust_files: tuple[Path, ...]
     """The CAs of clients, and the keys of service account tokens."""
-    _signing: "_Signing"
+    _signing: _Signing
     _begin: Callable[[], Coroutine[Any, Any, None]]
     _loops: Mapping[str, Callable[[], Coroutine[Any, Any, None]]]
     _stops: Sequence[Callable[[], None]]
     _close: Callable[[], Coroutine[Any, Any, None]]
     _worker_group: WorkerGroup | None
     _follow_remotes: Callable[[], None]
-    _tasks: dict[str, "asyncio.Task[None]"] = field(default_factory=dict)
+    _tasks: dict[str, asyncio.Task[None]] = field(default_factory=dict)
 
     @property
     def extension(self) -> Extension:
@@ -256,7 +256,7 @@ class Security:
             for task in self._tasks.values():
                 task.add_done_callback(self._report_end)
 
-    def _report_end(self, task: "asyncio.Task[None]") -> None:
+    def _report_end(self, task: asyncio.Task[None]) -> None:
         if self._worker_group is not None and not task.cancelled():
             self._worker_group.ended_loops |= self._bit_of(task.get_name())
 
@@ -408,7 +408,7 @@ class _Signing:
     loops: Mapping[str, Callable[[], Coroutine[Any, Any, None]]] = field(default_factory=dict)
     files: tuple[Path, ...] = ()
     take_keys: Callable[[], None] = lambda: None
-    external: "ExternalSigner | None" = None
+    external: ExternalSigner | None = None
 
     @property
     def families(self) -> list[Family]:

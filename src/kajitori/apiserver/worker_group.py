@@ -5,15 +5,13 @@ Workers call each other through the main process, whose side is `workers/call_ro
 """
 
 from collections.abc import Awaitable, Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from kajitori.apiserver.shared_seats import SeatTable, table_size
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.link import Link, LinkError
 from kajitori.kit.shared_numbers import SharedNumbers
 from kajitori.storage.interface import Unavailable
-
-T = TypeVar("T")
 
 CALL_S = 60.0
 """The limit for a call to another worker, which is upstream's limit for a request."""
@@ -78,14 +76,14 @@ class WorkerGroup:
         """Lets other processes call a function of this one."""
         self._link.handlers[name] = function
 
-    def in_first(self, name: str, function: Callable[..., Awaitable[T]]) -> Callable[..., Awaitable[T]]:
+    def in_first[T](self, name: str, function: Callable[..., Awaitable[T]]) -> Callable[..., Awaitable[T]]:
         """The function of the first worker. It raises Unavailable while that worker restarts."""
         if self.is_first:
             self.offer(name, function)
             return function
         return lambda *arguments: self.call("first", name, *arguments)
 
-    def in_all(self, name: str, function: Callable[..., Awaitable[T | None]]) -> Callable[..., Awaitable[T | None]]:
+    def in_all[T](self, name: str, function: Callable[..., Awaitable[T | None]]) -> Callable[..., Awaitable[T | None]]:
         """A function that runs in all workers that respond. It returns the first result that is not None."""
         self.offer(name, function)
         return lambda *arguments: self.call("all", name, *arguments)

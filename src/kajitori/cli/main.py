@@ -172,7 +172,7 @@ def run(command: click.Command | None = None) -> int:
     except click.ClickException as error:
         error.show()
         return 1
-    except (click.Abort, KeyboardInterrupt):
+    except click.Abort, KeyboardInterrupt:
         return 130
     except BrokenPipeError:
         # The reader has closed the pipe; Python must not report an error when it flushes the rest.

@@ -26,7 +26,7 @@ _Group = tuple[str, tuple[tuple[str, str], ...]]
 
 class _Write(NamedTuple):
     line: bytes
-    response: "asyncio.Future[WireResponse | None]"
+    response: asyncio.Future[WireResponse | None]
     """Its result is None if no batch has carried the write, which must then be sent alone."""
 
 

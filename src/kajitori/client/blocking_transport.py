@@ -44,7 +44,7 @@ class _Session:
             headers = {**headers, "Authorization": authorization}
         try:
             return self._send(method, target, body, headers)
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             if method != "GET":
                 raise
         return self._send(method, target, body, headers)

@@ -94,7 +94,7 @@ class Connection(asyncio.Protocol):
         self.idle_since_s = 0.0
 
     @classmethod
-    async def open(cls, address: Address) -> "Connection":
+    async def open(cls, address: Address) -> Connection:
         """Connect through the Unix socket if that works, or else through the proxy or directly. Raises Disconnected."""
         loop = asyncio.get_running_loop()
         if address.socket:

@@ -56,7 +56,7 @@ def run_plugin(plugin: Section, cluster: Object) -> Credential:
         raise plugin.error("command", f"{command} failed or timed out: run it by hand to see why") from None
     try:
         return _parse_credential(load_yaml(output), plugin.text("apiVersion"))
-    except (YamlError, ValueError, KeyError, TypeError, AttributeError):
+    except YamlError, ValueError, KeyError, TypeError, AttributeError:
         wanted = f"ExecCredential of {request['apiVersion']} with a token or a certificate and key"
         raise plugin.error("command", f"{command} printed no {wanted}") from None
 

@@ -312,7 +312,7 @@ class Informer:
                 self._failures = 0
             # After an error, a generator would keep its connection open until it is garbage collected.
             if hasattr(stream, "aclose"):
-                await cast(AsyncGenerator[WatchEvent, None], stream).aclose()
+                await cast(AsyncGenerator[WatchEvent], stream).aclose()
 
     def _apply_event(self, event: WatchEvent) -> None:
         """Apply a watch event to the cache, and remember its resourceVersion, at which the next watch begins."""

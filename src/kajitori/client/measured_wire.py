@@ -43,7 +43,7 @@ class MeasuredWire:
             self._count(method, code, began_s)
 
     @asynccontextmanager
-    async def stream(self, target: str, accept: str = "") -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
+    async def stream(self, target: str, accept: str = "") -> AsyncGenerator[tuple[int, AsyncIterator[bytes]]]:
         began_s, responded = self._clock.monotonic(), False
         try:
             async with self._wire.stream(target, accept) as (status, pieces):

@@ -5,7 +5,6 @@ import re
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
-from typing import TypeVar
 from urllib.parse import urlsplit
 
 from kajitori.api.batches import PATH as BATCH_PATH
@@ -20,8 +19,6 @@ from kajitori.kit.clock import Clock
 from kajitori.kit.deadlines import Deadlines
 from kajitori.kit.shares import SharedSlots
 from kajitori.kit.translations import Message
-
-T = TypeVar("T")
 
 # Methods of requests that may be sent again when a kept connection turns out to be dead (RFC 9110, 9.2.2).
 SAFE_METHODS = frozenset({"GET", "HEAD", "OPTIONS"})
@@ -92,7 +89,7 @@ class Transport:
             raise self._timeout_error(method, target) from None
 
     @asynccontextmanager
-    async def stream(self, target: str, accept: str = "") -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
+    async def stream(self, target: str, accept: str = "") -> AsyncGenerator[tuple[int, AsyncIterator[bytes]]]:
         """Send a GET, and yield the status and the chunks of the body. The connection is closed afterwards.
 
         An idle connection is reused if there is one, such as that of the list before a watch: each TLS connection takes
@@ -129,7 +126,7 @@ class Transport:
         for connection in tuple(self._streams):
             connection.close()
 
-    async def _with_timeout(self, method: str, target: str, step: Awaitable[T]) -> T:
+    async def _with_timeout[T](self, method: str, target: str, step: Awaitable[T]) -> T:
         try:
             return await self._deadlines.within(step)
         except TimeoutError:

@@ -47,7 +47,7 @@ async def read_all(pieces: AsyncIterator[bytes]) -> bytes:
     return b"".join([piece async for piece in pieces])
 
 
-async def lines(pieces: AsyncIterator[bytes]) -> AsyncGenerator[bytes, None]:
+async def lines(pieces: AsyncIterator[bytes]) -> AsyncGenerator[bytes]:
     """The complete lines of a stream. Text after the last newline was cut off, and is dropped."""
     rest = b""
     async for piece in pieces:

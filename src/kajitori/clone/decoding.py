@@ -121,7 +121,7 @@ def _conform(inventory: Inventory, resource: Resource, obj: Object) -> list[str]
 def _is_base64(value: str) -> bool:
     try:
         base64.b64decode(value, validate=True)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return False
     return True
 

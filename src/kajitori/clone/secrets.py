@@ -60,7 +60,7 @@ def drop_annotations(obj: Object) -> None:
 def _key_pair(certificate: str) -> dict[str, str]:
     try:
         return _look_alike(certificate) if certificate else {}
-    except (ValueError, x509.DuplicateExtension, x509.InvalidVersion, x509.UnsupportedGeneralNameType):
+    except ValueError, x509.DuplicateExtension, x509.InvalidVersion, x509.UnsupportedGeneralNameType:
         return {}
 
 

@@ -45,7 +45,7 @@ def with_lines(path: Path, text: str) -> Iterator[None]:
             raise
         try:
             line = line_of(text, rest.partition(": ")[0])
-        except (YamlError, RecursionError):
+        except YamlError, RecursionError:
             raise error from None
         raise BadConfiguration(f"{path}:{line}: {rest}") from None
 
@@ -57,7 +57,7 @@ def octal_notes(text: str) -> list[str]:
         f"line {word.start_mark.line + 1}: YAML reads {word.value} as the octal number for {int(word.value, 8)}: "
         "if that is not meant, remove the zero or add quotes"
         for word in words
-        if re.fullmatch(r"[-+]?0+[1-7][0-7]{1,20}", word.value)
+        if word.start_mark and re.fullmatch(r"[-+]?0+[1-7][0-7]{1,20}", word.value)
     ]
 
 

@@ -91,12 +91,12 @@ class Section:
     """Whether an existing cluster runs with this file, and has to keep starting after an upgrade."""
 
     @staticmethod
-    def read(path: Path, *, lenient: bool = False, may_be_empty: bool = False) -> "Section":
+    def read(path: Path, *, lenient: bool = False, may_be_empty: bool = False) -> Section:
         """The first document of a file. Raises BadConfiguration."""
         return Section.parse(path, read_file(path), lenient=lenient, may_be_empty=may_be_empty)
 
     @staticmethod
-    def parse(path: Path, data: bytes, *, lenient: bool = False, may_be_empty: bool = False) -> "Section":
+    def parse(path: Path, data: bytes, *, lenient: bool = False, may_be_empty: bool = False) -> Section:
         """Like `read`; `path` only appears in messages."""
         from kajitori.api.yaml_documents import YamlError, load_yaml, repeated_keys
 
@@ -116,7 +116,7 @@ class Section:
         return section
 
     @staticmethod
-    def load(path: Path, kind: str, group: str, versions: Sequence[str], *, lenient: bool = False) -> "Section":
+    def load(path: Path, kind: str, group: str, versions: Sequence[str], *, lenient: bool = False) -> Section:
         """The document of a file, which must be of this kind. Raises BadConfiguration."""
         return Section.read(path, lenient=lenient).of_kind(kind, group, versions)
 
@@ -131,7 +131,7 @@ class Section:
             raise self.error(field, text)
         log.warning("warning: %s (tolerated, because the cluster already uses this file)", self.error(field, text))
 
-    def of_kind(self, kind: str, group: str, versions: Sequence[str]) -> "Section":
+    def of_kind(self, kind: str, group: str, versions: Sequence[str]) -> Section:
         """Reject a document of another kind."""
         accepted = [f"{group}/{version}" for version in versions]
         if self.fields.get("kind") != kind:
@@ -147,7 +147,7 @@ class Section:
     def at(self, field: str) -> str:
         return f"{self.place}.{field}" if self.place and field else self.place or field
 
-    def only(self, *names: str) -> "Section":
+    def only(self, *names: str) -> Section:
         """Reject fields with other names than these."""
         for name in self.fields:
             if name not in names:
@@ -176,7 +176,7 @@ class Section:
         text = self.text(name)
         try:
             return base64.b64decode(text.replace("\r", "").replace("\n", ""), validate=True)
-        except (binascii.Error, ValueError):
+        except binascii.Error, ValueError:
             raise self.error(name, f"is not base64: {remedy}") from None
 
     def texts(self, name: str) -> tuple[str, ...]:
@@ -211,7 +211,7 @@ class Section:
             raise self.error(name, f"{value!r}: " + Message("must be a duration like 30s or 5m"))
         return found
 
-    def section(self, name: str) -> "Section":
+    def section(self, name: str) -> Section:
         """The mapping in a field; empty when the field is absent."""
         value = self.fields.get(name)
         if value is None:
@@ -223,7 +223,7 @@ class Section:
     def has(self, name: str) -> bool:
         return self.fields.get(name) is not None
 
-    def sections(self, name: str) -> Iterator["Section"]:
+    def sections(self, name: str) -> Iterator[Section]:
         """The mappings in the list of a field."""
         for number, value in enumerate(self._list(name)):
             place = f"{self.at(name)}[{number}]"

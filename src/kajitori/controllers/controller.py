@@ -6,7 +6,7 @@ import logging
 from collections.abc import Callable, Hashable, Iterable
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, ClassVar, Generic, TypeVar
+from typing import Any, ClassVar
 
 from kajitori.api.errors import AlreadyExists, Conflict, Forbidden, NotFound, StatusError
 from kajitori.api.meta import Object, ObjectKey, controller_kind_of, controller_of, key_of, namespace_of
@@ -19,8 +19,6 @@ from kajitori.controllers.names import account_of
 from kajitori.kit.activity import SUSPECTS, working_on
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.workqueue import WorkQueue
-
-K = TypeVar("K", bound=Hashable)
 
 log = logging.getLogger("kajitori.controllers")
 
@@ -88,7 +86,7 @@ def mapped(
     return Source(resource, keys, changed, only)
 
 
-class Loop(Generic[K]):
+class Loop[K: Hashable]:
     """A work queue of keys of any type, with workers that reconcile them.
 
     The queue deduplicates keys, so it is bounded by the number of objects. A failed key is requeued after 5 ms to 60 s.

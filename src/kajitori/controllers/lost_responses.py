@@ -75,7 +75,7 @@ class LostResponses:
             failed, selector = search.failed, str(from_label_set(dict(search.labels)))
             try:
                 found = await self._client.list(resource, namespace, label_selector=selector)
-            except (Disconnected, StatusError):
+            except Disconnected, StatusError:
                 await self._clock.sleep(BACKOFF.delay_s(attempt))
             else:
                 await self._see(resource, found.items)

@@ -169,7 +169,7 @@ class NamespaceController(Controller):
         try:
             # Two are enough, because at most one object of a kind is in GIVEN.
             found = (await self.client.list(resource, namespace, limit=2, metadata_only=True)).items
-        except (StatusError, Disconnected):
+        except StatusError, Disconnected:
             return False
         return any((resource.kind, name_of(obj)) not in GIVEN for obj in found)
 

@@ -1,7 +1,6 @@
 """The pods of ReplicaSets, StatefulSets, DaemonSets and Jobs: adopts and releases them, and keeps their summaries."""
 
 from collections.abc import Callable, Iterable
-from typing import Generic
 
 from kajitori.api.errors import Conflict
 from kajitori.api.kinds.core import POD
@@ -14,10 +13,10 @@ from kajitori.controllers.controller import ORPHANS, Source, controlled_by, mapp
 from kajitori.controllers.label_matches import SelectorOf, selector_of
 from kajitori.controllers.ownership import Test, adopters, claim_among
 from kajitori.controllers.pods import available_in_s, min_ready_s_of
-from kajitori.controllers.summaries import S, Summaries
+from kajitori.controllers.summaries import Summaries, Summary
 
 
-class _Controlled(Generic[S]):
+class _Controlled[S: Summary]:
     """The pods whose controller is one owner. Only those that pass `matches` reach the `summary`."""
 
     __slots__ = ("_min_ready_s", "available_at_s", "matches", "strays", "summary")
@@ -50,7 +49,7 @@ class _Controlled(Generic[S]):
         self.summary.drop(name, now_s)
 
 
-class _ControlledSummaries(Summaries[_Controlled[S]]):
+class _ControlledSummaries[S: Summary](Summaries[_Controlled[S]]):
     def _find(self, obj: Object, selector: LabelSelector) -> Iterable[Object]:
         return self._pods.by_index(BY_CONTROLLER, uid_of(obj))
 
@@ -60,7 +59,7 @@ class _ControlledSummaries(Summaries[_Controlled[S]]):
         return (owner.get("uid"), owner.get("kind"), owner.get("name")) == (uid_of(obj), obj["kind"], name_of(obj))
 
 
-class OwnedPods(Generic[S]):
+class OwnedPods[S: Summary]:
     """Keeps a summary of the pods of each owner of one kind, such as each ReplicaSet.
 
     A pod belongs to the owner that controls it, if the owner's selector matches and `accepts(owner, pod)` is true.

@@ -136,7 +136,7 @@ async def _set_owners(
         changes["finalizers"] = finalizers or None
     try:
         return await context.writes.patch(resource, obj, {"metadata": changes})
-    except (NotFound, Invalid):
+    except NotFound, Invalid:
         return None
 
 

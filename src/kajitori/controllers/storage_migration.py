@@ -147,7 +147,7 @@ class StorageVersionMigrator(Controller):
         patch = {"metadata": {field: identity[field] for field in ("uid", "resourceVersion")}}
         try:
             await self.client.patch(resource, identity["name"], patch, identity["namespace"], minimal=True)
-        except (Conflict, NotFound):
+        except Conflict, NotFound:
             pass  # somebody else has written or deleted it
         except StatusError as error:
             if error.status_code in _RETRIED_CODES:

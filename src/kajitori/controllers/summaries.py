@@ -6,7 +6,7 @@ See docs/internals/decisions/0036-pod-summaries.md.
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 from kajitori.api.meta import Object, ObjectKey, key_of, labels_of, name_of, namespace_of, uid_of
 from kajitori.api.selectors import LabelSelector
@@ -29,11 +29,8 @@ class Summary(Protocol):
         """Remove a pod, if it is there."""
 
 
-S = TypeVar("S", bound=Summary)
-
-
 @dataclass(slots=True)
-class _Kept(Generic[S]):
+class _Kept[S: Summary]:
     summary: S
     basis: object
     selector: LabelSelector
@@ -41,7 +38,7 @@ class _Kept(Generic[S]):
     """The names of the pods that changed since the summary was last read, in order."""
 
 
-class Summaries(Generic[S]):
+class Summaries[S: Summary]:
     """The summaries for the objects of one informer. Subclasses say which pods belong to an object.
 
     `create` returns an object's empty summary. `basis` returns all that a summary reads from its object, apart from the
@@ -121,7 +118,7 @@ class Summaries(Generic[S]):
         raise NotImplementedError
 
 
-class SelectedPods(Summaries[S]):
+class SelectedPods[S: Summary](Summaries[S]):
     """Summaries of the pods that Services or disruption budgets select.
 
     The controller must pass every changed pod to `selecting`. Its `basis` must change whenever the selector does, even

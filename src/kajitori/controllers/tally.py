@@ -3,19 +3,15 @@
 from collections.abc import Callable, Hashable, KeysView
 from collections.abc import Set as AbstractSet
 from dataclasses import dataclass, field
-from typing import Generic, TypeVar
-
-Key = TypeVar("Key", str, int)
-State = TypeVar("State", bound=Hashable)
 
 
 @dataclass(slots=True)
-class _Group(Generic[Key, State]):
+class _Group[Key: (str, int), State: Hashable]:
     state: State
     keys: set[Key] = field(default_factory=set)
 
 
-class Tally(Generic[Key, State]):
+class Tally[Key: (str, int), State: Hashable]:
     """Keys, such as the names of pods, grouped by state. A query tests each state once, however many keys have it."""
 
     __slots__ = ("_group_of", "_groups")

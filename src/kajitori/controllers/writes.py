@@ -8,7 +8,7 @@ Upstream counts "expectations" for the same purpose. Only one worker at a time w
 import asyncio
 from collections.abc import Awaitable, Callable, Hashable, Sequence
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from kajitori.api.errors import NotFound, Timeout
 from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, labels_of, namespace_of, status_of, uid_of
@@ -25,9 +25,6 @@ from kajitori.kit.numbers import unsigned
 CACHE_WAIT_MAX_S = 10.0
 # Nothing else prevents duplicates of objects with generated names, so these get five minutes, as upstream's do.
 UNSEEN_WAITS_MAX = 30
-
-
-T = TypeVar("T")
 
 
 class Writes:
@@ -59,7 +56,7 @@ class Writes:
         if self._informers.get(kind := _kind(informer.resource)) is informer:
             del self._informers[kind]
 
-    async def _count_in_flight(self, write: Awaitable[T]) -> T:
+    async def _count_in_flight[T](self, write: Awaitable[T]) -> T:
         self.under_way += 1
         try:
             return await write
@@ -76,7 +73,7 @@ class Writes:
         """Create an object without waiting for the cache. Pass the results to `see` before you read it again."""
         try:
             return await self._count_in_flight(self._client.create(resource, obj, namespace))
-        except (Disconnected, Timeout):
+        except Disconnected, Timeout:
             # The object may have been created anyway; with a generated name the next round would create a second one.
             if _kind(resource) in self._informers and labels_of(obj):
                 await self._lost.see_all_like(resource, obj, namespace or namespace_of(obj) or None)

@@ -65,7 +65,7 @@ class Cluster:
         return document
 
     @asynccontextmanager
-    async def stream(self, target: str, accept: str = "") -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
+    async def stream(self, target: str, accept: str = "") -> AsyncGenerator[tuple[int, AsyncIterator[bytes]]]:
         """Raises StatusError for every status but 200."""
         async with self.connection.stream(target, accept) as (status, pieces):
             if status != 200:

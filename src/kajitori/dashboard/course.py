@@ -48,7 +48,7 @@ WRITES = ("startLesson", "endLesson", "installScoring", "setLoad")
 class Course:
     """`own` are a teacher's lessons. Only the playground has `scoring`."""
 
-    def __init__(self, own: Sequence[Lesson] = (), scoring: "LearnerScore | None" = None) -> None:
+    def __init__(self, own: Sequence[Lesson] = (), scoring: LearnerScore | None = None) -> None:
         self._own, self._scoring = own, scoring
         self._tutors: dict[tuple[str, str, int], Tutor] = {}
         """By lesson, run and step. At TUTORS_MAX all are dropped, and pages send their records again."""
@@ -173,7 +173,7 @@ class Course:
             "run": await classroom.running(cluster.client, lesson),
         }
 
-    def _plugin(self) -> "LearnerScore":
+    def _plugin(self) -> LearnerScore:
         if self._scoring is None:
             raise Forbidden(
                 Message("scoring functions run only in the playground: the dashboard executes no code of a lesson")

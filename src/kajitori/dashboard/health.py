@@ -28,7 +28,7 @@ _PHASES: dict[str, Health] = {
 def health_of(obj: Object) -> Health:
     try:
         return _health(obj)
-    except (KeyError, TypeError, AttributeError):  # the status of a custom resource may have any shape
+    except KeyError, TypeError, AttributeError:  # the status of a custom resource may have any shape
         return ""
 
 

@@ -65,7 +65,7 @@ class Target:
     name: str = ""
 
     @classmethod
-    def of(cls, params: Params, *, named: bool = False) -> "Target":
+    def of(cls, params: Params, *, named: bool = False) -> Target:
         api_version, plural = params.text("apiVersion"), params.text("plural")
         if not _API_VERSION(api_version) or not _PLURAL(plural) or plural in _VERBS_IN_PATHS:
             raise BadRequest(f"{plural!r} in {api_version!r} is not a valid resource")

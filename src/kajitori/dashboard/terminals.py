@@ -74,7 +74,7 @@ class Terminal:
             text, self._received = self._received, ""
             try:
                 self._obey(json.loads(text))
-            except (ValueError, LookupError, TypeError, Failure):
+            except ValueError, LookupError, TypeError, Failure:
                 raise BadRequest("unexpected message of the terminal") from None
 
     def _obey(self, message: Object) -> None:

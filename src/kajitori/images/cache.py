@@ -54,7 +54,7 @@ class _Entry(NamedTuple):
 
 
 @contextmanager
-def open_cache() -> Iterator["ImageCache"]:
+def open_cache() -> Iterator[ImageCache]:
     """Raises OSError."""
     directory = cache_folder()
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)

@@ -19,7 +19,7 @@ class FileDigests:
         self._used: dict[str, str] = {}
         try:
             self._known: dict[str, str] = json.loads(index.read_bytes())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             self._known = {}
 
     def get(self, path: str, status: os.stat_result) -> str:

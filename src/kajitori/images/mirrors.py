@@ -23,7 +23,7 @@ def host_sources(suite: str) -> list[str]:
     command = ("apt-get", "indextargets", "--no-release-info", "--format", "$(RELEASE) $(REPO_URI)")
     try:
         listed = subprocess.run(command, capture_output=True, text=True, check=True, timeout=_TIMEOUT_S).stdout
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return []
     return sources_from(listed.splitlines(), suite)
 

@@ -35,7 +35,7 @@ class Layer:
     digest: str
 
     @classmethod
-    def of(cls, path: Path) -> "Layer":
+    def of(cls, path: Path) -> Layer:
         with path.open("rb") as file:
             return cls(path, hashlib.file_digest(file, "sha256").hexdigest())
 

@@ -16,16 +16,16 @@ class Platform:
     variant: str = ""
 
     @classmethod
-    def of_host(cls) -> "Platform":
+    def of_host(cls) -> Platform:
         return cls("linux", host_architecture())
 
     @classmethod
-    def of(cls, document: Object) -> "Platform":
+    def of(cls, document: Object) -> Platform:
         """From a configuration blob, or from the `platform` of a descriptor."""
         return cls(*(str(document.get(key) or "") for key in ("os", "architecture", "variant")))
 
     @classmethod
-    def parse(cls, text: str) -> "Platform":
+    def parse(cls, text: str) -> Platform:
         """Raises ValueError."""
         if not re.fullmatch(r"[\w.-]+(/[\w.-]+){0,2}", text):
             raise ValueError(f"{text} is not one platform: use a form such as linux/arm64")
@@ -40,7 +40,7 @@ class Platform:
     def __str__(self) -> str:
         return "/".join(filter(None, (self.os, self.architecture, self.variant)))
 
-    def accepts(self, other: "Platform") -> bool:
+    def accepts(self, other: Platform) -> bool:
         variants_agree = not (self.variant and other.variant) or self.variant == other.variant
         return (self.os, self.architecture) == (other.os, other.architecture) and variants_agree
 

@@ -38,7 +38,7 @@ class IntactLayers:
     def _read(self) -> dict[str, float]:
         try:
             return dict(json.loads(self._file.read_bytes()))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return {}
 
     def is_unchanged(self, chain_id: str, directory: Path) -> bool:

@@ -63,7 +63,7 @@ class _Filter:
         self._results: dict[str, tuple[bool, Matches]] = {"": (False, ())}
 
     @classmethod
-    def read(cls, ignore_file: Path, source: Path) -> "_Filter":
+    def read(cls, ignore_file: Path, source: Path) -> _Filter:
         prefix = os.path.relpath(source, ignore_file.parent)
         return cls(read_ignore_file(ignore_file), "" if prefix == "." else prefix)
 

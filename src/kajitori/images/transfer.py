@@ -52,7 +52,7 @@ class Parcel:
     temporary_name: str = field(default_factory=lambda: f"kajitori.invalid/loading:{os.urandom(8).hex()}")
 
     @classmethod
-    def of(cls, contents: ArchiveContents, image: ArchivedImage) -> "Parcel":
+    def of(cls, contents: ArchiveContents, image: ArchivedImage) -> Parcel:
         """Raises one of UNREADABLE."""
         files = contents.files
         if image.descriptor is not None:

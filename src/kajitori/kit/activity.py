@@ -5,11 +5,10 @@ Until `publish_in` is called, as in tests and in a browser, nothing is recorded.
 
 import types
 from collections.abc import Awaitable, Callable, Generator
-from typing import Any, TypeVar, TypeVarTuple
+from typing import Any, TypeVarTuple
 
 from kajitori.kit.terminal import printable
 
-T = TypeVar("T")
 Arguments = TypeVarTuple("Arguments")
 
 LABEL_BYTES = 400
@@ -37,7 +36,9 @@ def label_of(kind: str, key: object) -> str:
     return read_label(_label(kind, key))
 
 
-def call_working_on(kind: str, key: object, function: Callable[[*Arguments], T], *arguments: *Arguments) -> T:
+def call_working_on[*Arguments, T](
+    kind: str, key: object, function: Callable[[*Arguments], T], *arguments: *Arguments
+) -> T:
     """Call a function, as work on an object."""
     if _published is None:
         return function(*arguments)
@@ -49,7 +50,7 @@ def call_working_on(kind: str, key: object, function: Callable[[*Arguments], T],
         _published[:] = outer
 
 
-def working_on(kind: str, key: object, work: Awaitable[T]) -> Awaitable[T]:
+def working_on[T](kind: str, key: object, work: Awaitable[T]) -> Awaitable[T]:
     """Mark an awaitable as work on an object. Tasks that it starts are not marked."""
     return work if _published is None else _label_each_step(_published, _label(kind, key), work.__await__())
 
@@ -59,7 +60,7 @@ def _label(kind: str, key: object) -> bytes:
 
 
 @types.coroutine
-def _label_each_step(memory: memoryview, label: bytes, steps: Generator[Any, None, T]) -> Generator[Any, None, T]:
+def _label_each_step[T](memory: memoryview, label: bytes, steps: Generator[Any, None, T]) -> Generator[Any, None, T]:
     """Like `yield from steps`. Other tasks run between two steps, so the label is shown only during each."""
     thrown: BaseException | None = None
     while True:

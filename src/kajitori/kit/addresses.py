@@ -44,5 +44,5 @@ def is_here(address: str) -> bool:
         with socket.socket(socket.AF_INET6 if found.version == 6 else socket.AF_INET, socket.SOCK_DGRAM) as probe:
             probe.connect((address, 9))
             return str(probe.getsockname()[0]) == address
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False

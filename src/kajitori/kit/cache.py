@@ -3,13 +3,10 @@
 from collections import OrderedDict
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any, TypeVar
-
-K = TypeVar("K")
-V = TypeVar("V")
+from typing import Any
 
 
-class BoundedCache(OrderedDict[K, V]):
+class BoundedCache[K, V](OrderedDict[K, V]):
     """An assignment makes its entry the newest, and evicts the oldest one beyond `entries_max`.
 
     Reads are those of `dict` and keep the order; `use` is the read for least-recently-used eviction. Threads may share

@@ -7,11 +7,9 @@ import math
 import time
 from collections.abc import Awaitable, Callable
 from functools import cache
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from kajitori.kit.computation import running_computations
-
-T = TypeVar("T")
 
 STEP_CHECK_S = 15.0
 """How soon a step of the wall clock is noticed. Timers do not run during a suspend, so a resume is such a step."""
@@ -30,7 +28,7 @@ class Clock(Protocol):
     async def sleep(self, duration_s: float) -> None:
         """Wait for this long."""
 
-    def call_later(self, delay_s: float, callback: Callable[[], None]) -> "Timer":
+    def call_later(self, delay_s: float, callback: Callable[[], None]) -> Timer:
         """Call the function after the delay, unless the returned timer is cancelled."""
 
 
@@ -43,7 +41,7 @@ class _Wakeup:
 
     __slots__ = ("_callback", "_pending", "_timer")
 
-    def __init__(self, clock: Clock, delay_s: float, callback: Callable[[], None], pending: "_Wakeups") -> None:
+    def __init__(self, clock: Clock, delay_s: float, callback: Callable[[], None], pending: _Wakeups) -> None:
         self._callback = callback
         self._pending = pending
         self._timer = clock.call_later(delay_s, self.fire)
@@ -293,7 +291,7 @@ async def sleep_until(clock: Clock, at_s: float) -> None:
         await sleep_or_wake(clock, left_s)
 
 
-async def within(clock: Clock, timeout_s: float, awaitable: Awaitable[T]) -> T:
+async def within[T](clock: Clock, timeout_s: float, awaitable: Awaitable[T]) -> T:
     """Await with a limit measured on this clock; raises TimeoutError."""
     task = asyncio.ensure_future(awaitable)
     expired = False

@@ -3,14 +3,12 @@
 import asyncio
 from collections.abc import Callable
 from concurrent.futures import Executor
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 _running: set[asyncio.Future[Any]] = set()
 
 
-async def compute(work: Callable[[], T], executor: Executor | None = None) -> T:
+async def compute[T](work: Callable[[], T], executor: Executor | None = None) -> T:
     """The result of `work`, which runs in a thread. It must end by itself, because `VirtualClock.settle` waits for it:
     use `asyncio.to_thread` for a call that waits for a peer."""
     result = asyncio.get_running_loop().run_in_executor(executor, work)

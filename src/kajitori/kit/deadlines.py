@@ -2,11 +2,8 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 from kajitori.kit.clock import Clock, Timer, within
-
-T = TypeVar("T")
 
 
 class Deadlines:
@@ -41,7 +38,7 @@ class Deadlines:
             del self._due_s[expire]
             expire()
 
-    async def within(self, step: Awaitable[T]) -> T:
+    async def within[T](self, step: Awaitable[T]) -> T:
         """Await `step` in the caller's own task, and cancel it at the limit. Raises TimeoutError."""
         task = asyncio.current_task()
         if task is None:

@@ -23,7 +23,7 @@ class Greeting:
         return START + b" ".join(map(b64encode, (self.address.encode(), self.certificate, self.key))) + END
 
     @staticmethod
-    def decode(line: bytes) -> "Greeting":
+    def decode(line: bytes) -> Greeting:
         """Raises ValueError."""
         words = line.removeprefix(START).removesuffix(END).split(b" ")
         address, certificate, key = (b64decode(word, validate=True) for word in words)

@@ -3,21 +3,18 @@
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Hashable
-from typing import Generic, TypeVar
 
 from kajitori.kit.activity import working_on
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
 from kajitori.kit.workqueue import WorkQueue
 
-K = TypeVar("K", bound=Hashable)
-
 logger = logging.getLogger(__name__)
 
 RETRY = Backoff(initial_s=0.5, max_s=120.0)
 
 
-class KeyedTasks(Generic[K]):
+class KeyedTasks[K: Hashable]:
     """There is at most one task for each key. `reconcile` returns the seconds until it wants to run again, or None.
     After an exception it is retried with back-off; one that is not `expected` is logged with its traceback."""
 

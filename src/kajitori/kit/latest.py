@@ -3,12 +3,9 @@
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import Generic, TypeVar
-
-T = TypeVar("T")
 
 
-class Latest(Generic[T]):
+class Latest[T]:
     """No caller gets a response that is older than its call: a request is shared by those who asked before it
     was sent. While one is in flight, the next waits for it, but no longer than `wait_max_s`."""
 
@@ -24,14 +21,14 @@ class Latest(Generic[T]):
             self._next.add_done_callback(_consume_exception)
         return await asyncio.shield(self._next)
 
-    async def _send(self, before: "asyncio.Task[T] | None") -> T:
+    async def _send(self, before: asyncio.Task[T] | None) -> T:
         if before is not None and not before.done():
             await asyncio.wait((before,), timeout=self._wait_max_s)
         self._sent, self._next = self._next, None
         return await self._ask()
 
 
-def _consume_exception(task: "asyncio.Task[T]") -> None:
+def _consume_exception[T](task: asyncio.Task[T]) -> None:
     """Retrieves the exception, so that asyncio does not log it if all callers were cancelled."""
     with suppress(asyncio.CancelledError):
         task.exception()

@@ -57,7 +57,7 @@ class Place(NamedTuple):
     device: bytes
     path: Path
 
-    def contains(self, other: "Place") -> bool:
+    def contains(self, other: Place) -> bool:
         return self.device == other.device and other.path.is_relative_to(self.path)
 
 

@@ -1,12 +1,10 @@
 """Attributes that are computed at their first use."""
 
 from collections.abc import Callable
-from typing import Any, Generic, TypeVar, overload
-
-T = TypeVar("T")
+from typing import Any, overload
 
 
-class once(Generic[T]):
+class once[T]:
     """`functools.cached_property` without its lock, which takes longer than most of the computations here."""
 
     def __init__(self, compute: Callable[[Any], T]) -> None:
@@ -17,12 +15,12 @@ class once(Generic[T]):
         self._name = name
 
     @overload
-    def __get__(self, instance: None, owner: type) -> "once[T]": ...
+    def __get__(self, instance: None, owner: type) -> once[T]: ...
 
     @overload
     def __get__(self, instance: object, owner: type) -> T: ...
 
-    def __get__(self, instance: object | None, owner: type) -> "once[T] | T":
+    def __get__(self, instance: object | None, owner: type) -> once[T] | T:
         if instance is None:
             return self
         value = instance.__dict__[self._name] = self._compute(instance)

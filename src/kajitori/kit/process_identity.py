@@ -40,6 +40,6 @@ def read_running(path: Path) -> ProcessIdentity | None:
     """The process that the file names, if exactly that one still runs."""
     try:
         written = ProcessIdentity(**json.loads(path.read_text()))
-    except (FileNotFoundError, ValueError, TypeError):
+    except FileNotFoundError, ValueError, TypeError:
         return None
     return written if written.is_alive() else None

@@ -49,7 +49,7 @@ def families() -> Iterator[Family]:
 def _one(read: Callable[[], float]) -> list[tuple[dict[str, str], float]]:
     try:
         return [({}, read())]
-    except (OSError, ValueError, IndexError, RuntimeError):
+    except OSError, ValueError, IndexError, RuntimeError:
         return []
 
 

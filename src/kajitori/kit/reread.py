@@ -3,14 +3,11 @@
 import logging
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Generic, TypeVar
-
-T = TypeVar("T")
 
 log = logging.getLogger(__name__)
 
 
-class Reread(Generic[T]):
+class Reread[T]:
     """`current` returns the value. Files that cannot be used leave the earlier value in force, and are tried again at
     the next call: a certificate and its key are replaced one after the other."""
 

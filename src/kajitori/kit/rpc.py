@@ -93,7 +93,7 @@ class Channel:
             raise RpcError("Internal", "the server sent no response")
         return response
 
-    async def stream(self, method: str, request: bytes) -> AsyncGenerator[bytes, None]:
+    async def stream(self, method: str, request: bytes) -> AsyncGenerator[bytes]:
         """The responses to a request, without a time limit. Raises RpcError."""
         call = self._channel.unary_stream(method)(request)
         try:

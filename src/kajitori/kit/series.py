@@ -5,15 +5,13 @@ Each holds at most `SERIES_MAX` series; when it is full the oldest is dropped, a
 
 from bisect import bisect_left
 from collections.abc import Sequence
-from typing import Generic, TypeVar
 
 from kajitori.kit.exposition import Distribution, Family, Labels
 
 SERIES_MAX = 4096
-T = TypeVar("T")
 
 
-class _Series(Generic[T]):
+class _Series[T]:
     def __init__(self, name: str, help: str, labels: str) -> None:
         """`labels` are the names of the labels, separated by spaces."""
         self.name = name

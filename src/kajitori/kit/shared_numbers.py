@@ -23,7 +23,7 @@ class SharedNumbers:
         self.values = memoryview(mmap.mmap(descriptor, 0)).cast("Q")
 
     @classmethod
-    def create(cls, count: int) -> "SharedNumbers":
+    def create(cls, count: int) -> SharedNumbers:
         """All numbers begin at 0."""
         descriptor = memfd_create("kajitori")
         os.ftruncate(descriptor, count * _NUMBER_BYTES)
@@ -40,7 +40,7 @@ class SharedNumbers:
         finally:
             fcntl.lockf(self.descriptor, fcntl.LOCK_UN)
 
-    def second_lock(self) -> "FileLock":
+    def second_lock(self) -> FileLock:
         """A lock that is independent of `lock`, for which a thread may wait at the same time."""
         return FileLock(os.open(f"/proc/self/fd/{self.descriptor}", os.O_RDONLY))
 

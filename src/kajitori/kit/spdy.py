@@ -156,7 +156,7 @@ class FrameHead(NamedTuple):
     length: int
 
     @classmethod
-    def parse(cls, head: bytes) -> "FrameHead":
+    def parse(cls, head: bytes) -> FrameHead:
         first, second = _HEAD.unpack(head)
         return cls(first, second >> 24, second & _FRAME_BYTES_MAX)
 

@@ -128,7 +128,7 @@ def _extraction(directory: Path, entries: Sequence[str]) -> tuple[str, ...]:
     return *words, "--warning=no-timestamp", "--directory", str(directory), "--", *entries
 
 
-def _check_extraction(run: "_Run") -> None:
+def _check_extraction(run: _Run) -> None:
     if run.status or _loss(run.errors):
         raise run.failure()
 
@@ -163,7 +163,7 @@ class _Run:
         self.status = 0
         self.errors: list[str] = []
 
-    async def __aenter__(self) -> "_Run":
+    async def __aenter__(self) -> _Run:
         # A pipe for the messages would stop tar when it is full, because nobody reads it meanwhile.
         self._messages = os.fdopen(memfd_create("errors"), "w+b")
         try:

@@ -2,12 +2,9 @@
 
 from collections.abc import Callable
 from functools import lru_cache, wraps
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-def text_cache(entries_max: int, length_max: int) -> Callable[[Callable[[str], T]], Callable[[str], T]]:
+def text_cache[T](entries_max: int, length_max: int) -> Callable[[Callable[[str], T]], Callable[[str], T]]:
     """Keep the results for the most recently used texts. Longer texts are computed again each time: anybody can send
     them, and they must not fill the memory. Errors are not kept."""
 

@@ -5,13 +5,11 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from contextvars import ContextVar
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
 class _OneThreadEach(Executor):
-    def submit(self, function: Callable[..., T], /, *arguments: Any, **more: Any) -> Future[T]:
+    def submit[T](self, function: Callable[..., T], /, *arguments: Any, **more: Any) -> Future[T]:
         future: Future[T] = Future()
         future.set_running_or_notify_cancel()
 
@@ -41,7 +39,7 @@ EXECUTOR: ContextVar[Executor] = ContextVar("executor")
 """Replaces the threads where time is virtual."""
 
 
-async def in_own_thread(function: Callable[[], T]) -> T:
+async def in_own_thread[T](function: Callable[[], T]) -> T:
     """Unlike `asyncio.to_thread`, it uses no shared pool and does not delay the exit. The caller bounds the number of
     calls, for example to one for each pod."""
     return await asyncio.get_running_loop().run_in_executor(EXECUTOR.get(_OneThreadEach()), function)

@@ -16,7 +16,7 @@ class Visit(NamedTuple):
     """The caller adds the names that the walk is to enter."""
 
 
-def walk_directories(root: Path) -> Generator[Visit, None, None]:
+def walk_directories(root: Path) -> Generator[Visit]:
     """Visit `root` and the directories below it, depth first. Only `root` may be a link. Raises OSError.
 
     The walk uses descriptors, because a path has a limited length, and a container may replace its directories by

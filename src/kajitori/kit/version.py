@@ -88,7 +88,7 @@ def _describe_checkout(root: Path) -> str:
     command = ("git", "describe", "--always", "--dirty", "--abbrev=8", "--exclude=*")
     try:
         return subprocess.run(command, cwd=root, capture_output=True, text=True, timeout=60).stdout.strip()
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return ""
 
 

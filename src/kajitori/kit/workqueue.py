@@ -23,14 +23,11 @@ from collections import deque
 from collections.abc import Callable, Hashable
 from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, NeverSettles, Timer, VirtualClock, wake_later
 from kajitori.kit.series import Durations
 from kajitori.kit.shares import Shares, spare_for
-
-K = TypeVar("K", bound=Hashable)
 
 BUCKETS_S = tuple(10.0**power for power in range(-8, 2))
 """Upstream's buckets, from 10 ns to 10 s."""
@@ -67,7 +64,7 @@ def note_progress() -> None:
         current.has_progress = True
 
 
-class WorkQueue(Generic[K]):
+class WorkQueue[K: Hashable]:
     """For one event loop. Bounded by the number of distinct keys. `workqueue_metrics` exports its counters."""
 
     def __init__(self, clock: Clock, backoff: Backoff | None = None, name: str = "work queue") -> None:

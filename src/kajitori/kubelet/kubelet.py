@@ -94,7 +94,7 @@ class Kubelet:
         around_pull: AroundPull | None = None,
         component_pods: ComponentPods | None = None,
         services_ready: asyncio.Event | None = None,
-        network_log: "NetworkLog | None" = None,
+        network_log: NetworkLog | None = None,
         problems: Problems | None = None,
     ) -> None:
         """`cache` must be run by the caller, who may share it with other components of the node.
@@ -406,7 +406,7 @@ class Kubelet:
         that the scheduler has seen."""
         try:
             node: Object | None = await self._client.get(NODE, self.config.node_name)
-        except (StatusError, Disconnected):
+        except StatusError, Disconnected:
             node = self._node_as_seen()
         self._admit(worker, self._rejection(pod, node))
         await worker.run()

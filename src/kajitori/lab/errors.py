@@ -6,11 +6,8 @@ import traceback
 from collections.abc import Callable, Coroutine, Generator
 from pathlib import Path
 from types import TracebackType
-from typing import TypeVar
 
 from kajitori.scheduler.framework import PluginError
-
-T = TypeVar("T")
 
 
 class RunFailed(Exception):
@@ -35,7 +32,7 @@ class failing_as:
             raise RunFailed(f'{self._kind} "{self._name}": {described(error)}') from None
 
 
-def check_ran(method: Callable[[T], object], argument: T) -> None:
+def check_ran[T](method: Callable[[T], object], argument: T) -> None:
     """Call a method whose result is not used. Raises TypeError if the call did not run its body."""
     if (result := method(argument)) is not None and isinstance(result, Coroutine | Generator):
         result.close()

@@ -18,13 +18,13 @@ class Size(NamedTuple):
     memory_bytes: int = 0
     gpu_milli: int = 0
 
-    def plus(self, other: "Size") -> "Size":
+    def plus(self, other: Size) -> Size:
         return _new(Size, (self[0] + other[0], self[1] + other[1], self[2] + other[2]))
 
-    def minus(self, other: "Size") -> "Size":
+    def minus(self, other: Size) -> Size:
         return _new(Size, (self[0] - other[0], self[1] - other[1], self[2] - other[2]))
 
-    def covers(self, other: "Size") -> bool:
+    def covers(self, other: Size) -> bool:
         """Whether there is enough of every resource that the other requests."""
         cpu, memory, gpu = other
         return (cpu <= self[0] or not cpu) and (gpu <= self[2] or not gpu) and (memory <= self[1] or not memory)

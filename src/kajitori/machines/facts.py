@@ -65,7 +65,7 @@ def facts_of(node: Object) -> MachineFacts | None:
         document = json.loads(text)
         names = [each.name for each in fields(MachineFacts) if each.name in document]
         facts = MachineFacts(**{name: _checked(document[name], getattr(defaults, name)) for name in names})
-    except (ValueError, TypeError, RecursionError):
+    except ValueError, TypeError, RecursionError:
         return None
     return facts if facts.version else None
 

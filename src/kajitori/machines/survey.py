@@ -26,7 +26,7 @@ def server_time_s(headers: Mapping[str, str]) -> float | None:
     """The time in a response's `Date` header."""
     try:
         return parsedate_to_datetime(headers["date"]).timestamp()
-    except (LookupError, ValueError):
+    except LookupError, ValueError:
         return None
 
 

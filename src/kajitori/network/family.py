@@ -60,7 +60,7 @@ class IPFamily:
     def is_address(self, text: str) -> bool:
         try:
             return bool(inet_pton(self.socket, text))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return False
 
 

@@ -45,7 +45,7 @@ class ClusterNetwork:
     mtu: int = 1500
     machine_ip: str = ""
     """The address of a joined machine; empty on the machine that began the cluster."""
-    second: "ClusterNetwork | None" = None
+    second: ClusterNetwork | None = None
     """The ranges and the machine's address of the second family."""
     node_names: tuple[str, ...] = ()
     """The names of the first nodes, if they are not `node-1` and so on."""
@@ -55,7 +55,7 @@ class ClusterNetwork:
     has_virtual_ip: bool = False
 
     @property
-    def by_family(self) -> tuple["ClusterNetwork", ...]:
+    def by_family(self) -> tuple[ClusterNetwork, ...]:
         """The network once a family, each with that family alone."""
         if self.second is None:
             return (self,)

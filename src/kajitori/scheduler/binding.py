@@ -91,7 +91,7 @@ class Binder:
                 current = await self._handle.client.get(core.POD, pod.name, pod.namespace)
             except NotFound:
                 return ""
-            except (StatusError, Disconnected):
+            except StatusError, Disconnected:
                 failures += 1
                 await self._handle.clock.sleep(BACKOFF.delay_s(failures))
             else:

@@ -5,7 +5,7 @@ from array import array
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 
@@ -36,7 +36,6 @@ from kajitori.scheduler.plugins import PLUGINS
 from kajitori.scheduler.results.records import Ranking, Rejection
 from kajitori.scheduler.scoring import ScoreLog, Scorer
 
-P = TypeVar("P", bound=Plugin)
 STEPS: tuple[type[Plugin], ...] = (
     PreEnqueue,
     QueueSort,
@@ -84,7 +83,7 @@ class Profile:
             step: [plugin for plugin in self._steps.get(step, ()) if isinstance(plugin, step)] for step in STEPS
         }
 
-    def of(self, step: type[P]) -> Sequence[P]:
+    def of[P: Plugin](self, step: type[P]) -> Sequence[P]:
         """The plugins that take part in a step other than filtering and scoring."""
         return self._of.get(step, ())
 
@@ -92,7 +91,7 @@ class Profile:
         """The plugins of all steps; one that takes part in several is listed for each."""
         return [*self.filters, *self.scores, *(plugin for plugins in self._steps.values() for plugin in plugins)]
 
-    def with_plugins(self, *plugins: Plugin) -> "Profile":
+    def with_plugins(self, *plugins: Plugin) -> Profile:
         """The same profile with these plugins added after the others."""
         filters = [*self.filters, *(p for p in plugins if isinstance(p, Filter))]
         scores = [*self.scores, *(p for p in plugins if isinstance(p, Score))]
@@ -100,7 +99,7 @@ class Profile:
         steps = {step: [*self._steps.get(step, ()), *added[step]] for step in STEPS}
         return Profile(filters, scores, self._weights, steps, self.tie_break)
 
-    def without(self, *names: str, filters: bool = True, scores: bool = True) -> "Profile":
+    def without(self, *names: str, filters: bool = True, scores: bool = True) -> Profile:
         """Return the same profile without the plugins of these names.
 
         With `filters=False` they stay as filters, and with `scores=False` as score plugins. In both cases they also
@@ -114,16 +113,16 @@ class Profile:
         kept_scores = [p for p in self.scores if p.name not in names] if scores else self.scores
         return Profile(kept_filters, kept_scores, self._weights, steps, self.tie_break)
 
-    def only(self, filters: Sequence[Filter], scores: Sequence[Score]) -> "Profile":
+    def only(self, filters: Sequence[Filter], scores: Sequence[Score]) -> Profile:
         """The same profile with only these filter and score plugins."""
         return Profile(filters, scores, self._weights, self._steps, self.tie_break)
 
-    def with_weights(self, **weights: int) -> "Profile":
+    def with_weights(self, **weights: int) -> Profile:
         """The same profile with other weights for the score plugins of these names."""
         self._check(weights)
         return Profile(self.filters, self.scores, self._weights | weights, self._steps, self.tie_break)
 
-    def with_tie_break(self, tie_break: TieBreak) -> "Profile":
+    def with_tie_break(self, tie_break: TieBreak) -> Profile:
         """The same profile with another choice among equally good nodes."""
         return Profile(self.filters, self.scores, self._weights, self._steps, tie_break)
 

@@ -285,7 +285,7 @@ class Remedy:
     """Pods that must leave that node."""
     final: bool = False
     """Whether the remaining plugins are not asked."""
-    action: "Callable[[Handle], Awaitable[None]] | None" = None
+    action: Callable[[Handle], Awaitable[None]] | None = None
     """A write to the API server that the remedy needs. It runs after the attempt."""
 
 

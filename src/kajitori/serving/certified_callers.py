@@ -24,7 +24,7 @@ class CertifiedCallers:
         self._read_cas = read_cas
 
     @staticmethod
-    def trusting(clock: Clock, bundle: Path | None) -> "CertifiedCallers":
+    def trusting(clock: Clock, bundle: Path | None) -> CertifiedCallers:
         """Trust the CAs of one file, or none."""
         if bundle is None:
             return CertifiedCallers(clock, (), bytes)

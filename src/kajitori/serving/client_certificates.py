@@ -4,7 +4,6 @@ import logging
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from typing import Generic, TypeVar
 
 from kajitori.client.server_certificates.certificate import Certificate, read_attributes, read_bundle
 from kajitori.client.server_certificates.chain import Pool, verify_client
@@ -13,8 +12,6 @@ from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
 from kajitori.serving.handshake import Chain
 from kajitori.serving.reviews import Caller
-
-T = TypeVar("T")
 
 log = logging.getLogger(__name__)
 
@@ -29,7 +26,7 @@ _AUTHENTICATED = "system:authenticated"
 
 
 @dataclass(frozen=True, slots=True)
-class _Verdict(Generic[T]):
+class _Verdict[T]:
     """The result for a chain, and the period in which it holds. `identity` is None for a rejection."""
 
     identity: T | None
@@ -37,7 +34,7 @@ class _Verdict(Generic[T]):
     ends_s: float
 
 
-class ClientVerifier(Generic[T]):
+class ClientVerifier[T]:
     """Verifies chains against one bundle of CAs. Verdicts are cached, because every request has the chain again."""
 
     def __init__(self, clock: Clock, cas: bytes, read_identity: Callable[[Certificate], T]) -> None:

@@ -89,7 +89,7 @@ class StatusPort:
                 self._serving.add(task)
                 task.add_done_callback(self._serving.discard)
                 await within(self._clock, TIMEOUT_S, self._serve(reader, writer))
-        except (OSError, TimeoutError, asyncio.IncompleteReadError):
+        except OSError, TimeoutError, asyncio.IncompleteReadError:
             pass  # the client went away, or was too slow
         except Exception:
             log.exception("a request for health or metrics failed")

@@ -117,7 +117,7 @@ class _Sampler(threading.Thread):
 def _cpu_ns(thread: int) -> int:
     try:
         return int(Path(f"/proc/self/task/{thread}/schedstat").read_text().split()[0])
-    except (OSError, IndexError):
+    except OSError, IndexError:
         return 0
 
 
@@ -129,7 +129,7 @@ def _places(frame: FrameType | None) -> Iterator[Place]:
         frame = frame.f_back
 
 
-def _stack_of(task: "asyncio.Task[Any]") -> Stack:
+def _stack_of(task: asyncio.Task[Any]) -> Stack:
     """A task that waits has no stack, but a chain of coroutines, each waiting for the next."""
     found: list[Place] = []
     waiting: Any = task.get_coro()

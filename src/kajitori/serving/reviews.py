@@ -7,7 +7,6 @@ import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from hashlib import sha256
-from typing import Generic, TypeVar
 
 from kajitori.api.kinds.authentication import TOKEN_REVIEW
 from kajitori.api.kinds.authorization import SUBJECT_ACCESS_REVIEW
@@ -16,8 +15,6 @@ from kajitori.api.resource import Resource
 from kajitori.client.interface import Client
 from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
-
-T = TypeVar("T")
 
 MASTERS = "system:masters"
 RESPONSES_MAX = 1024
@@ -87,7 +84,7 @@ def _caller(user: Object) -> Caller:
     return Caller(user.get("username") or "", groups, user.get("uid") or "", user.get("extra") or {})
 
 
-class _Responses(Generic[T]):
+class _Responses[T]:
     """Cached responses, each with its own expiry. `get` returns the value in a tuple, as it may itself be None; None
     alone means that nothing is cached."""
 

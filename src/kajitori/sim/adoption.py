@@ -74,5 +74,5 @@ class NodeNumbers(Mapping[str, int]):
 def _number_of(node: Object) -> int:
     try:
         return int(IPv4Address(node["status"]["addresses"][0]["address"])) - _BASE
-    except (LookupError, ValueError):
+    except LookupError, ValueError:
         return 0

@@ -200,7 +200,7 @@ def _quantity(section: Section, name: str, read: Callable[[Any], int]) -> int:
     found = section.fields.get(name)
     try:
         amount = 0 if found is None else -1 if isinstance(found, bool) else read(found)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         amount = -1
     if amount < 0:
         raise section.error(name, f"{found!r}: " + Message("must be a quantity like 250m or 64Mi"))

@@ -310,7 +310,7 @@ class SimulatedNodes:
                 step = self._pods.step(key) if key.namespace else self._step_node(key)
                 await working_on("pod" if key.namespace else "node", key, step)
                 self._queue.forget(key)
-            except (NotFound, Conflict):
+            except NotFound, Conflict:
                 self._queue.forget(key)
             except (StatusError, Disconnected) as error:
                 logger.warning("cannot update %s: %s; retrying", key, error)

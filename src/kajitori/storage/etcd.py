@@ -360,7 +360,7 @@ class EtcdStorage:
 
     async def _watched(
         self, prefix: Key, end: bytes, after: Revision, *, is_live: bool = False
-    ) -> AsyncGenerator[tuple[Revision, list[Event]], None]:
+    ) -> AsyncGenerator[tuple[Revision, list[Event]]]:
         """Open one watch stream, and yield the revision and the events of each transaction after `after`.
 
         Only events of keys with `prefix` are included. The watched key range ends before `end`. It begins at the

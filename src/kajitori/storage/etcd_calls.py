@@ -8,7 +8,7 @@ import asyncio
 import logging
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import aclosing, suppress
-from typing import Any, TypeVar
+from typing import Any
 
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.rpc import grpc
@@ -29,7 +29,6 @@ from kajitori.storage.interface import (
 
 logger = logging.getLogger(__name__)
 
-T = TypeVar("T")
 
 SOON_S = 1.5
 """How long a small request waits for a member before another one is asked. A new leader is elected within two seconds,
@@ -96,7 +95,7 @@ class Calls:
         self._closing_old_channels: asyncio.Future[list[None]] | None = None
         """Closes the connections that still use the previous certificates."""
 
-    async def send(
+    async def send[T](
         self, method: str, request: Any, response: Callable[[bytes], T], timeout_s: float = CALL_TIMEOUT_S
     ) -> T:
         """Send one request to the chosen member, without a retry.
@@ -129,7 +128,7 @@ class Calls:
             self.on_rollback()
         return self.rollback
 
-    async def ask(
+    async def ask[T](
         self, method: str, request: Any, response: Callable[[bytes], T], timeout_s: float = CALL_TIMEOUT_S
     ) -> T:
         """Send a request that is safe to repeat, and retry it on other members if one does not respond.
@@ -148,7 +147,7 @@ class Calls:
                 return await within(self._clock, left_s, self._ask_again(method, request, response, timeout_s, error))
             raise
 
-    async def _ask_again(
+    async def _ask_again[T](
         self, method: str, request: Any, response: Callable[[bytes], T], timeout_s: float, last: Unavailable
     ) -> T:
         """Retry a request that failed with the error `last`, doubling the timeout each time.
@@ -171,7 +170,7 @@ class Calls:
         read: Callable[[bytes], pb.RangeResponse] = pb.RangeResponse.FromString
         return await self.ask("KV/Range", request, read, timeout_s)
 
-    async def translated(self, call: Awaitable[T], at: Revision = LATEST) -> T:
+    async def translated[T](self, call: Awaitable[T], at: Revision = LATEST) -> T:
         """Await a gRPC call, and raise its error as a StorageError. An unreachable member causes a failover."""
         member = self.members.chosen
         try:
@@ -292,7 +291,7 @@ class Calls:
 
     # watches
 
-    async def watched(self, begin: bytes, end: bytes, after: Revision) -> AsyncGenerator[pb.WatchResponse, None]:
+    async def watched(self, begin: bytes, end: bytes, after: Revision) -> AsyncGenerator[pb.WatchResponse]:
         """Open one watch stream, and yield etcd's responses with the events after revision `after`.
 
         It watches the keys from `begin` up to, but not including, `end`. Raises Compacted, MemberChanged or
@@ -331,7 +330,7 @@ class Calls:
             self._moved.discard(call)
             call.cancel()
 
-    async def _until_closed(self, step: Awaitable[T]) -> T:
+    async def _until_closed[T](self, step: Awaitable[T]) -> T:
         """Await one read or write of a watch stream, as a task that `close` can find and cancel."""
         wait = asyncio.ensure_future(step)
         self._waits.add(wait)

@@ -5,14 +5,12 @@ import ssl
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import parse_qs
 
 from kajitori.kit.reread import Reread
 from kajitori.kit.rpc import NO_PROXY, grpc
 from kajitori.storage.interface import CannotOpen
-
-T = TypeVar("T")
 
 DEFAULT_PREFIX = "/kajitori"
 CALL_TIMEOUT_S = 10.0
@@ -51,7 +49,7 @@ class EtcdAddress:
     """How long a connection may be silent before it is pinged. The response may take half as long again."""
 
     @classmethod
-    def parse(cls, url: str) -> "EtcdAddress":
+    def parse(cls, url: str) -> EtcdAddress:
         """Parse an `etcd://` URL. Raises CannotOpen."""
         # Parsed by hand: urllib rejects several members when one of them is an IPv6 address.
         scheme, _, rest = url.partition("://")
@@ -142,14 +140,14 @@ class Members:
                 self._channels[member] = grpc.aio.secure_channel(member, self._credentials, options=self._options)
         return self._channels[member]
 
-    async def call(
+    async def call[T](
         self, method: str, request: Any, response: Callable[[bytes], T], timeout_s: float = CALL_TIMEOUT_S
     ) -> T:
         """One call to the chosen member. Raises grpc.aio.AioRpcError."""
         async with self._call_slots:
             return await self.call_to(self.chosen, method, request, response, timeout_s)
 
-    async def call_to(
+    async def call_to[T](
         self, member: str, method: str, request: Any, response: Callable[[bytes], T], timeout_s: float
     ) -> T:
         stub = self.channel(member).unary_unary(

@@ -39,7 +39,7 @@ class Conflict(StorageError):
     `current` is the record that the key has now, None when the key does not exist.
     """
 
-    def __init__(self, key: Key, current: "Record | None") -> None:
+    def __init__(self, key: Key, current: Record | None) -> None:
         super().__init__(f"{key} is not at the expected revision")
         self.current = current
 

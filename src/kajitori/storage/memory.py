@@ -47,7 +47,7 @@ class MemoryStorage:
         self._log = EventLog(revision, self._older, events_max=ring, bytes_max=1 << 62)
         self._closed = False
 
-    def copy(self) -> "MemoryStorage":
+    def copy(self) -> MemoryStorage:
         """Return an independent store with the current records at the same revisions, but without their history."""
         newest_versions = (versions[-1] for versions in self._versions.values())
         present = (record for _, record in newest_versions if record is not None)

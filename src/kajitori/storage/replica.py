@@ -48,7 +48,7 @@ class ReplicaStorage:
         self._sent: set[asyncio.Future[Any]] = set()
 
     @classmethod
-    async def open(cls, end: socket.socket, committed: memoryview) -> "ReplicaStorage":
+    async def open(cls, end: socket.socket, committed: memoryview) -> ReplicaStorage:
         """Connect to the host, and subscribe to its events. Takes the socket over. Raises Unavailable."""
         storage = cls(committed)
         await storage._link.open(end)

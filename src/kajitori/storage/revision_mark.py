@@ -16,7 +16,7 @@ def read_mark(path: Path) -> Revision | None:
     """The revision in the file; None if the file is missing or damaged."""
     try:
         return int(path.read_bytes())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
 
 

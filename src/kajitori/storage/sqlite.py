@@ -10,7 +10,6 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
-from typing import TypeVar
 
 from kajitori.storage import sqlite_check
 from kajitori.storage.event_log import EventLog
@@ -47,7 +46,6 @@ HISTORY_REVISIONS = 50_000
 # Requests that the writer has not completed yet; further callers wait their turn.
 PENDING_MAX = 4_096
 
-T = TypeVar("T")
 
 logger = logging.getLogger(__name__)
 
@@ -97,7 +95,7 @@ class SqliteStorage:
         history_revisions: int = HISTORY_REVISIONS,
         mark: Path | None = None,
         reserve: StoreReserve | None = None,
-    ) -> "SqliteStorage":
+    ) -> SqliteStorage:
         """Open the file, or create it.
 
         If `mark` is given, the newest revision is also written to that file, so that lost writes can be detected (see
@@ -219,13 +217,13 @@ class SqliteStorage:
         if self._check is not None and self._checking is not None:
             await asyncio.shield(self._checking)
 
-    async def _read(self, query: Callable[[], T]) -> T:
+    async def _read[T](self, query: Callable[[], T]) -> T:
         """Run a query in the reader's thread."""
         if self._closed is not None:
             raise self._closed
         return await self._loop.run_in_executor(self._reading, self._translated, query)
 
-    def _translated(self, query: Callable[[], T]) -> T:
+    def _translated[T](self, query: Callable[[], T]) -> T:
         """Run a query, and raise SQLite's errors as Unavailable."""
         with unavailable(self._path):
             return query()

@@ -49,7 +49,7 @@ class GroupStatements:
     def store(self, events: Sequence[Event]) -> None:
         """Write all events in one statement, so that either all of them are stored or none."""
         rows = _padded_size(len(events))
-        values: list[object] = []
+        values: list[apsw.SQLiteValue] = []
         for event in events:
             revision, key, record = event.revision, event.key, event.record
             created, value = (record.created, record.value) if record is not None else (0, None)

@@ -84,7 +84,12 @@ class Reader:
         from.
         """
         with self._snapshot(after) as (_, newest):
-            values = {"after": after, "first": prefix, "end": prefix_end(prefix), "limit": REPLAY_EVENTS}
+            values: dict[str, Key | int] = {
+                "after": after,
+                "first": prefix,
+                "end": prefix_end(prefix),
+                "limit": REPLAY_EVENTS,
+            }
             events = [_event(*row) for row in self._connection.execute(_EVENTS, values)]
             # A result below the limit has all events up to the newest revision.
             return events, newest if len(events) < REPLAY_EVENTS else events[-1].revision

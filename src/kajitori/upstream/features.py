@@ -8,13 +8,11 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cache
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from kajitori.upstream.gates import all_gates, gates
 from kajitori.upstream.preview import MERGED
 from kajitori.upstream.release import MAJOR, MINOR, PATCHES, PREVIEW
-
-_Function = TypeVar("_Function", bound=Callable[..., Any])
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,11 +48,11 @@ class _Process:
 _clears: list[Callable[[], None]] = []
 
 
-def per_features(function: _Function) -> _Function:
+def per_features[Function: Callable[..., Any]](function: Function) -> Function:
     """Like `functools.cache`, for a result that depends on the version or on a gate."""
     cached = cache(function)
     _clears.append(cached.cache_clear)
-    return cast(_Function, cached)
+    return cast(Function, cached)
 
 
 def active() -> Features:

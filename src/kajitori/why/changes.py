@@ -155,7 +155,7 @@ async def _read_history(ref: Ref, resource: Resource, view: View) -> list[Object
             view.spend(Message("histories"), _QUERIES_MAX)
             name = resource.qualified_name
             page = await changes(view.client, ref.namespace, name, ref.name, limit=_ENTRIES, detail="states")
-        except (NoJournal, StatusError, Unreadable):
+        except NoJournal, StatusError, Unreadable:
             return []
         return list(page["items"])
 

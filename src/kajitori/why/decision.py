@@ -109,7 +109,7 @@ class Subject:
 
     ref: Ref
     observations: Sequence[Observation] = ()
-    dependencies: Sequence["Subject"] = ()
+    dependencies: Sequence[Subject] = ()
     is_settled: bool = True
     """By its own status, it has what it wants."""
     ready: frozenset[str] = frozenset()
@@ -219,7 +219,7 @@ class _Needs:
     """The objects that the user has named, and what these consist of."""
 
     @classmethod
-    def of(cls, subjects: Sequence[Subject], tops: Sequence[Subject], scope: Scope) -> "_Needs":
+    def of(cls, subjects: Sequence[Subject], tops: Sequence[Subject], scope: Scope) -> _Needs:
         needs = cls(scope)
         for subject in subjects:
             if any(isinstance(each, Symptom) and each.period.until_s is None for each in subject.observations):

@@ -4,7 +4,7 @@ import re
 from collections import defaultdict
 from collections.abc import AsyncIterator, Mapping
 from contextlib import AbstractAsyncContextManager, suppress
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 from urllib.parse import parse_qsl, urlsplit
 
 from kajitori.api.errors import InternalError, NotFound
@@ -34,7 +34,6 @@ _NOT_FOUND = WireResponse(
     404, {}, b'{"kind":"Status","reason":"NotFound","code":404,"message":"it is not in the dump"}'
 )
 
-T = TypeVar("T")
 GroupKind = tuple[str, str]
 
 
@@ -100,7 +99,7 @@ class DumpView(View):
     async def labeled(self, resource: Resource, namespace: str, labels: Mapping[str, str]) -> list[Object]:
         return await super().labeled(resource, namespace, labels) or self._verify_absence(resource, namespace, [])
 
-    def _verify_absence(self, resource: Resource, namespace: str, nothing: T) -> T:
+    def _verify_absence[T](self, resource: Resource, namespace: str, nothing: T) -> T:
         if self._dump.has_selection((resource.group, resource.kind), namespace if resource.namespaced else ""):
             raise Unreadable(Message("further {gap}", gap=describe_denial(resource, "list", NotInDump(_LACKING))))
         return nothing

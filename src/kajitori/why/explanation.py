@@ -44,11 +44,11 @@ class Ref(NamedTuple):
     name: str
 
     @classmethod
-    def of(cls, obj: Object) -> "Ref":
+    def of(cls, obj: Object) -> Ref:
         return cls(obj["apiVersion"].rpartition("/")[0], obj["kind"], namespace_of(obj), name_of(obj))
 
     @classmethod
-    def to(cls, resource: Resource, name: str, namespace: str = "") -> "Ref":
+    def to(cls, resource: Resource, name: str, namespace: str = "") -> Ref:
         return cls(resource.group, resource.kind, namespace if resource.namespaced else "", name)
 
     def __str__(self) -> str:
@@ -61,7 +61,7 @@ class LogLabel(Message):
     pod: str
 
     @classmethod
-    def of(cls, pod: str, label: Message) -> "LogLabel":
+    def of(cls, pod: str, label: Message) -> LogLabel:
         found = cls(label.id, **label.fields)
         found.pod = pod
         return found
@@ -145,7 +145,7 @@ class Cause:
     """The file and line of a manifest."""
     origin: Origin = field(default=Origin(), repr=False, compare=False)
 
-    def as_symptom(self) -> "Cause":
+    def as_symptom(self) -> Cause:
         """Without its fix, which would not help."""
         return replace(self, fix="", command="", risk="", owner="", is_symptom=True)
 
@@ -194,14 +194,14 @@ class Explanation:
     """Checks that were skipped, with the reason."""
     similar: int = 0
     """The number of further pods in the same state that this one stands for."""
-    children: list["Explanation"] = field(default_factory=list)
+    children: list[Explanation] = field(default_factory=list)
     state: State = "healthy"
     """The worst of the object's own state, its causes and its children."""
 
     objects: Sequence[Object] = field(default=(), repr=False)
     """The object and its owners, for filters. They are not printed."""
 
-    def walk(self) -> Iterator["Explanation"]:
+    def walk(self) -> Iterator[Explanation]:
         yield self
         for child in self.children:
             yield from child.walk()

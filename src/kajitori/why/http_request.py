@@ -28,7 +28,7 @@ class HttpRequest:
     query: str
 
     @classmethod
-    def of(cls, url: str) -> "HttpRequest":
+    def of(cls, url: str) -> HttpRequest:
         """Raises WhyError."""
         try:
             parts = urlsplit(url)

@@ -54,7 +54,7 @@ class Record:
     obj: Object
     subject: Subject
     checks: list[Check] = field(default_factory=list)
-    children: list[tuple["Record", int]] = field(default_factory=list)
+    children: list[tuple[Record, int]] = field(default_factory=list)
     """Its dependencies, each with the number of further pods in the same state."""
     noted: Noted = field(default_factory=Noted)
     is_malformed: bool = False

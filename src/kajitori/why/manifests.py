@@ -161,7 +161,7 @@ def _without_missing(resource: Resource, obj: Object, pod: Object, bundled: Bund
                 "priority": priority_class.get("value", 0),
                 "preemptionPolicy": priority_class.get("preemptionPolicy"),
             }
-    except (KeyError, TypeError, AttributeError):
+    except KeyError, TypeError, AttributeError:
         pass  # The dry run reports what is malformed.
     return {}
 

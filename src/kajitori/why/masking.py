@@ -93,7 +93,7 @@ class Mask:
         known = {each for each in values if len(each) >= _SHORTEST and not _NO_CREDENTIAL.fullmatch(each)} - self._shown
         self._values = sorted(known, key=lambda each: (-len(each), each))
 
-    def with_values_of(self, obj: Object | None) -> "Mask":
+    def with_values_of(self, obj: Object | None) -> Mask:
         return Mask([*self._values, *find_credentials(obj)], [*self._shown, *_find_images(obj)])
 
     def hide(self, text: str) -> str:
@@ -142,7 +142,7 @@ def mark_changes(shown: Any, new: Any, old: Any) -> Any:
     if isinstance(shown, dict) and isinstance(old, dict):
         return {key: mark_changes(each, new[key], old.get(key)) for key, each in shown.items()}
     if isinstance(shown, list) and isinstance(old, list) and len(shown) == len(old):
-        return list(map(mark_changes, shown, new, old))
+        return list(map(mark_changes, shown, new, old, strict=False))
     return CHANGED if shown == HIDDEN != new and old not in (None, new) else shown
 
 
@@ -180,7 +180,7 @@ def _rewrite(
         }
     if isinstance(document, list):
         if all(isinstance(each, str) for each in document) and not _SENSITIVE_NAME.search(name):
-            return list(map(change, document, _find_in_words(document)))
+            return list(map(change, document, _find_in_words(document), strict=False))
         return [_rewrite(each, name, change, skipped) for each in document]
     if isinstance(document, str | int) and _is_credential(name, str(document)):
         return change(str(document), [(0, len(str(document)))])

@@ -37,7 +37,7 @@ class Reader:
         if not self._domain:
             try:
                 facts = await self.client.get(core.CONFIG_MAP, "kajitori-cluster", "kube-system")
-            except (Forbidden, NotFound):
+            except Forbidden, NotFound:
                 facts = {}
             self._domain = (facts.get("data") or {}).get("clusterDomain") or CLUSTER_DOMAIN
         return self._domain

@@ -48,11 +48,11 @@ def _lines(found: Explanation, language: str) -> Iterator[str]:
         yield from (f"  {line}" for line in section)
 
 
-def render_scan(scan: "Scan", language: str = "en") -> str:
+def render_scan(scan: Scan, language: str = "en") -> str:
     return "\n".join(map(printable, _scan_lines(scan, language)))
 
 
-def _scan_lines(scan: "Scan", language: str) -> Iterator[str]:
+def _scan_lines(scan: Scan, language: str) -> Iterator[str]:
     yield translate(scan.summary, language)
     yield from (label_line(Message("Unknown"), each, language) for each in scan.failures[:_NOTES_MAX])
     if scan.ignored:

@@ -5,7 +5,7 @@ from collections import Counter, defaultdict
 from collections.abc import Awaitable, Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
 from kajitori.api.errors import Forbidden, MethodNotAllowed, NotFound, StatusError, Unauthorized
 from kajitori.api.kinds import core
@@ -22,7 +22,6 @@ from kajitori.why.kinds import WORKLOADS
 from kajitori.why.masking import hide_credentials
 from kajitori.why.reader import Reader, describe_denial, last_seen
 
-T = TypeVar("T")
 _SLOW_READS_S = 60.0
 """After this time, nothing with an allowance is read any more."""
 _ALWAYS_SERVED = ("v1", "apps/v1")
@@ -100,7 +99,7 @@ class View:
         self.note(str(error))
         self.has_gaps = True
 
-    async def or_gap(self, read: Awaitable[T]) -> T | None:
+    async def or_gap[T](self, read: Awaitable[T]) -> T | None:
         """None, and a gap, if it is Unreadable."""
         try:
             return await read
@@ -114,7 +113,7 @@ class View:
             self.failures.append(message)
         return Unreadable(message)
 
-    async def once(self, key: Hashable, read: Callable[[], Awaitable[T]]) -> T:
+    async def once[T](self, key: Hashable, read: Callable[[], Awaitable[T]]) -> T:
         """Remembers the result, also if it is Unreadable."""
         if key not in self._results:
             try:
@@ -125,7 +124,7 @@ class View:
             raise Unreadable(str(result))
         return result  # type: ignore[no-any-return]
 
-    async def once_or_note(self, key: Hashable, read: Callable[[], Awaitable[T]]) -> T | None:
+    async def once_or_note[T](self, key: Hashable, read: Callable[[], Awaitable[T]]) -> T | None:
         """Like `once`, for what a check can do without: None, and a note, if it is Unreadable."""
         try:
             return await self.once(key, read)
@@ -133,7 +132,7 @@ class View:
             self.note(str(error))
             return None
 
-    async def read_log(self, key: Hashable, read: Callable[[], Awaitable[T]]) -> T | None:
+    async def read_log[T](self, key: Hashable, read: Callable[[], Awaitable[T]]) -> T | None:
         """Like `once_or_note`, for a log: without it, a scan cannot say that it has found nothing."""
         try:
             return await self.once(key, read)
@@ -307,7 +306,7 @@ class View:
         return self.record_failure(Message("{plural} could not be read: {error}", plural=resource.plural, error=error))
 
 
-async def read_each(items: Iterable[T], read: Callable[[T], Awaitable[object]]) -> None:
+async def read_each[T](items: Iterable[T], read: Callable[[T], Awaitable[object]]) -> None:
     """Overlaps reads whose results a view remembers, within a limit that is polite to a production server."""
     remaining = iter(items)
 

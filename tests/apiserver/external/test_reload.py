@@ -35,7 +35,7 @@ class Reported:
         await self._changed.wait()
         self._changed.clear()
 
-    def __enter__(self) -> "Reported":
+    def __enter__(self) -> Reported:
         return self
 
     def __exit__(self, *reason: object) -> None: ...

@@ -34,7 +34,7 @@ class Browser:
         self.head = head
 
     @classmethod
-    async def open(cls, plane: ControlPlane, query: str = "", protocols: str = "", **headers: str) -> "Browser":
+    async def open(cls, plane: ControlPlane, query: str = "", protocols: str = "", **headers: str) -> Browser:
         port = await plane.server.serve("127.0.0.1", 0)
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         lines = {

@@ -24,7 +24,7 @@ NOW_S = 1_800_000_000.0
 class Store(FakeObjects):
     """The store of two servers. With `deaf`, a server never sees changes of Services."""
 
-    def deaf(self) -> "DeafObjects":
+    def deaf(self) -> DeafObjects:
         return DeafObjects(self)
 
 

@@ -94,7 +94,7 @@ def test_list_and_watch_converge_for_every_selection(steps, late):
                     follow()
                 try:
                     await act(plane, *step)
-                except (AlreadyExists, NotFound):
+                except AlreadyExists, NotFound:
                     continue
             await plane.settle()
             for follower, task in zip(followers, tasks, strict=True):

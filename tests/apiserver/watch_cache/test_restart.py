@@ -176,7 +176,7 @@ class WatchedServer:
                 await self.client.delete(CONFIG_MAP, name, namespace)
             else:
                 await self.client.create(SECRET, obj)
-        except (AlreadyExists, NotFound):
+        except AlreadyExists, NotFound:
             return
 
 

@@ -27,7 +27,7 @@ class Point:
 def outcome(function, *arguments):
     try:
         return repr(function(*arguments))
-    except (orjson.JSONDecodeError, substitute.JSONDecodeError, orjson.JSONEncodeError):
+    except orjson.JSONDecodeError, substitute.JSONDecodeError, orjson.JSONEncodeError:
         return "rejected"
 
 

@@ -25,7 +25,7 @@ class OneNode:
     def __init__(self) -> None:
         self.watchers: list[Watcher] = []
 
-    def informer(self, *_: object, **__: object) -> "OneNode":
+    def informer(self, *_: object, **__: object) -> OneNode:
         return self
 
     def subscribe(self, watcher: Watcher) -> Callable[[], None]:

@@ -22,7 +22,10 @@ def pod(uid, resource, first, *amounts):
 
     return {
         "metadata": {"uid": uid},
-        "spec": {"initContainers": [container("init", first)], "containers": list(map(container, "abc", amounts))},
+        "spec": {
+            "initContainers": [container("init", first)],
+            "containers": list(map(container, "abc", amounts, strict=False)),
+        },
     }
 
 

@@ -50,7 +50,7 @@ class FixedUpstream(Upstream):
         self.others: dict[tuple[Server, ...], FixedUpstream] = {}
         self._answer = answer
 
-    def towards(self, servers: tuple[Server, ...], options: ForwardOptions) -> "FixedUpstream":
+    def towards(self, servers: tuple[Server, ...], options: ForwardOptions) -> FixedUpstream:
         self.others[servers] = FixedUpstream(self._answer)
         return self.others[servers]
 

@@ -40,7 +40,7 @@ class Server:
                 self.requests.append(request)
                 await self.handler(request, writer)
                 await writer.drain()
-        except (asyncio.IncompleteReadError, ConnectionError):
+        except asyncio.IncompleteReadError, ConnectionError:
             pass
         finally:
             writer.close()

@@ -32,7 +32,7 @@ async def write(client: HttpClient, name: str, stopping: asyncio.Event) -> None:
         try:
             await client.create(core.CONFIG_MAP, {"metadata": metadata})
             print(label, flush=True)  # noqa: T201 -- the test reads this
-        except (StatusError, Disconnected):
+        except StatusError, Disconnected:
             pass
         await asyncio.sleep(PAUSE_S)
 

@@ -197,7 +197,7 @@ class Onlooker:
         before = self.revision
         try:
             await self._list()
-        except (Disconnected, StatusError):
+        except Disconnected, StatusError:
             return
         self.relists.append((before, self.revision))
 

@@ -38,7 +38,7 @@ class FakeEnvoy:
 
     rejected = "/refused"
     _agents: dict[Path, Callable[[], DeltaStream]] = {}
-    _newest: dict[Path, "FakeEnvoy"] = {}
+    _newest: dict[Path, FakeEnvoy] = {}
     _held: dict[Path, Held] = {}
 
     def __init__(self, config: Any, clock: Any) -> None:

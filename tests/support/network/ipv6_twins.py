@@ -2,9 +2,6 @@
 
 import json
 import re
-from typing import TypeVar
-
-T = TypeVar("T")
 
 _IPV4 = re.compile(r"\b0*(\d+)\.0*(\d+)\.0*(\d+)\.0*(\d+)(?:/(\d+))?(?![\w.])")
 
@@ -23,6 +20,6 @@ def mirrored(text: str) -> str:
     return _IPV4.sub(turn, text).replace('"IPv4"', '"IPv6"')
 
 
-def mirrored_object(document: T) -> T:
+def mirrored_object[T](document: T) -> T:
     found: T = json.loads(mirrored(json.dumps(document)))
     return found

@@ -38,7 +38,7 @@ def wait_until_idle(pids: Collection[int]) -> None:
 
 def run_workloads(
     program: Path, urls: Sequence[str], token: str, pids: Collection[int], pods: int
-) -> Generator[Timing, None, None]:
+) -> Generator[Timing]:
     """Runs each workload when its result is asked for. `program` is `client-go-bench` of tools/go/."""
     environment = os.environ | {"KAJITORI_BENCH_TOKEN": token}
     command = [str(program.resolve()), ",".join(urls), str(pods)]

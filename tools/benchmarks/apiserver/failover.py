@@ -34,15 +34,15 @@ _DATA, _KUBECONFIG = "/var/lib/kajitori", "/root/failover.kubeconfig"
 @dataclass(frozen=True, slots=True)
 class Fault:
     name: str
-    begin: Callable[["Machine"], object]
-    end: Callable[["Machine"], object]
+    begin: Callable[[Machine], object]
+    end: Callable[[Machine], object]
     goal_s: float
 
 
-def _signal(name: str) -> Callable[["Machine"], object]:
+def _signal(name: str) -> Callable[[Machine], object]:
     """Sends a signal to a machine's API server."""
 
-    def send(machine: "Machine") -> None:
+    def send(machine: Machine) -> None:
         state = json.loads(machine.run("cat", f"{_DATA}/parts/apiserver.json").stdout)
         machine.run("kill", f"-{name}", str(state["pid"]))
 
@@ -56,7 +56,7 @@ FAULTS = (
 )
 
 
-def _power_on(machine: "Machine") -> None:
+def _power_on(machine: Machine) -> None:
     machine.boot()
     machine.kajitori("up", "--detach", "--wait")
 
@@ -79,7 +79,7 @@ class Responses:
 
     times_s: list[float] = field(default_factory=list)
 
-    def follow(self, process: "subprocess.Popen[str]") -> None:
+    def follow(self, process: subprocess.Popen[str]) -> None:
         assert process.stdout is not None
         with suppress(ValueError):  # the pipe is closed at the end
             for line in process.stdout:
@@ -97,7 +97,7 @@ def measure_failover(rounds: int) -> Iterator[Measurement]:
         yield from measure_virtual_ip(lab, rounds)
 
 
-def measure_virtual_ip(lab: "Laboratory", rounds: int) -> Iterator[Measurement]:
+def measure_virtual_ip(lab: Laboratory, rounds: int) -> Iterator[Measurement]:
     _settle(lab)
     token = administrator_token(lab["a1"].kubectl)
     lab["a1"].kubectl("create", "configmap", "outside")
@@ -110,7 +110,7 @@ def measure_virtual_ip(lab: "Laboratory", rounds: int) -> Iterator[Measurement]:
                 yield Measurement(f"virtual IP, {name}: {fault.name} (max)", longest_s, "s", fault.goal_s)
 
 
-def _fail_holder(lab: "Laboratory", fault: Fault, clients: dict[str, Responses]) -> dict[str, float]:
+def _fail_holder(lab: Laboratory, fault: Fault, clients: dict[str, Responses]) -> dict[str, float]:
     _settle(lab)
     [holder] = (lab[name] for name in SERVERS if f"{VIRTUAL_IP}/" in lab[name].run("ip", "address").stdout)
     since = {name: len(each.times_s) - 1 for name, each in clients.items()}
@@ -122,7 +122,7 @@ def _fail_holder(lab: "Laboratory", fault: Fault, clients: dict[str, Responses])
 
 
 @contextmanager
-def _outside_client(lab: "Laboratory", token: str, *request: str) -> Iterator[Responses]:
+def _outside_client(lab: Laboratory, token: str, *request: str) -> Iterator[Responses]:
     in_router = ("nsenter", f"--net=/proc/{lab.router}/ns/net")
     command = (*in_router, sys.executable, "-m", "tools.benchmarks.apiserver.outside_client", *request)
     responses = Responses()
@@ -137,7 +137,7 @@ def _outside_client(lab: "Laboratory", token: str, *request: str) -> Iterator[Re
             client.kill()
 
 
-def measure(lab: "Laboratory", rounds: int) -> Iterator[Measurement]:
+def measure(lab: Laboratory, rounds: int) -> Iterator[Measurement]:
     """Metrics of a laboratory whose machines a1, a2 and a3 are servers, and a4 is a worker."""
     worker = lab["a4"]
     worker.run("tee", _KUBECONFIG, stdin=lab["a1"].run("cat", f"{_DATA}/kubeconfig").stdout)
@@ -164,14 +164,14 @@ def measure(lab: "Laboratory", rounds: int) -> Iterator[Measurement]:
             client.kill()
 
 
-def _used(worker: "Machine") -> str:
+def _used(worker: Machine) -> str:
     """The machine of the server that most of the worker's connections reach."""
     lines = worker.run("ss", "-tnH", "state", "established", "dport", "=", ":6443").stdout.splitlines()
     [(address, _)] = Counter(line.split()[3].rpartition(":")[0] for line in lines).most_common(1)
     return f"a{int(address.rpartition('.')[2]) - 10}"
 
 
-def _settle(lab: "Laboratory") -> None:
+def _settle(lab: Laboratory) -> None:
     """Wait until all servers are ready, and the clients have had time to settle."""
     from tools.harness.cluster import eventually
 

@@ -157,7 +157,7 @@ class Load:
         amount = clients.bytes / 1e6 if unit == "MB/s" else done
         return Rate(name, amount / took_s, unit, _p99_ms(clients.latencies_s), cost.each_us(done))
 
-    def _cost(self) -> "_Cost":
+    def _cost(self) -> _Cost:
         return _Cost(self._pids)
 
     async def fan_out(self, watchers: int, events: int) -> Rate:

@@ -73,7 +73,7 @@ def measure_servers(upstream: Path | None, client_go: Path | None, load: Mapping
             sys.exit("bench: the client of the servers failed (its own message stands above)")
 
 
-def _pid_of(machine: "Machine", words: str) -> int:
+def _pid_of(machine: Machine, words: str) -> int:
     """The pid, as this machine sees it, of the process there whose command has these words."""
     own = Path(f"/proc/{machine.pid}/ns/pid").readlink()
     for process in Path("/proc").glob("[0-9]*"):
@@ -87,7 +87,7 @@ def _pid_of(machine: "Machine", words: str) -> int:
 
 
 @contextmanager
-def _upstream(program: Path, machines: Sequence["Machine"]) -> Iterator[Side]:
+def _upstream(program: Path, machines: Sequence[Machine]) -> Iterator[Side]:
     """One of upstream's API servers on each machine, over the etcd there."""
     with tempfile.TemporaryDirectory(prefix="kajitori-upstream-") as folder, ExitStack() as ends:
         permissions = server_options(Path(folder))
@@ -105,7 +105,7 @@ def _upstream(program: Path, machines: Sequence["Machine"]) -> Iterator[Side]:
         yield Side("upstream", urls, TOKEN, pids)
 
 
-def _options(machine: "Machine", folder: Path, permissions: Mapping[str, object]) -> Iterator[str]:
+def _options(machine: Machine, folder: Path, permissions: Mapping[str, object]) -> Iterator[str]:
     options = {
         "etcd-servers": "https://127.0.0.1:2379",
         "etcd-cafile": f"{_PKI}/etcd/ca.crt",
@@ -119,7 +119,7 @@ def _options(machine: "Machine", folder: Path, permissions: Mapping[str, object]
     return (f"--{name}={value}" for name, value in options.items())
 
 
-def _wait_until_ready(machine: "Machine", process: "subprocess.Popen[bytes]", folder: Path) -> None:
+def _wait_until_ready(machine: Machine, process: subprocess.Popen[bytes], folder: Path) -> None:
     from tools.harness.cluster import eventually
 
     def ready() -> bool:

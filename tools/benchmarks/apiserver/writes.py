@@ -17,7 +17,7 @@ import time
 from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import asynccontextmanager
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import uvloop
 
@@ -39,8 +39,6 @@ from kajitori.apiserver.watch_cache.kind_cache import KindCache
 from kajitori.kit.clock import SystemClock
 from kajitori.storage.interface import ABSENT, Put, Record
 from kajitori.storage.sqlite import SqliteStorage
-
-T = TypeVar("T")
 
 NAMESPACE = "default"
 CONNECTIONS = 32
@@ -132,7 +130,7 @@ class Stages:
         self.best_us: dict[str, float] = {}
         self._spent_ns: dict[str, int] = {}
 
-    def __call__(self, name: str, work: Callable[..., T], *arguments: Any) -> T:
+    def __call__[T](self, name: str, work: Callable[..., T], *arguments: Any) -> T:
         started_ns = time.thread_time_ns()
         result = work(*arguments)
         self._spent_ns[name] = self._spent_ns.get(name, 0) + time.thread_time_ns() - started_ns
@@ -254,7 +252,9 @@ async def _measure(kinds: list[str], count: int) -> None:
                 print(f"  {'the same with equal bodies':32} {alike_us:8.1f} us")
                 if resource is core.POD:
                     rounds = [await bound_and_running(server, count, base) for base in range(ROUNDS)]
-                    for name, found_us in zip(("binding", "status patch"), map(min, *rounds), strict=True):
+                    for name, found_us in zip(
+                        ("binding", "status patch"), map(min, *rounds, strict=False), strict=True
+                    ):
                         print(f"  {f'a whole {name}, of many at once':32} {found_us:8.1f} us")
         storage = await SqliteStorage.open(Path(directory) / "alone.db")
         alone_us = min([await store_alone(storage, b"x" * 700, count, base) for base in range(ROUNDS)])

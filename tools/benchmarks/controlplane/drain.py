@@ -128,7 +128,7 @@ async def measure(plane: ControlPlane, scheduler: Sequence[str], case: Case, sca
 
 
 @contextmanager
-def _running(command: Sequence[str]) -> Iterator["subprocess.Popen[bytes]"]:
+def _running(command: Sequence[str]) -> Iterator[subprocess.Popen[bytes]]:
     with tempfile.TemporaryFile() as log, subprocess.Popen(command, stdout=log, stderr=log) as process:
         try:
             yield process

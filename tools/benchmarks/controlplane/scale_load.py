@@ -95,7 +95,7 @@ class Load:
                 with suppress(AlreadyExists):
                     await self._client.create(DEPLOYMENT, {"metadata": {"name": name}, **wanted}, namespace)
                 break
-            except (StatusError, Disconnected):
+            except StatusError, Disconnected:
                 await asyncio.sleep(RETRY_S)
         while self._ready.get(name, 0) < wanted["spec"]["replicas"]:
             self._changed.clear()
@@ -169,7 +169,7 @@ class Load:
                         self.disturbed.add(uid_of(pod))
             except Expired:
                 return
-            except (StatusError, Disconnected):
+            except StatusError, Disconnected:
                 await asyncio.sleep(RETRY_S)
 
 

@@ -78,7 +78,7 @@ def responding(command: Sequence[str], port: int, host: str) -> Iterator[int]:
 def _answer(question: dns.message.Message, port: int) -> bool:
     try:
         return bool(dns.query.udp(question, ADDRESS, timeout=1, port=port).answer)
-    except (OSError, dns.exception.Timeout):
+    except OSError, dns.exception.Timeout:
         return False
 
 

@@ -133,7 +133,7 @@ class Objects:
             created = await self._client.create(resource, unique, namespace)
             if patch:
                 await self._client.patch(resource, name_of(created), patch, namespace)
-        except (Invalid, BadRequest):
+        except Invalid, BadRequest:
             return False
         return True
 

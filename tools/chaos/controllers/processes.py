@@ -59,7 +59,7 @@ class ObservedWire(Transport):
         return response
 
     @asynccontextmanager
-    async def stream(self, target: str, accept: str = "") -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
+    async def stream(self, target: str, accept: str = "") -> AsyncGenerator[tuple[int, AsyncIterator[bytes]]]:
         async with self._wire.stream(target, accept) as (status, pieces):
             yield status, self._delay(target.partition("?")[0].rpartition("/")[2], pieces)
 

@@ -49,7 +49,7 @@ log = logging.getLogger("chaos")
 
 
 @asynccontextmanager
-async def started_simulation() -> AsyncIterator["Simulation"]:
+async def started_simulation() -> AsyncIterator[Simulation]:
     """Start the empty cluster with which every scenario begins."""
     clock, rng = VirtualClock(), random.Random("start")  # no seed may repeat the uids of the start
     config = ApiServerConfig(bookmark_s=_DAY_S, watch_timeout_s=_DAY_S)

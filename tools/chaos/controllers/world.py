@@ -56,7 +56,7 @@ class State:
     def __init__(self) -> None:
         self._objects: dict[str, dict[ObjectKey, Object]] = {kind: {} for kind in KINDS}
 
-    def copy(self) -> "State":
+    def copy(self) -> State:
         copied = State()
         copied._objects = {kind: dict(objects) for kind, objects in self._objects.items()}
         return copied

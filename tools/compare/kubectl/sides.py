@@ -48,7 +48,7 @@ class Side:
         self._paths: list[str] = []
         self.execute: Callable[[str], Awaitable[Result]] = partial(_in_shell, Shell(self, cluster.clock))
 
-    def impersonate(self, name: str, groups: Sequence[str]) -> "Side":
+    def impersonate(self, name: str, groups: Sequence[str]) -> Side:
         other = copy.copy(self)
         other._wire = self._wire.impersonate(name, groups)
         return other

@@ -80,7 +80,7 @@ def _write_images(folder: Path) -> list[Path]:
     return [_write_image(folder, "busybox:1.35", busybox), _write_image(folder, "nginx:1.22.1", nginx)]
 
 
-def _enter(bash: "subprocess.Popen[str]", command: str) -> str:
+def _enter(bash: subprocess.Popen[str], command: str) -> str:
     assert bash.stdin and bash.stdout
     print(f"{{ {command}\n}} </dev/null 2>&1; echo {_END}$?", file=bash.stdin, flush=True)
     text = ""

@@ -14,7 +14,7 @@ from kajitori.api.kinds.storage import VOLUME_ATTACHMENT
 from kajitori.api.meta import Object, uid_of
 from kajitori.client.interface import Client
 from kajitori.kubelet.csi.client import Capability
-from kajitori.kubelet.plugins.interface import CSI_PLUGIN, CallFailed, Plugin, Response
+from kajitori.kubelet.plugins.interface import CSI_PLUGIN, CallFailed, Plugin
 from kajitori.kubelet.plugins.paths import host_path
 from tools.harness.fakes.node import FakeNode
 
@@ -62,10 +62,10 @@ class MockDriver:
     def last(self, method: str) -> Any:
         return next(request for name, request in reversed(self.calls) if name == method)
 
-    def stream(self, method: str, request: Any, response: type[Response]) -> AsyncIterator[Response]:
+    def stream[Response](self, method: str, request: Any, response: type[Response]) -> AsyncIterator[Response]:
         raise CallFailed("Unimplemented", f"unknown method {method}")
 
-    async def call(self, method: str, request: Any, response: type[Response], timeout_s: float) -> Response:
+    async def call[Response](self, method: str, request: Any, response: type[Response], timeout_s: float) -> Response:
         name = method.removeprefix("/csi.v1.Node/Node").removesuffix("Volume")
         reads: dict[str, Object] = {
             "GetInfo": self.info,

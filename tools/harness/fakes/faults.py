@@ -96,7 +96,7 @@ class FaultyWire:
         return response
 
     @asynccontextmanager
-    async def stream(self, target: str, accept: str = "") -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
+    async def stream(self, target: str, accept: str = "") -> AsyncGenerator[tuple[int, AsyncIterator[bytes]]]:
         self._asked(Asked(self._clock.now(), "WATCH", target))
         if self._happens(self.faults.rejected):
             raise Disconnected(f"{self.address} cannot be reached")

@@ -32,7 +32,7 @@ class Environment:
     """Whether expressions may name values with `cel.bind`."""
 
     @staticmethod
-    def of(library: Library, variables: Mapping[str, Type | Declared], *more: Declared) -> "Environment":
+    def of(library: Library, variables: Mapping[str, Type | Declared], *more: Declared) -> Environment:
         """`more` are object types that expressions may construct."""
         declared = {name: each for name, each in variables.items() if isinstance(each, Declared)}
         kinds = {name: each.type if isinstance(each, Declared) else each for name, each in variables.items()}

@@ -35,7 +35,7 @@ class Entries:
     key: Range
     value: Range
 
-    def either(self, other: "Entries | None") -> "Entries | None":
+    def either(self, other: Entries | None) -> Entries | None:
         return None if other is None else Entries(self.key.either(other.key), self.value.either(other.value))
 
 

@@ -30,7 +30,7 @@ class Frame:
         self.work = 0
         self.work_limit = work_limit
 
-    def evaluate(self, plan: "Plan") -> Any:
+    def evaluate(self, plan: Plan) -> Any:
         """Run a plan, and count in this frame the work that its functions report."""
         token = _current.set(self)
         try:

@@ -24,7 +24,7 @@ class Overload:
     open: bool = False
 
     def takes(self, values: tuple[Any, ...]) -> bool:
-        return len(values) == len(self.parameters) and all(map(_fits, self.parameters, values))
+        return len(values) == len(self.parameters) and all(map(_fits, self.parameters, values, strict=False))
 
 
 def _fits(parameter: Type, value: Any) -> bool:
@@ -73,7 +73,7 @@ class Library:
     types: Mapping[str, Type] = field(default_factory=dict)
 
     @staticmethod
-    def of(*tables: Iterable[Overload]) -> "Library":
+    def of(*tables: Iterable[Overload]) -> Library:
         functions: dict[str, list[Overload]] = {}
         types: dict[str, Type] = {}
         for table in tables:

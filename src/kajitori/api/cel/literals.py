@@ -28,6 +28,6 @@ def wrong_literal(node: Call) -> tuple[int, str] | None:
             compiled(value)
         else:
             _PARSERS[node.function](value)
-    except (ValueError, EvaluationError):
+    except ValueError, EvaluationError:
         return argument.at, f"invalid {node.function} argument"
     return None

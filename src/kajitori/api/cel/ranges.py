@@ -10,16 +10,16 @@ class Range(NamedTuple):
     least: int
     most: int
 
-    def plus(self, other: "Range") -> "Range":
+    def plus(self, other: Range) -> Range:
         return Range(min(self.least + other.least, MOST), min(self.most + other.most, MOST))
 
-    def times(self, other: "Range") -> "Range":
+    def times(self, other: Range) -> Range:
         return Range(min(self.least * other.least, MOST), min(self.most * other.most, MOST))
 
-    def scaled(self, factor: float) -> "Range":
+    def scaled(self, factor: float) -> Range:
         return Range(_scaled(self.least, factor), _scaled(self.most, factor))
 
-    def either(self, other: "Range") -> "Range":
+    def either(self, other: Range) -> Range:
         return Range(min(self.least, other.least), max(self.most, other.most))
 
 

@@ -36,10 +36,10 @@ class Level:
     schema: Object
     declared: Declared
     rules: tuple[Rule, ...] = ()
-    all_of: list["Level"] = field(default_factory=list)
-    properties: dict[str, "Level"] = field(default_factory=dict)
-    values: "Level | None" = None
-    items: "Level | None" = None
+    all_of: list[Level] = field(default_factory=list)
+    properties: dict[str, Level] = field(default_factory=dict)
+    values: Level | None = None
+    items: Level | None = None
     keys: tuple[str, ...] | None = None
 
     @property
@@ -109,7 +109,7 @@ class _Place:
     old: Any
     compared: tuple[Any, Any]
 
-    def below(self, path: str, value: Any, old: Any) -> "_Place":
+    def below(self, path: str, value: Any, old: Any) -> _Place:
         return _Place(path, value, old, self.compared if old is None else (value, old))
 
     @property

@@ -225,7 +225,7 @@ def _text(value: Any) -> Any:
 def _bytes(value: Any) -> Any:
     try:
         return base64.b64decode(value, validate=True) if isinstance(_text(value), str) else value
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         raise EvaluationError(f"Invalid byte formatted string {value}") from None
 
 

@@ -104,7 +104,7 @@ def zone(name: str) -> tzinfo:
     else:
         try:
             return ZoneInfo(name)
-        except (ValueError, OSError, KeyError):
+        except ValueError, OSError, KeyError:
             pass
     raise EvaluationError(f"unknown time zone {name}")
 

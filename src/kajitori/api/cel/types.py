@@ -21,7 +21,7 @@ class Type:
 
     kind: str
     name: str = ""
-    parameters: tuple["Type", ...] = ()
+    parameters: tuple[Type, ...] = ()
 
     def __str__(self) -> str:
         written = self.name or _WRITTEN.get(self.kind, self.kind)
@@ -74,7 +74,7 @@ class Field:
     """`key` is the field's name in the document, which differs from its name in expressions if that had to be
     escaped."""
 
-    type: "Declared"
+    type: Declared
     key: str
 
 
@@ -89,8 +89,8 @@ class Declared:
     type: Type
     elements_max: int = 0
     size_min: int = 1
-    key: "Declared | None" = None
-    element: "Declared | None" = None
+    key: Declared | None = None
+    element: Declared | None = None
     fields: dict[str, Field] = field(default_factory=dict)
     open: bool = False
     convert: Callable[[Any], Any] | None = None

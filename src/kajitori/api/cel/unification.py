@@ -23,7 +23,7 @@ class Bindings:
     def all_assignable(self, some: tuple[Type, ...], others: tuple[Type, ...]) -> bool:
         """Whether all types fit their counterparts. Parameters are bound only in that case."""
         before = dict(self._bound)
-        if len(some) == len(others) and all(map(self._fits, some, others)):
+        if len(some) == len(others) and all(map(self._fits, some, others, strict=False)):
             return True
         self._bound = before
         return False
@@ -57,7 +57,7 @@ class Bindings:
             return False
         if one.kind in ("opaque", "object") and one.name != other.name:
             return False
-        return one.kind == "type" or all(map(self._fits, one.parameters, other.parameters))
+        return one.kind == "type" or all(map(self._fits, one.parameters, other.parameters, strict=False))
 
     def _substitutes(self, value: Type, parameter: Type) -> bool:
         if value == parameter:
@@ -97,4 +97,4 @@ def _less_specific(one: Type, other: Type) -> bool:
         return False
     if one.kind != other.kind or one.name != other.name or len(one.parameters) != len(other.parameters):
         return False
-    return all(map(_less_specific, one.parameters, other.parameters))
+    return all(map(_less_specific, one.parameters, other.parameters, strict=False))

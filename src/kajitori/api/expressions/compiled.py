@@ -68,7 +68,7 @@ class Composition:
         self.compiled[name] = found
         return found
 
-    def declare_all(self, variables: Iterable[Object]) -> "Composition":
+    def declare_all(self, variables: Iterable[Object]) -> Composition:
         for variable in variables:
             self.declare(variable["name"], variable["expression"])
         return self

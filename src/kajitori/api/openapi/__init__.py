@@ -90,7 +90,7 @@ class OpenApi:
         """The fingerprint of a group version. Schemas are large, so it is only computed again when one of the kinds is
         replaced."""
         known = self._tags.get(path)
-        if known is None or len(known[0]) != len(resources) or any(map(is_not, known[0], resources)):
+        if known is None or len(known[0]) != len(resources) or any(map(is_not, known[0], resources, strict=False)):
             known = self._tags[path] = (resources, self._fingerprint(resources))
         return known[1]
 
@@ -117,7 +117,7 @@ class OpenApi:
         etag = hashlib.sha512(f"{form}\n{tags}".encode()).hexdigest().upper()
         return self._document(f"v2 {form}", etag, lambda: self._parts_in(form).whole(groups, self._version))
 
-    def _parts_in(self, form: str) -> "Parts":
+    def _parts_in(self, form: str) -> Parts:
         if form not in self._parts:
             from kajitori.api.openapi.binary import InProtobuf
             from kajitori.api.openapi.version_2 import InJson, Parts
@@ -125,7 +125,7 @@ class OpenApi:
             self._parts[form] = Parts(InProtobuf() if form == "protobuf" else InJson())
         return self._parts[form]
 
-    def _general(self, groups: dict[str, list[Resource]]) -> "dict[str, Path]":
+    def _general(self, groups: dict[str, list[Resource]]) -> dict[str, Path]:
         from kajitori.api.openapi.general_paths import general_paths
 
         return general_paths({kind.group for kinds in groups.values() for kind in kinds if kind.schema is None})

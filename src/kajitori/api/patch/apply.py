@@ -205,7 +205,7 @@ def _applied_before(node: Node, live: Object) -> FieldSet:
         last_applied = orjson.loads(annotation)
         changes = compare(node, merge(node, live, last_applied), live)
         return field_set(node, last_applied) - changes.modified - changes.removed
-    except (orjson.JSONDecodeError, InvalidList, AttributeError):
+    except orjson.JSONDecodeError, InvalidList, AttributeError:
         return EMPTY
 
 

@@ -153,7 +153,7 @@ def _respelled_element(element: str) -> str:
     spell = {"k:": key_of, "v:": value_of}.get(element[:2])
     try:
         return spell(orjson.loads(element[2:])) if spell else element
-    except (orjson.JSONDecodeError, orjson.JSONEncodeError):
+    except orjson.JSONDecodeError, orjson.JSONEncodeError:
         return element  # no stored item has such a value
 
 

@@ -24,7 +24,7 @@ class Numbers:
     """Field names by number. `inline` holds embedded structs, whose fields belong to the surrounding one."""
 
     names: dict[int, str] = field(default_factory=dict)
-    inline: dict[int, "Numbers"] = field(default_factory=dict)
+    inline: dict[int, Numbers] = field(default_factory=dict)
 
 
 @per_features

@@ -40,7 +40,7 @@ class _Tree:
     """The paths that lead to gated fields. `gate` is set where one ends."""
 
     gate: str = ""
-    below: dict[str, "_Tree"] = dataclasses.field(default_factory=dict)
+    below: dict[str, _Tree] = dataclasses.field(default_factory=dict)
 
 
 def drop_gated_fields(resource: Resource, new: Object, old: Object | None = None) -> None:

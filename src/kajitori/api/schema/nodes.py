@@ -71,8 +71,8 @@ class Node:
 
     kind: str
     definition: str = ""
-    fields: dict[str, "Field"] = field(default_factory=dict)
-    element: "Node | None" = None
+    fields: dict[str, Field] = field(default_factory=dict)
+    element: Node | None = None
     always: tuple[tuple[str, Any], ...] = ()
     """The values that Go writes for absent fields: (name, value). A dict is filled in from its own type."""
     nulls: frozenset[str] = frozenset()
@@ -91,7 +91,7 @@ class Node:
         self.key_prefix = f'k:{{{orjson.dumps(self.list_keys[0]).decode()}:"' if len(self.list_keys) == 1 else ""
         self.plain = _PLAIN.get(self.kind)
 
-    def child(self, name: str) -> "Node | None":
+    def child(self, name: str) -> Node | None:
         """The type of a field or of a map's value; None if it is unknown."""
         known = self.fields.get(name)
         return known.node if known else self.element

@@ -43,7 +43,7 @@ def same(schema: Object | None, new: Any, old: Any) -> bool:
     items = (schema or {}).get("items")
     items = items if isinstance(items, dict) else None
     if not (keys := (schema or {}).get("x-kubernetes-list-map-keys")):
-        return all(map(same, [items] * len(new), new, old))
+        return all(map(same, [items] * len(new), new, old, strict=False))
     if not all(isinstance(item, dict) for item in (*new, *old)):
         return False
     after, before = ({_key_of(item, keys): item for item in values} for values in (new, old))

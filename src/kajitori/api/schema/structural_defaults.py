@@ -18,7 +18,7 @@ class Defaults:
         self._schema = schema
 
     @cached_property
-    def _root(self) -> "_Place | None":
+    def _root(self) -> _Place | None:
         return _compile(self._schema)
 
     def fill(self, obj: Any, bytes_max: float = math.inf) -> None:
@@ -49,9 +49,9 @@ class _Place(NamedTuple):
     default: bytes
     is_nullable: bool
     declared: Object
-    properties: dict[str, "_Place"]
-    values: "_Place | None"
-    items: "_Place | None"
+    properties: dict[str, _Place]
+    values: _Place | None
+    items: _Place | None
 
 
 def _compile(schema: Any) -> _Place | None:

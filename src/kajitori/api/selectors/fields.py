@@ -57,7 +57,7 @@ class FieldSelector:
             if requirement.field not in names:
                 raise BadRequest(rejection.format(requirement.field))
 
-    def renamed(self, names: Mapping[str, str]) -> "FieldSelector":
+    def renamed(self, names: Mapping[str, str]) -> FieldSelector:
         """The same selector for objects whose fields have other names. Fields that are not in `names` keep theirs."""
         return FieldSelector(tuple(replace(r, field=names.get(r.field, r.field)) for r in self.requirements))
 

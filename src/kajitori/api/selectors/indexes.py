@@ -2,11 +2,9 @@
 
 from collections import Counter
 from collections.abc import Hashable, Iterable, Mapping
-from typing import Generic, TypeVar
 
 from kajitori.api.selectors.requirements import IN, LabelSelector
 
-K = TypeVar("K", bound=Hashable)
 _Place = tuple[str | None, ...]
 """A namespace, followed by label keys and then their values."""
 
@@ -19,7 +17,7 @@ def required_labels(selector: LabelSelector) -> list[dict[str, str]]:
     return [fixed | {varying.key: value} for value in varying.values] if varying else [fixed]
 
 
-class _Places(Generic[K]):
+class _Places[K: Hashable]:
     """The keys at each place, in the order of their arrival. An empty place is removed."""
 
     def __init__(self) -> None:
@@ -39,7 +37,7 @@ class _Places(Generic[K]):
                 del self._keys[place]
 
 
-class SelectorIndex(Generic[K]):
+class SelectorIndex[K: Hashable]:
     """Finds the selectors that match an object. Those that name no value, such as `Exists`, are always compared."""
 
     def __init__(self) -> None:

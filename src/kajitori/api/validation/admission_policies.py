@@ -57,7 +57,7 @@ def _validating_policy(name: str, spec: Object) -> Errors:
         keys.add(key)
 
 
-def _validation(path: str, validation: Object, expressions: "PolicyExpressions") -> Errors:
+def _validation(path: str, validation: Object, expressions: PolicyExpressions) -> Errors:
     source, made = validation.get("expression") or "", validation.get("messageExpression") or ""
     if not source.strip():
         yield required(f"{path}.expression", "expression is not specified")
@@ -75,7 +75,7 @@ def _validation(path: str, validation: Object, expressions: "PolicyExpressions")
     yield from optional_one_of(f"{path}.reason", validation.get("reason"), _REASONS)
 
 
-def _annotation(path: str, policy: str, annotation: Object, expressions: "PolicyExpressions") -> Errors:
+def _annotation(path: str, policy: str, annotation: Object, expressions: PolicyExpressions) -> Errors:
     key, given = annotation.get("key") or "", annotation.get("valueExpression") or ""
     if policy:
         yield from must(f"{path}.key", f"{policy}/{key}", label_key_errors(f"{policy}/{key}"))
@@ -112,7 +112,7 @@ def _mutating_policy(spec: Object) -> Errors:
 _PATCHES = {"ApplyConfiguration": "applyConfiguration", "JSONPatch": "jsonPatch"}
 
 
-def _mutation(path: str, mutation: Object, expressions: "PolicyExpressions") -> Errors:
+def _mutation(path: str, mutation: Object, expressions: PolicyExpressions) -> Errors:
     kind = mutation.get("patchType") or ""
     if not kind:
         yield required(f"{path}.patchType")
@@ -133,13 +133,13 @@ def _mutation(path: str, mutation: Object, expressions: "PolicyExpressions") -> 
             yield invalid(f"{path}.{other}", f"{{{other}}}", f"must not be specified when patchType is {kind}")
 
 
-def _expressions(spec: Object, *, composed: bool) -> "PolicyExpressions":
+def _expressions(spec: Object, *, composed: bool) -> PolicyExpressions:
     from kajitori.api.validation.expressions import PolicyExpressions
 
     return PolicyExpressions(spec, composed=composed)
 
 
-def _variables(spec: Object, expressions: "PolicyExpressions") -> Errors:
+def _variables(spec: Object, expressions: PolicyExpressions) -> Errors:
     if not spec.get("variables"):
         return
     from kajitori.api.cel.types import KEYWORDS

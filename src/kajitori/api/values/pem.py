@@ -40,19 +40,19 @@ def certificate_blocks(text: bytes) -> list[bytes]:
     return [block.der for block in blocks(text) if block.type == "CERTIFICATE" and not block.has_headers]
 
 
-def certificate(der: bytes) -> "Certificate | None":
+def certificate(der: bytes) -> Certificate | None:
     """None if the certificate or one of its extensions is malformed."""
     from cryptography import x509
 
     try:
         found = x509.load_der_x509_certificate(der)
         _ = found.extensions
-    except (ValueError, x509.InvalidVersion, x509.DuplicateExtension, x509.UnsupportedGeneralNameType):
+    except ValueError, x509.InvalidVersion, x509.DuplicateExtension, x509.UnsupportedGeneralNameType:
         return None
     return found
 
 
-def load_bundle(text: bytes) -> "list[Certificate]":
+def load_bundle(text: bytes) -> list[Certificate]:
     """The certificates in a CA bundle. Raises ValueError if there is none, or one is malformed."""
     from cryptography import x509
 

@@ -40,10 +40,10 @@ class Quantity(NamedTuple):
             return _binary(self.nanos // _NANO)
         return _decimal(self.nanos, exponent_form=self.family == "exponent")
 
-    def plus(self, other: "Quantity") -> "Quantity":
+    def plus(self, other: Quantity) -> Quantity:
         return Quantity(self.nanos + other.nanos, self.family if self.nanos else other.family)
 
-    def minus(self, other: "Quantity") -> "Quantity":
+    def minus(self, other: Quantity) -> Quantity:
         return Quantity(self.nanos - other.nanos, self.family if self.nanos else other.family)
 
     def scaled(self, unit: int) -> int:

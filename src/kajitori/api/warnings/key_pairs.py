@@ -17,7 +17,7 @@ def key_pair_problem(certificate: str, key: str) -> str:
     """The error that a TLS server would report for this pair, or "". Both are in base64, as a secret holds them."""
     try:
         documents = base64.b64decode(certificate), base64.b64decode(key)
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         return ""
     chain, keys = _blocks(documents[0]), _blocks(documents[1])
     first = next((block for kind, block in chain if kind == "CERTIFICATE"), None)

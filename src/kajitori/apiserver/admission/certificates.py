@@ -101,11 +101,11 @@ def _organizations(spec: Object) -> list[str]:
     return _named(spec, NameOID.ORGANIZATION_NAME)
 
 
-def _named(spec: Object, kind: "ObjectIdentifier") -> list[str]:
+def _named(spec: Object, kind: ObjectIdentifier) -> list[str]:
     from cryptography import x509
 
     try:
         parsed = x509.load_pem_x509_csr(base64.b64decode(spec.get("request", "")))
-    except (ValueError, binascii.Error):
+    except ValueError, binascii.Error:
         return []
     return [str(attribute.value) for attribute in parsed.subject.get_attributes_for_oid(kind)]

@@ -21,9 +21,7 @@ class Verdict(NamedTuple):
 class Conditions:
     """Match conditions, compiled on first use. `composition` has a policy's variables; a webhook has none."""
 
-    def __init__(
-        self, conditions: Sequence[Object], *, may_fail: bool, composition: "Composition | None" = None
-    ) -> None:
+    def __init__(self, conditions: Sequence[Object], *, may_fail: bool, composition: Composition | None = None) -> None:
         self._sources = [condition["expression"] for condition in conditions]
         self._may_fail = may_fail
         self._composition = composition
@@ -52,7 +50,7 @@ class Conditions:
         several = list(dict.fromkeys(errors))
         return Verdict(False, several[0] if len(several) == 1 else f"[{', '.join(several)}]")
 
-    def _expressions(self) -> "list[Expression]":
+    def _expressions(self) -> list[Expression]:
         if self._compiled is None:
             from kajitori.api.expressions.compiled import BOOL, compile_expression
             from kajitori.api.expressions.declarations import environment

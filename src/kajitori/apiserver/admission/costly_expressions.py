@@ -2,12 +2,9 @@
 
 from collections import Counter
 from collections.abc import Callable
-from typing import TypeVar
 
 from kajitori.kit.computation import compute
 from kajitori.kit.shares import SharedSlots
-
-T = TypeVar("T")
 
 
 class CostlyExpressions:
@@ -22,7 +19,7 @@ class CostlyExpressions:
         """Whether the expression is proving costly in this namespace, so that a try on the event loop is a waste."""
         return (namespace, source) in self._unfinished
 
-    async def run(self, namespace: str, source: str, evaluate: Callable[[], T]) -> T:
+    async def run[T](self, namespace: str, source: str, evaluate: Callable[[], T]) -> T:
         self._unfinished[namespace, source] += 1
         try:
             await self._threads.acquire(namespace)

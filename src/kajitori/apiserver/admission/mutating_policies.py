@@ -22,7 +22,7 @@ POLICIES = admissionregistration.MUTATING_ADMISSION_POLICY
 BINDINGS = admissionregistration.MUTATING_ADMISSION_POLICY_BINDING
 
 
-def _compiled(spec: Object) -> "MutationRules":
+def _compiled(spec: Object) -> MutationRules:
     from kajitori.apiserver.admission.mutations import MutationRules
 
     return MutationRules(spec)
@@ -58,7 +58,7 @@ class MutatingPolicies(Configured):
         turn.give()
 
 
-def _key(evaluation: "PolicyEvaluation[MutationRules]") -> str:
+def _key(evaluation: PolicyEvaluation[MutationRules]) -> str:
     assert evaluation.binding is not None
     params = evaluation.params
     place = f"{namespace_of(params)}/{name_of(params)}" if params is not None else ""
@@ -71,12 +71,12 @@ class _Turn:
 
     request: AdmissionRequest
     rounds: ReinvocationContext
-    matching: "Matching[MutationRules]"
+    matching: Matching[MutationRules]
     mutated: bool = False
     failures: list[str] = field(default_factory=list)
     reason: str = ""
 
-    async def run(self, evaluations: "list[PolicyEvaluation[MutationRules]]") -> None:
+    async def run(self, evaluations: list[PolicyEvaluation[MutationRules]]) -> None:
         memory = self.rounds.policies
         if self.rounds.second:
             memory.begin(self.request.object)
@@ -87,7 +87,7 @@ class _Turn:
             self.rounds.again = True
         memory.end(self.request.object)
 
-    async def _ask(self, evaluation: "PolicyEvaluation[MutationRules]") -> None:
+    async def _ask(self, evaluation: PolicyEvaluation[MutationRules]) -> None:
         memory, rules = self.rounds.policies, await evaluation.policy.ready()
         if rules.conditions is not None:
             verdict = await rules.conditions.evaluate(await self.matching.inputs(evaluation))
@@ -107,7 +107,7 @@ class _Turn:
         if evaluation.policy.spec.get("reinvocationPolicy") == "IfNeeded":
             memory.eligible.add(key)
 
-    async def _mutate(self, evaluation: "PolicyEvaluation[MutationRules]", number: int) -> None:
+    async def _mutate(self, evaluation: PolicyEvaluation[MutationRules], number: int) -> None:
         """Applies one mutation; the next sees its result. Raises StatusError for errors that failurePolicy cannot
         ignore."""
         from kajitori.apiserver.admission.mutations import MutationFailed
@@ -141,7 +141,7 @@ class _Turn:
             request.object.clear()
             request.object.update(kept)
 
-    def fail(self, evaluation: "PolicyEvaluation[MutationRules]", why: str, reason: str = "") -> None:
+    def fail(self, evaluation: PolicyEvaluation[MutationRules], why: str, reason: str = "") -> None:
         if evaluation.policy.may_fail:
             return
         name = evaluation.policy.name

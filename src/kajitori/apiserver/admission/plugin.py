@@ -193,7 +193,7 @@ class Chain(Plugin):
         for plugin in self._offered:
             await plugin.close()
 
-    def configured(self, on: Collection[str], off: Collection[str], more: Sequence[Plugin] = ()) -> "Chain":
+    def configured(self, on: Collection[str], off: Collection[str], more: Sequence[Plugin] = ()) -> Chain:
         """A chain with the plugins `on` enabled, those in `off` disabled, and `more` at the end. Raises
         BadConfiguration for an unknown name."""
         known = sorted({*map(name_of_plugin, self._offered), *_DORMANT})

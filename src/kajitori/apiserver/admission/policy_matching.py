@@ -2,7 +2,7 @@
 
 from collections.abc import AsyncIterator, Iterable
 from dataclasses import dataclass, replace
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from kajitori.api.errors import StatusError
 from kajitori.api.meta import Object
@@ -18,11 +18,9 @@ from kajitori.apiserver.admission.policy_params import BadConfiguration, kind_of
 from kajitori.apiserver.admission.policy_source import Binding, Policy
 from kajitori.apiserver.requests.interfaces import AdmissionRequest
 
-T = TypeVar("T")
-
 
 @dataclass(frozen=True, slots=True)
-class PolicyEvaluation(Generic[T]):
+class PolicyEvaluation[T]:
     """One evaluation of a policy: with one binding and one parameter object. If `error` is set, it cannot be evaluated;
     without a binding, this holds for all bindings."""
 
@@ -33,7 +31,7 @@ class PolicyEvaluation(Generic[T]):
     error: str = ""
 
 
-class Matching(Generic[T]):
+class Matching[T]:
     """Matches one request against all policies. Its objects are converted to each version only once."""
 
     def __init__(self, around: AdmissionDependencies, request: AdmissionRequest) -> None:

@@ -7,7 +7,6 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import Generic, TypeVar
 
 import orjson
 
@@ -19,8 +18,6 @@ from kajitori.apiserver.admission.plugin import kind_of
 from kajitori.apiserver.admission.static_manifests import StaticManifests, Subscribe
 from kajitori.apiserver.requests.interfaces import AdmissionRequest
 from kajitori.kit.computation import compute
-
-T = TypeVar("T")
 
 _GROUP = "admissionregistration.k8s.io"
 _LARGE_BYTES = 16 * 1024
@@ -43,7 +40,7 @@ class Binding:
     criteria: Criteria | None
 
 
-class Policy(Generic[T]):
+class Policy[T]:
     """A policy with its bindings. `compiled` is the result of `compile` for its specification."""
 
     def __init__(self, document: Object, criteria: Criteria, compile: Callable[[Object], T]) -> None:
@@ -75,7 +72,7 @@ class Policy(Generic[T]):
         return self.compiled
 
 
-class PolicySource(Generic[T]):
+class PolicySource[T]:
     """The policies of one kind: those from the files in `directory`, and then the stored ones."""
 
     def __init__(
@@ -103,7 +100,7 @@ class PolicySource(Generic[T]):
         return self._static.bound + (() if kind_of(request) in _OF_POLICIES else self._stored.bound)
 
 
-class _Policies(Generic[T]):
+class _Policies[T]:
     """Follows the policies and bindings of one kind and origin. A binding cannot refer to a policy of another."""
 
     def __init__(

@@ -30,7 +30,7 @@ class Reservation:
         return {"kind": list(self.kind), "insteadOf": self.instead_of, "usage": usage, "owner": self.owner}
 
     @classmethod
-    def of_document(cls, document: Object) -> "Reservation":
+    def of_document(cls, document: Object) -> Reservation:
         group, plural = document["kind"]
         usage = {
             quota: {name: Quantity(int(nanos), family) for name, (nanos, family) in of.items()}

@@ -79,7 +79,7 @@ class SharedReservations:
         try:
             if (found := self._objects.cached(QUOTA_RESERVATIONS, namespace)) is not None:
                 await self._objects.delete(QUOTA_RESERVATIONS, namespace, uid=uid_of(found))
-        except (Conflict, NotFound):
+        except Conflict, NotFound:
             return
         except StatusError as error:
             log.warning("cannot delete the reservations of namespace %s: %s", namespace, error)
@@ -137,7 +137,7 @@ class SharedReservations:
             listed = {uid: one.document() for uid, one in self._reservations.active(namespace).items()} | reserved
             try:
                 await self._write(namespace, version, listed)
-            except (_ReservationConflict, AlreadyExists, NotFound):
+            except _ReservationConflict, AlreadyExists, NotFound:
                 await self._objects.caught_up()
                 continue
             await self._objects.caught_up()

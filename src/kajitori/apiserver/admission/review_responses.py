@@ -112,7 +112,7 @@ def _bytes(value: Any, field: str) -> None:
         raise Unreadable(_wrong(wrong, f"AdmissionResponse.response.{field}", go_type))
     try:
         base64.b64decode(value.replace("\r", "").replace("\n", ""), validate=True)
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         raise Unreadable(f"illegal base64 data at input byte {_first_illegal(value)}") from None
 
 

@@ -30,14 +30,14 @@ class StepMetrics:
         )
         self._steps: dict[tuple[str, str], Step] = {}
 
-    def step(self, kind: str, operation: str) -> "Step":
+    def step(self, kind: str, operation: str) -> Step:
         """The metrics of one step and operation. `kind` is "admit" or "validate"."""
         found = self._steps.get((kind, operation))
         if found is None:
             found = self._steps[kind, operation] = Step(self, kind, operation)
         return found
 
-    def plugin(self, plugin: object, step: "Step", rejected: str, duration_s: float, times: int) -> None:
+    def plugin(self, plugin: object, step: Step, rejected: str, duration_s: float, times: int) -> None:
         self._plugins.add(duration_s, self._name_of(plugin), step.kind, step.operation, rejected, times=times)
 
     @property
@@ -72,7 +72,7 @@ class Step:
         self._timed_s = metrics.now_s() - _TIMED_EVERY_S
         self._stands_for = 0
 
-    def timer(self, began_s: float) -> "PluginTimer | None":
+    def timer(self, began_s: float) -> PluginTimer | None:
         """A timer for the single plugins of this write, or None if it is not sampled."""
         self._stands_for += 1
         if began_s - self._timed_s < _TIMED_EVERY_S:

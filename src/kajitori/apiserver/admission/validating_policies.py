@@ -25,7 +25,7 @@ _FAILURE = "validation.policy.admission.k8s.io/validation_failure"
 _NOTE_CHARACTERS_MAX = 10 * 1024
 
 
-def _compiled(spec: dict[str, object]) -> "ValidationRules":
+def _compiled(spec: dict[str, object]) -> ValidationRules:
     from kajitori.apiserver.admission.validation_rules import ValidationRules
 
     return ValidationRules(spec)
@@ -80,11 +80,11 @@ class _Response:
         self._rejection: tuple[str, str] | None = None
         self._notes: dict[str, list[str]] = {}
 
-    def misconfigured(self, evaluation: "PolicyEvaluation[ValidationRules]", why: str = "") -> None:
+    def misconfigured(self, evaluation: PolicyEvaluation[ValidationRules], why: str = "") -> None:
         if not evaluation.policy.may_fail:
             self.reject(evaluation, why or evaluation.error)
 
-    def denied(self, evaluation: "PolicyEvaluation[ValidationRules]", decision: "Decision") -> None:
+    def denied(self, evaluation: PolicyEvaluation[ValidationRules], decision: Decision) -> None:
         """Applies the binding's `validationActions`."""
         assert evaluation.binding is not None
         policy, binding, actions = (
@@ -109,11 +109,11 @@ class _Response:
                 }
                 self._request.annotations.setdefault(_FAILURE, orjson.dumps([noted]).decode())
 
-    def forgiven(self, evaluation: "PolicyEvaluation[ValidationRules]", error: str) -> None:
+    def forgiven(self, evaluation: PolicyEvaluation[ValidationRules], error: str) -> None:
         assert evaluation.binding is not None
         self._metrics.checked(evaluation.policy.name, evaluation.binding.name, error, "allow")
 
-    def reject(self, evaluation: "PolicyEvaluation[ValidationRules]", why: str, reason: str = "") -> None:
+    def reject(self, evaluation: PolicyEvaluation[ValidationRules], why: str, reason: str = "") -> None:
         if self._rejection is None:
             bound = f" with binding '{evaluation.binding.name}'" if evaluation.binding is not None else ""
             text = f"ValidatingAdmissionPolicy '{evaluation.policy.name}'{bound} denied request: {why}"

@@ -38,7 +38,7 @@ class Caller(Protocol):
     async def call(self, client_config: Object, body: bytes, timeout_s: float) -> bytes:
         """Posts to a webhook and returns the response body. Raises CallFailed."""
 
-    def as_users(self, users: WebhookUsers) -> "Caller":
+    def as_users(self, users: WebhookUsers) -> Caller:
         """A caller that authenticates to webhooks as these users."""
 
 

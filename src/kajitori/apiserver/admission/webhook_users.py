@@ -17,7 +17,7 @@ class WebhookUsers:
         self._current = current
 
     @staticmethod
-    def read(path: Path) -> "WebhookUsers":
+    def read(path: Path) -> WebhookUsers:
         """Reads a kubeconfig. Raises BadConfiguration."""
         try:
             return WebhookUsers(*read_users(path))

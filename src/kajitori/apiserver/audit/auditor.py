@@ -59,7 +59,7 @@ class Auditor:
     def is_backlogged(self) -> bool:
         return any(sink.is_backlogged for sink in self._sinks)
 
-    def begin(self, request: Request) -> "RequestTrail":
+    def begin(self, request: Request) -> RequestTrail:
         return RequestTrail(self, request)
 
     def put(self, entry: Entry) -> bool:

@@ -51,7 +51,7 @@ class Entry(NamedTuple):
 
 class Sink(Protocol):
     @property
-    def losses(self) -> "DropCounter": ...
+    def losses(self) -> DropCounter: ...
 
     @property
     def is_backlogged(self) -> bool:

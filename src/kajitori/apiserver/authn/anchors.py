@@ -15,12 +15,12 @@ class Anchors:
             load_bundle(pem)
 
     @staticmethod
-    def read(path: Path | None) -> "Anchors":
+    def read(path: Path | None) -> Anchors:
         """Reads a PEM bundle. Raises BadConfiguration."""
         try:
             return Anchors(read_file(path) if path else None)
         except ValueError as error:
             raise BadConfiguration(f"{path}: contains no PEM certificate ({error}): specify a CA bundle") from error
 
-    def __or__(self, other: "Anchors") -> "Anchors":
+    def __or__(self, other: Anchors) -> Anchors:
         return Anchors(self.pem.rstrip() + b"\n" + other.pem)

@@ -29,7 +29,7 @@ class HeaderNames:
         """The lower-case names, or for extra values the prefixes, of all these headers."""
         return tuple(name.lower() for name in (*self.user, *self.uid, *self.group, *self.extra_prefixes))
 
-    def lowered(self) -> "HeaderNames":
+    def lowered(self) -> HeaderNames:
         user, uid, group, extra = (
             tuple(map(str.lower, names)) for names in (self.user, self.uid, self.group, self.extra_prefixes)
         )

@@ -112,7 +112,7 @@ def names_of(found: x509.Certificate | x509.CertificateSigningRequest) -> list[x
     """The subject alternative names; none if the extension is missing, empty or unreadable."""
     try:
         return list(found.extensions.get_extension_for_class(x509.SubjectAlternativeName).value)
-    except (x509.ExtensionNotFound, ValueError):
+    except x509.ExtensionNotFound, ValueError:
         return []
 
 

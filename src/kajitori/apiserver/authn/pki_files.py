@@ -172,7 +172,7 @@ def _belong_together(pair: Pair) -> bool:
     try:
         certificate = x509.load_pem_x509_certificate(pair.certificate)
         return certificate.public_key() == public_key_of(pair.key)
-    except (ValueError, TypeError, UnsupportedAlgorithm):
+    except ValueError, TypeError, UnsupportedAlgorithm:
         return False
 
 

@@ -219,7 +219,7 @@ class ServiceAccountAuthenticator:
     def _is_ours(self, token: str) -> bool:
         try:
             claims = jwt.decode(token, options={"verify_signature": False})
-        except (jwt.PyJWTError, RecursionError):
+        except jwt.PyJWTError, RecursionError:
             return False
         issuer = claims.get("iss")
         return isinstance(issuer, str) and issuer in self._issuers

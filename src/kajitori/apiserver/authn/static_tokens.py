@@ -21,7 +21,7 @@ class StaticTokens:
         self._users = users
 
     @staticmethod
-    def read(path: Path) -> "StaticTokens":
+    def read(path: Path) -> StaticTokens:
         """Reads the CSV file. Raises BadConfiguration."""
         text = read_text(path)
         users: dict[bytes, User] = {}

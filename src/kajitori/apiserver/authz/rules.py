@@ -33,7 +33,7 @@ class Rule:
     paths: frozenset[str] = frozenset()
 
     @staticmethod
-    def of(document: Object) -> "Rule":
+    def of(document: Object) -> Rule:
         return Rule(*(_set_of(tuple(document.get(name) or ())) for name in _LISTS))
 
     def allows(self, asked: Attributes) -> bool:

@@ -7,7 +7,6 @@ they keep their result with the object in the watch cache (`Entry.keep_converted
 from collections import OrderedDict
 from collections.abc import Callable, Hashable
 from threading import Lock
-from typing import Generic, TypeVar
 
 import orjson
 
@@ -19,10 +18,8 @@ BYTES = 64 << 20
 """Bytes of the cached documents and of the stored ones that they were made from. Beyond either bound the least recently
 used entries are dropped."""
 
-K = TypeVar("K", bound=Hashable)
 
-
-class Memory(Generic[K]):
+class Memory[K: Hashable]:
     """The cache. It has a lock: the event loop uses it, and so does the thread that works on large documents."""
 
     def __init__(self) -> None:

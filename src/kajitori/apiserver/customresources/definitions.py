@@ -299,7 +299,7 @@ class CustomResourceDefinitions(RestHooks):
                     await self._objects.delete(
                         resource, name_of(instance), namespace_of(instance), uid=uid_of(instance)
                     )
-                except (Conflict, NotFound):
+                except Conflict, NotFound:
                     return
 
         await asyncio.gather(*(delete(instance) for instance in instances if not is_deleting(instance)))

@@ -101,7 +101,7 @@ class KmsProvider:
             task.add_done_callback(lambda done: self._unlocked(wrap, done))
         await asyncio.shield(task)
 
-    def _unlocked(self, wrap: EncryptedSeed, done: "asyncio.Task[None]") -> None:
+    def _unlocked(self, wrap: EncryptedSeed, done: asyncio.Task[None]) -> None:
         del self._unlocking[wrap]
         if not done.cancelled():
             done.exception()  # if all callers were cancelled, nobody else retrieves the exception

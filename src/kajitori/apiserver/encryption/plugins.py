@@ -16,11 +16,11 @@ if TYPE_CHECKING:  # the module needs gRPC
 
 def kms_providers(
     clock: Clock, metrics: EncryptionMetrics, seeds: SharedSeeds | None = None
-) -> Callable[[KmsSettings], "KmsProvider"]:
+) -> Callable[[KmsSettings], KmsProvider]:
     """The `kms` argument of `read_encryption`. The returned function raises BadConfiguration if gRPC is not
     installed."""
 
-    def provider(settings: KmsSettings) -> "KmsProvider":
+    def provider(settings: KmsSettings) -> KmsProvider:
         try:
             from kajitori.apiserver.encryption.kms import KmsProvider
             from kajitori.apiserver.encryption.kms_service import GrpcPlugin

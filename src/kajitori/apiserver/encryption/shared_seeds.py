@@ -40,20 +40,20 @@ class SharedSeeds:
 class SharingPlugin:
     """Asks the workers before the plugin at `address`."""
 
-    def __init__(self, plugin: "Plugin", address: str, seeds: SharedSeeds) -> None:
+    def __init__(self, plugin: Plugin, address: str, seeds: SharedSeeds) -> None:
         self._plugin = plugin
         self._address = address
         self._seeds = seeds
 
-    async def status(self) -> "Status":
+    async def status(self) -> Status:
         return await self._plugin.status()
 
-    async def encrypt(self, secret: bytes) -> "EncryptedSeed":
+    async def encrypt(self, secret: bytes) -> EncryptedSeed:
         wrap = await self._plugin.encrypt(secret)
         self._seeds.keep(self._key(wrap), secret)
         return wrap
 
-    async def decrypt(self, wrap: "EncryptedSeed") -> bytes:
+    async def decrypt(self, wrap: EncryptedSeed) -> bytes:
         secret = await self._seeds.find(self._key(wrap)) or await self._plugin.decrypt(wrap)
         self._seeds.keep(self._key(wrap), secret)
         return secret
@@ -61,5 +61,5 @@ class SharingPlugin:
     async def close(self) -> None:
         await self._plugin.close()
 
-    def _key(self, wrap: "EncryptedSeed") -> _Key:
+    def _key(self, wrap: EncryptedSeed) -> _Key:
         return self._address, wrap.key_id, wrap.source, wrap.annotations

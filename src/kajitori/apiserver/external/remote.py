@@ -9,7 +9,6 @@ import asyncio
 from collections.abc import Awaitable, Callable, Hashable
 from dataclasses import replace
 from pathlib import Path
-from typing import Generic, TypeVar
 from urllib.parse import urlsplit
 
 import orjson
@@ -24,8 +23,6 @@ from kajitori.client.wire import WireResponse
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
-
-T = TypeVar("T")
 
 RESPONSES_MAX = 4096
 _ATTEMPTS, _PAUSE_S = 3, 0.25
@@ -90,7 +87,7 @@ def _document(body: bytes) -> Object:
         raise RemoteError(str(error)) from error
 
 
-class Responses(Generic[T]):
+class Responses[T]:
     """Caches the response to each query for as long as it is valid."""
 
     def __init__(self, clock: Clock, kept_max: int = RESPONSES_MAX) -> None:

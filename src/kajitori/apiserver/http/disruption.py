@@ -37,7 +37,7 @@ class OpenWatch(Sink):
     events, which keep their order. `registry` contains this watch while it is open."""
 
     def __init__(
-        self, request: Request, info: RequestInfo, response: Response, clock: Clock, registry: "dict[OpenWatch, None]"
+        self, request: Request, info: RequestInfo, response: Response, clock: Clock, registry: dict[OpenWatch, None]
     ) -> None:
         assert response.source is not None
         self.request, self.info = request, info

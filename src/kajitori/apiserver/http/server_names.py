@@ -1,11 +1,7 @@
 """Selects the certificate for an SNI name: by exact match, or by a wildcard for its first label."""
 
-from typing import Generic, TypeVar
 
-T = TypeVar("T")
-
-
-class ServerNames(Generic[T]):
+class ServerNames[T]:
     """Entries by server name. If a name is added twice, the first entry counts."""
 
     def __init__(self) -> None:

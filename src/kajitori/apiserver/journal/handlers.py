@@ -4,7 +4,6 @@ import re
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from functools import partial
-from typing import TypeVar
 
 import orjson
 
@@ -30,8 +29,6 @@ QUERIES_MAX, QUERIES_OF_A_USER_MAX = 32, 8
 _RESOURCE = re.compile(r"[a-z0-9][a-z0-9.-]{0,316}")
 _NAME_MAX = 1024
 _DETAILS: tuple[Detail, ...] = ("changes", "none", "states")
-
-T = TypeVar("T", bound=str)
 
 
 class JournalHandlers:
@@ -184,7 +181,7 @@ def _number(query: Query, name: str, least: int, most: int) -> int | None:
     return int(text)
 
 
-def _choice(query: Query, name: str, choices: tuple[T, ...]) -> T:
+def _choice[T: str](query: Query, name: str, choices: tuple[T, ...]) -> T:
     """The first choice is the default."""
     text = query.get(name) or choices[0]
     for choice in choices:

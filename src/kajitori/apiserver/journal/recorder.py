@@ -5,7 +5,7 @@ import logging
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import ParamSpec, Protocol, TypeVar
+from typing import Protocol
 
 from kajitori.api.kinds import core
 from kajitori.api.meta import uid_of
@@ -24,8 +24,6 @@ from kajitori.storage.interface import Compacted, Event, Storage, StorageError, 
 
 log = logging.getLogger(__name__)
 
-P = ParamSpec("P")
-T = TypeVar("T")
 
 FLUSH_S = 1.0
 FLUSH_BYTES = 4 << 20
@@ -134,7 +132,7 @@ class Journal:
             self._timer.cancel()
         self._delay_s, self._timer = delay_s, self._clock.call_later(delay_s, self._due.set)
 
-    async def call(self, work: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
+    async def call[**P, T](self, work: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
         """Runs work on the file in its thread."""
         if self._thread is None:
             return work(*args, **kwargs)

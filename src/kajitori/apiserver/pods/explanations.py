@@ -78,7 +78,7 @@ class Explanations:
             scheduler = workloads[0]["pod"]["spec"].get("schedulerName") or _DEFAULT_SCHEDULER
             if not all(isinstance(text, str) and text for text in (scheduler, *namespaces)):
                 raise TypeError
-        except (KeyError, TypeError, AttributeError):
+        except KeyError, TypeError, AttributeError:
             raise BadRequest("each workload needs a `pod` with metadata.namespace and a spec") from None
         for namespace in sorted(namespaces):
             await self._require(Attributes(user, "create", "", "v1", "pods", namespace=namespace))

@@ -37,7 +37,7 @@ _ABANDONED_S = 300.0
 class _Connection:
     """A scheduler's watch. It is in `connections` while it is open."""
 
-    def __init__(self, profiles: Sequence[str], connections: list["_Connection"]) -> None:
+    def __init__(self, profiles: Sequence[str], connections: list[_Connection]) -> None:
         self.profiles = profiles
         self._connections = connections
         self._sink: Sink | None = None

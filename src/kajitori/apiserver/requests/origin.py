@@ -79,5 +79,5 @@ def read_note(note: str) -> Note:
     """An empty or foreign note has no user."""
     try:
         return Note(*orjson.loads(note)[: len(Note._fields)])
-    except (orjson.JSONDecodeError, TypeError, KeyError):
+    except orjson.JSONDecodeError, TypeError, KeyError:
         return Note()

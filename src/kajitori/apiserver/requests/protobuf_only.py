@@ -21,5 +21,5 @@ def in_protobuf(response: Response) -> Response:
         if not message_of(document["apiVersion"], document["kind"]):
             return response
         return replace(response, body=encode_protobuf(document), content_type=PROTOBUF, end=b"")
-    except (ValueError, TypeError, KeyError, AttributeError):  # an aggregated server can respond with anything
+    except ValueError, TypeError, KeyError, AttributeError:  # an aggregated server can respond with anything
         return response

@@ -27,7 +27,7 @@ class Position(NamedTuple):
     start: str
 
     @classmethod
-    def behind(cls, key: str, revision: int) -> "Position":
+    def behind(cls, key: str, revision: int) -> Position:
         """The position just after a key."""
         return cls(revision, f"{key}\0")
 

@@ -83,7 +83,7 @@ class ConvertingWatch(Sink):
         self._lines_changed = asyncio.Event()
         self._sink_writable = asyncio.Event()
 
-    def over(self, inner: Source) -> "ConvertingWatch":
+    def over(self, inner: Source) -> ConvertingWatch:
         """Set the watch whose events this one converts, and return this one."""
         self._inner = inner
         return self

@@ -65,7 +65,7 @@ def shown_as_sent(errors: list[FieldError], context: RequestContext) -> list[Fie
         media = "application/" + media.rpartition("+")[2]
     try:
         document = decode_body(context.body, media)
-    except (Malformed, StatusError):
+    except Malformed, StatusError:
         return errors
     return as_sent(errors, document)
 

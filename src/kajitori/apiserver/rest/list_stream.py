@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
-from typing import TypeVar
 
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
@@ -11,8 +10,6 @@ from kajitori.apiserver.requests.negotiation import Accepted, Form
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.rest.rendering import CLOSING, JsonList, bytes_to_render, entry_in_version, is_copied
 from kajitori.apiserver.watch_cache.entry import Entry
-
-T = TypeVar("T")
 
 STREAMED_FROM_BYTES = 512 << 10
 COPIED_BYTES, _DECODED_BYTES = 256 << 10, 32 << 10
@@ -81,7 +78,7 @@ def _stored_size(entry: Entry) -> int:
     return len(entry.body)
 
 
-def take_batches(items: list[T], size_min: int, size_of: Callable[[T], int]) -> Iterator[list[T]]:
+def take_batches[T](items: list[T], size_min: int, size_of: Callable[[T], int]) -> Iterator[list[T]]:
     """Take batches of about `size_min` bytes out of `items`, in order, so that sent ones can be freed."""
     # Taking items from the end of a list is cheap, unlike taking them from its start.
     items.reverse()

@@ -33,7 +33,7 @@ def columns_of(resource: Resource) -> Sequence[Column]:
 def _cell(column: Column, obj: Object, now_s: float) -> Any:
     try:
         return column.cell(obj, now_s)
-    except (KeyError, TypeError, ValueError, AttributeError, IndexError):
+    except KeyError, TypeError, ValueError, AttributeError, IndexError:
         return None  # a faulty column must not hide the object
 
 

@@ -46,10 +46,10 @@ class Numbers:
     addresses: frozenset[Address] = frozenset()
     ports: frozenset[int] = frozenset()
 
-    def __sub__(self, other: "Numbers") -> "Numbers":
+    def __sub__(self, other: Numbers) -> Numbers:
         return Numbers(self.addresses - other.addresses, self.ports - other.ports)
 
-    def claims(self) -> Iterator["Claim"]:
+    def claims(self) -> Iterator[Claim]:
         for address in self.addresses:
             yield Claim(networking.IP_ADDRESS, address)
         for port in self.ports:
@@ -149,11 +149,11 @@ class ServiceClaims:
             self._returning[claim] = task
             task.add_done_callback(partial(self._returned, claim))
 
-    def _returned(self, claim: Claim, task: "asyncio.Task[None]") -> None:
+    def _returned(self, claim: Claim, task: asyncio.Task[None]) -> None:
         if self._returning.get(claim) is task:
             del self._returning[claim]
 
-    async def _give_back(self, claim: Claim, service: Object, before: "asyncio.Task[None] | None") -> None:
+    async def _give_back(self, claim: Claim, service: Object, before: asyncio.Task[None] | None) -> None:
         if before is not None:
             await asyncio.wait([before])
         try:
@@ -186,7 +186,7 @@ class ServiceClaims:
     async def _delete(self, claim: Claim, found: Object) -> None:
         try:
             await self._objects.delete(claim.resource, claim.name, uid=uid_of(found))
-        except (NotFound, Conflict):
+        except NotFound, Conflict:
             return
 
     async def run(self) -> None:

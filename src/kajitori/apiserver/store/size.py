@@ -20,7 +20,7 @@ class StoreSize:
     async def ask(self) -> None:
         try:
             self._bytes = await within(self._clock, TIMEOUT_S, self._storage.size_bytes())
-        except (StorageError, TimeoutError):
+        except StorageError, TimeoutError:
             self._bytes = None
 
     def gauge(self) -> Iterable[tuple[dict[str, str], float]]:

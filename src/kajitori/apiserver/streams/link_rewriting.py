@@ -92,12 +92,12 @@ class Links:
         end = len(page) - page.endswith(b"<")
         return b"".join((*done, page[at:end])), page[end:]
 
-    def _tag(self, found: "re.Match[bytes]") -> bytes:
+    def _tag(self, found: re.Match[bytes]) -> bytes:
         names = _ATTRIBUTES.get(found[1].decode().lower())
         if names is None:
             return found[0]
 
-        def attribute(match: "re.Match[str]") -> str:
+        def attribute(match: re.Match[str]) -> str:
             name, equals, value = match.groups()
             if name.lower() not in names:
                 return match[0]

@@ -58,7 +58,7 @@ class WebhookCaller:
         self._users = WebhookUsers({})
         self._roles: dict[ClusterAccess | None, _Role] = {}
 
-    def as_users(self, users: WebhookUsers) -> "WebhookCaller":
+    def as_users(self, users: WebhookUsers) -> WebhookCaller:
         """A caller with other credentials, which shares the idle connections and is closed with this one."""
         other = copy(self)
         other._users, other._roles = users, {}
@@ -81,7 +81,7 @@ class WebhookCaller:
     def close(self) -> None:
         self._idle.close()
 
-    def _role(self, client_config: Object) -> "_Role":
+    def _role(self, client_config: Object) -> _Role:
         """The addresses and credentials for calling this webhook."""
         user = self._users.of(*_target(client_config))
         if (found := self._roles.get(user)) is None:
@@ -94,7 +94,7 @@ class WebhookCaller:
             )
         return found
 
-    async def _ask(self, role: "_Role", address: Address, target: str, body: bytes) -> bytes:
+    async def _ask(self, role: _Role, address: Address, target: str, body: bytes) -> bytes:
         for attempt in range(ATTEMPTS_MAX + 1):
             status, headers, response = await self._post(role, address, target, body)
             if moved := redirect_within_server(f"https://{_host_header(address)}{target}", status, headers):
@@ -111,9 +111,7 @@ class WebhookCaller:
             raise CallFailed(f"0-length response with status code: {status} and content type: {media}")
         return response
 
-    async def _post(
-        self, role: "_Role", address: Address, target: str, body: bytes
-    ) -> tuple[int, dict[str, str], bytes]:
+    async def _post(self, role: _Role, address: Address, target: str, body: bytes) -> tuple[int, dict[str, str], bytes]:
         body += b"\n"  # Go's encoder ends its output so
         sent = {**role.impersonation, "host": _host_header(address), **_HEADERS}
         sent["content-length"] = str(len(body))

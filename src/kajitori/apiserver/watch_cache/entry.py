@@ -63,7 +63,7 @@ class Entry:
         self._converted: dict[str, tuple[ref[object], bytes]] | None = None
         """A custom object as it is served, by API version, with the converter that made it."""
 
-    def with_body(self, body: bytes) -> "Entry":
+    def with_body(self, body: bytes) -> Entry:
         """A copy that shows the object differently, such as in another API version."""
         shown = copy(self)
         shown.body, shown._object = body, None

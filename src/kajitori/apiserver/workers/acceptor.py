@@ -85,7 +85,7 @@ class Acceptor:
     def _accept(self, listener: socket.socket) -> None:
         try:
             self._waiting.append(listener.accept()[0])
-        except (BlockingIOError, ConnectionAbortedError):
+        except BlockingIOError, ConnectionAbortedError:
             return
         except OSError as error:
             log.warning("cannot accept a connection; pausing for %.0f s: %s", _PAUSE_S, error)

@@ -51,7 +51,7 @@ class CallRouter:
     async def _ask(self, link: Link, name: str, *arguments: Any) -> Any:
         try:
             return await within(self._clock, RESPONSE_S, link.call(name, *arguments))
-        except (LinkError, TimeoutError):
+        except LinkError, TimeoutError:
             return None
 
     async def _scrape(self, path: str, accept: str) -> tuple[bytes, str]:

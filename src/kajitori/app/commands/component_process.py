@@ -103,6 +103,6 @@ def _report_stopped_nodes(layout: Layout, record: ClusterRecord) -> None:
     if nodes and not stopped_api(layout):
         try:
             ask(layout, lambda client: asyncio.wait_for(annotate(client), RESPONSE_LIMIT_S))
-        except (CommandError, TimeoutError):
+        except CommandError, TimeoutError:
             names = ", ".join(nodes)
             warn(f"the stop of {names} could not be recorded in the API, so only `kajitori status` will show it")

@@ -146,7 +146,7 @@ def _read_merges(layout: Layout) -> list[_Merge]:
         return [_Merge(**each) for each in json.loads(layout.merged_kubeconfigs.read_text())]
     except FileNotFoundError:
         return []
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         warn(f"{layout.merged_kubeconfigs} is corrupt: remove earlier contexts with `kubectl config delete-context`")
         return []
 

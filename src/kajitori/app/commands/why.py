@@ -6,7 +6,6 @@ from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import asdict, replace
 from pathlib import Path
-from typing import TypeVar
 
 from kajitori.api.errors import StatusError, Unauthorized
 from kajitori.api.times import timestamp
@@ -35,8 +34,6 @@ from kajitori.why.masking import hide_credentials
 from kajitori.why.questions import Question, ReadFailed, Response, respond
 from kajitori.why.reader import NotInDump
 from kajitori.why.view import READS_MAX, View
-
-T = TypeVar("T")
 
 
 def ask_cluster(options: WhyOptions, question: Question) -> Response:
@@ -190,11 +187,11 @@ def kubeconfig_files(options: WhyOptions) -> list[Path]:
     raise CommandError(f"found no kubeconfig ({missing}): give --kubeconfig, or {describe_next_step(target.data_dir)}")
 
 
-def query_cluster(options: WhyOptions, question: Callable[[Client, str], Awaitable[T]]) -> T:
+def query_cluster[T](options: WhyOptions, question: Callable[[Client, str], Awaitable[T]]) -> T:
     return _connected(options, lambda transport, namespace: question(WireClient(transport), namespace))
 
 
-def _connected(options: WhyOptions, question: Callable[[UserTransport, str], Awaitable[T]]) -> T:
+def _connected[T](options: WhyOptions, question: Callable[[UserTransport, str], Awaitable[T]]) -> T:
     async def ask(namespace: str) -> T:
         try:
             return await question(transport, namespace)

@@ -47,6 +47,6 @@ async def _require_quorum(layout: Layout, clock: Clock) -> None:
 async def _fails_etcd_check(client: Client, clock: Clock) -> bool:
     try:
         _, _, body = await within(clock, CHECK_LIMIT_S, client.raw("GET", "/readyz"))
-    except (TimeoutError, Disconnected):
+    except TimeoutError, Disconnected:
         return False
     return b"[-]etcd" in body

@@ -123,7 +123,7 @@ def _where(layout: Layout, record: ClusterRecord, options: ComponentOptions) -> 
 
 def _external_etcd(
     layout: Layout, record: ClusterRecord, url: str, settings: ServerSettings, clock: Clock
-) -> "ExternalEtcd | None":
+) -> ExternalEtcd | None:
     if not record.has_external_etcd:
         return None
     from kajitori.app.settings.external_etcd import ExternalEtcd
@@ -132,7 +132,7 @@ def _external_etcd(
 
 
 def _watch_for_rollback(
-    record: ClusterRecord, storage: Storage, external: "ExternalEtcd | None", stopping: asyncio.Event
+    record: ClusterRecord, storage: Storage, external: ExternalEtcd | None, stopping: asyncio.Event
 ) -> AbstractAsyncContextManager[None]:
     if not record.store.startswith(ETCD):
         return nullcontext()

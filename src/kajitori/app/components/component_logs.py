@@ -34,7 +34,7 @@ def _entries(lines: Iterable[str], loggers: str) -> Iterator[LogEntry]:
 
 async def read_component_log(
     files: Sequence[Path], loggers: str, clock: Clock, query: LogQuery
-) -> AsyncGenerator[list[LogEntry], None]:
+) -> AsyncGenerator[list[LogEntry]]:
     """`loggers` is a pattern for the beginning of their names. The files are read in a thread."""
     readers = [LogReader(file) for file in files]
     entries: Iterator[LogEntry] = iter(

@@ -52,7 +52,7 @@ def _serving(site: Path) -> Iterator[str]:
 
 
 @contextmanager
-def opened(site: Path) -> Iterator["Page"]:
+def opened(site: Path) -> Iterator[Page]:
     """A new cluster in an exported site. The browser reaches nothing but that. Raises CommandError."""
     if not (site / "index.html").is_file():
         raise CommandError(f"{site} is not a playground: write one with `kajitori playground --export {site}`")
@@ -76,7 +76,7 @@ def opened(site: Path) -> Iterator["Page"]:
         raise CommandError(f"Chromium failed: {error.message}") from error
 
 
-def type_lines(page: "Page", lines: Sequence[str]) -> Iterator[str]:
+def type_lines(page: Page, lines: Sequence[str]) -> Iterator[str]:
     """Yields each command with its output. A line may also be `^C` or `^D`. Raises CommandError."""
     prompt, unfinished = page.locator(".prompt textarea"), ""
     for line, following in pairwise([*lines, ""]):
@@ -92,7 +92,7 @@ def type_lines(page: "Page", lines: Sequence[str]) -> Iterator[str]:
         raise CommandError(f"the file ends within the command that begins with: {unfinished.splitlines()[0]}")
 
 
-def _read_result(page: "Page", *, is_interrupted: bool) -> str:
+def _read_result(page: Page, *, is_interrupted: bool) -> str:
     if not page.evaluate(_UNTIL_IDLE, BEFORE_INTERRUPT_S if is_interrupted else COMMAND_S) and not is_interrupted:
         page.locator(".prompt textarea").press(_KEYS["^C"])
         page.evaluate(_UNTIL_IDLE, COMMAND_S)

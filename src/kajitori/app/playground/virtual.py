@@ -3,7 +3,6 @@
 import asyncio
 from collections.abc import AsyncIterator, Awaitable
 from contextlib import AsyncExitStack, asynccontextmanager
-from typing import TypeVar
 
 from kajitori.kit import threads
 from kajitori.kit.clock import VirtualClock, within
@@ -12,11 +11,10 @@ from kajitori.learn.containers.images import Registry
 from kajitori.learn.playground.cluster import Playground, running
 from kajitori.storage.interface import Storage
 
-T = TypeVar("T")
 WAIT_S = 120
 
 
-async def driven(clock: VirtualClock, awaitable: Awaitable[T]) -> T:
+async def driven[T](clock: VirtualClock, awaitable: Awaitable[T]) -> T:
     """Lets time pass while the awaitable waits for it. Raises TimeoutError after `WAIT_S`."""
     task = asyncio.create_task(within(clock, WAIT_S, awaitable))
     await clock.settle()

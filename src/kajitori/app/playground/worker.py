@@ -151,7 +151,7 @@ class Worker:
         self._outbox.append({"id": message["id"], **response})
 
     @cached_property
-    def _browser(self) -> "Browser":
+    def _browser(self) -> Browser:
         from kajitori.learn.containers.browser import Browser
 
         assert self._playground is not None

@@ -57,7 +57,7 @@ class Keys:
     """The same user with another certificate, whose requests meet no faults."""
 
     @classmethod
-    def made_in(cls, folder: Path, now_s: float) -> "Keys":
+    def made_in(cls, folder: Path, now_s: float) -> Keys:
         own = ensure(folder, (ADDRESS, "localhost"), now_s)
         return cls(own, *(issue_person(own.ca, "kubernetes-admin", (MASTERS,), now_s) for _ in range(2)))
 

@@ -62,7 +62,7 @@ async def _run(
     command: Sequence[str],
     nodes: Nodes,
     flags: Sequence[str],
-    copy: "Copy | None",
+    copy: Copy | None,
     etcd: int,
     folder: Path,
     pass_on: PassOn,
@@ -107,7 +107,7 @@ async def _run(
     return code if code >= 0 else 128 - code
 
 
-def _members(folder: Path, count: int) -> "AbstractAsyncContextManager[LocalMembers]":
+def _members(folder: Path, count: int) -> AbstractAsyncContextManager[LocalMembers]:
     require_linux("--etcd")
     try:
         from kajitori.cluster.etcd.local_members import local_members

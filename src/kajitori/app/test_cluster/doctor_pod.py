@@ -71,7 +71,7 @@ def _start_pod(layout: Layout) -> None:
 def _host_resolves(name: str) -> bool:
     try:
         return bool(socket.getaddrinfo(name, None))
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         return False
 
 

@@ -41,7 +41,7 @@ async def _version_of(client: Client) -> str:
     try:
         code, _, body = await client.raw("GET", "/version")
         return str(orjson.loads(body)["gitVersion"]) if code == 200 else ""
-    except (Disconnected, ValueError, LookupError, TypeError):
+    except Disconnected, ValueError, LookupError, TypeError:
         return ""
 
 

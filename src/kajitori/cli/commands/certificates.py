@@ -1,7 +1,5 @@
 """`kajitori certificates`."""
 
-from __future__ import annotations
-
 import sys
 import time
 from pathlib import Path

@@ -37,7 +37,7 @@ def _complete(context: click.Context, _parameter: click.Parameter, typed: str) -
 
         with context.scope(cleanup=False):
             names = log_names(find_target(Use.READS).data_dir)
-    except (CommandError, OSError, click.UsageError):
+    except CommandError, OSError, click.UsageError:
         return []
     return [name for name in names if name.startswith(typed)]
 

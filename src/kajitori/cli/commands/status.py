@@ -1,7 +1,5 @@
 """`kajitori status` and `doctor`."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Iterator

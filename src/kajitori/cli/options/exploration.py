@@ -4,7 +4,7 @@ import os
 import shlex
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 from click.core import ParameterSource
@@ -17,7 +17,6 @@ _IS_PLAIN = "kajitori.without-exploration"
 _OPERATOR_OPTIONS = ("operator", "setup", "setup_once", "ready", "webhook_port", "as", "timeout", "save_output")
 """These also work without --explore."""
 _SECONDS = click.FloatRange(0.1, 86400)
-F = TypeVar("F", bound=Callable[..., Any])
 
 
 class ExploringCommand(Command):
@@ -34,11 +33,11 @@ class ExploringCommand(Command):
         return click.Command(self.name, params=[*self.params[:first], self.params[-1]]).make_parser(ctx)
 
 
-def _seconds_option(name: str, default: float, text: str) -> Callable[[F], F]:
+def _seconds_option[F: Callable[..., Any]](name: str, default: float, text: str) -> Callable[[F], F]:
     return click.option(name, type=_SECONDS, default=default, metavar="SECONDS", help=f"{text} [default: {default}]")
 
 
-def exploration_options(command: F) -> F:
+def exploration_options[F: Callable[..., Any]](command: F) -> F:
     options: list[Callable[[F], F]] = [
         click.option("--explore", is_flag=True, help="Repeat COMMAND once per fault point of the --operator."),
         click.option(

@@ -3,19 +3,20 @@
 from collections.abc import Callable
 from functools import wraps
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
 from kajitori.cli.options.cluster_choice import Use
 from kajitori.cli.options.selection import find_target, selection
 
-_Command = TypeVar("_Command", bound=Callable[..., Any])
 EXISTING_FILE = click.Path(path_type=Path, exists=True, dir_okay=False)
 NEW_FILE = click.Path(path_type=Path, dir_okay=False)
 
 
-def _selecting_option(flag: str, field: str, **attributes: Any) -> Callable[[_Command], _Command]:
+def _selecting_option[Command: Callable[..., Any]](
+    flag: str, field: str, **attributes: Any
+) -> Callable[[Command], Command]:
     """An option that only `find_target` reads, from this field of the `Selection`."""
 
     def note(_context: click.Context, _parameter: click.Parameter, value: object) -> None:
@@ -37,7 +38,7 @@ only_data_dir_option = _selecting_option(
 NAME_HELP = "Name of the cluster. [default: $KAJITORI_NAME]"
 
 
-def cluster_options(command: _Command) -> _Command:
+def cluster_options[Command: Callable[..., Any]](command: Command) -> Command:
     """`--data-dir` and `--name`, for a command that calls `find_target` itself, or leaves that to a subcommand."""
     return only_data_dir_option(_selecting_option("--name", "name", metavar="NAME", help=NAME_HELP)(command))
 
@@ -71,7 +72,7 @@ from_option = click.option(
 )
 
 
-def kubeconfig_options(command: _Command) -> _Command:
+def kubeconfig_options[Command: Callable[..., Any]](command: Command) -> Command:
     """`--kubeconfig` and `--context`, for commands that work with any cluster."""
     kubeconfig = _selecting_option(
         "--kubeconfig", "kubeconfig", type=EXISTING_FILE, metavar="FILE", help="Kubeconfig of any cluster."
@@ -80,7 +81,7 @@ def kubeconfig_options(command: _Command) -> _Command:
     return kubeconfig(context(command))
 
 
-def user_kubeconfig_options(command: _Command) -> _Command:
+def user_kubeconfig_options[Command: Callable[..., Any]](command: Command) -> Command:
     """The same, and `--as`."""
     user = click.option("--as", "user", default="", metavar="USER", help="User to impersonate.")
     return kubeconfig_options(user(command))

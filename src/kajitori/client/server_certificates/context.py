@@ -61,7 +61,7 @@ class VerifyingContext(StandardContext):
     sslobject_class = _VerifiedStream
     sslsocket_class = _VerifiedSocket
 
-    def __new__(cls, cas: bytes, *, with_host_cas: bool, accepts_common_name: bool) -> "VerifyingContext":
+    def __new__(cls, cas: bytes, *, with_host_cas: bool, accepts_common_name: bool) -> VerifyingContext:
         return super().__new__(cls, ssl.PROTOCOL_TLS_CLIENT)
 
     def __init__(self, cas: bytes, *, with_host_cas: bool, accepts_common_name: bool) -> None:

@@ -58,11 +58,11 @@ class Reader:
         self.read(tag)
         return self._data[start : self._at]
 
-    def enter(self, tag: int = SEQUENCE) -> "Reader":
+    def enter(self, tag: int = SEQUENCE) -> Reader:
         """Return a reader for the content of the next element."""
         return Reader(self.read(tag))
 
-    def enter_each(self, tag: int = SEQUENCE) -> Iterator["Reader"]:
+    def enter_each(self, tag: int = SEQUENCE) -> Iterator[Reader]:
         while not self.is_at_end:
             yield self.enter(tag)
 

@@ -38,7 +38,7 @@ def load_key(certificate: Certificate) -> rsa.RSAPublicKey | ec.EllipticCurvePub
         key = load_der_public_key(certificate.public_key)
     except UnsupportedAlgorithm:
         raise Untrusted(_UNIMPLEMENTED) from None
-    except (ValueError, InternalError):  # `cryptography` 43 raises the latter for a key of the wrong length
+    except ValueError, InternalError:  # `cryptography` 43 raises the latter for a key of the wrong length
         raise Untrusted("malformed public key") from None
     match key:
         case rsa.RSAPublicKey(key_size=bits) if bits not in _RSA_BITS:

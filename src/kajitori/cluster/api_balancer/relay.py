@@ -73,7 +73,7 @@ class Relay:
 
     # called by the connections
 
-    def accept(self, near: "_ClientEnd") -> bool:
+    def accept(self, near: _ClientEnd) -> bool:
         peer = near.transport.get_extra_info("peername") if near.transport else None
         if not peer or not is_within(peer[0], self._clients):
             return False
@@ -85,32 +85,32 @@ class Relay:
         self._near.add(near)
         return True
 
-    def forget(self, near: "_ClientEnd", *, by_server: bool) -> None:
+    def forget(self, near: _ClientEnd, *, by_server: bool) -> None:
         self._near.discard(near)
         if by_server:
             self._lost(near.server)
 
-    async def connect(self, near: "_ClientEnd") -> None:
+    async def connect(self, near: _ClientEnd) -> None:
         try:
             await within(self._clock, HOLD_S, self._connect(near))
         except TimeoutError:
             logger.debug("no server accepted a connection within %g s", HOLD_S)
             near.close()
 
-    async def _connect(self, near: "_ClientEnd") -> None:
+    async def _connect(self, near: _ClientEnd) -> None:
         failures = 0
         while True:
             server = await self._choose()
             try:
                 await within(self._clock, CONNECT_S, _open(near, server))
                 return
-            except (OSError, TimeoutError):
+            except OSError, TimeoutError:
                 failures += 1
                 self._lost(server)
             await self._clock.sleep(AGAIN.delay_s(failures))
 
 
-async def _open(near: "_ClientEnd", server: str) -> None:
+async def _open(near: _ClientEnd, server: str) -> None:
     host, port = host_and_port(server)
     await asyncio.get_running_loop().create_connection(lambda: _ServerEnd(near, server), host, port)
 

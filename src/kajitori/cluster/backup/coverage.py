@@ -70,7 +70,7 @@ def _find_reporter(record: ClusterRecord, node: str) -> str:
 def _noted_backup(volume: Object) -> float | None:
     try:
         return parse_timestamp(annotations_of(volume)[local_path.SAVED_ANNOTATION])
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return None
 
 

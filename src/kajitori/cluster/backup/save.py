@@ -101,7 +101,7 @@ def _directory_of(output: BinaryIO) -> Path | None:
     return None
 
 
-def _conclude(backup: "Backup", name: str) -> None:
+def _conclude(backup: Backup, name: str) -> None:
     if backup.record.store not in ("sqlite", ETCD):
         warn(f"the objects are in {backup.record.store}, not in this backup: save them with `etcdctl snapshot save`")
     for line in backup.omissions:
@@ -112,7 +112,7 @@ def _conclude(backup: "Backup", name: str) -> None:
 
 
 @contextmanager
-def preparing_backup(layout: Layout, directory: Path, *, volumes: bool) -> Iterator["Backup"]:
+def preparing_backup(layout: Layout, directory: Path, *, volumes: bool) -> Iterator[Backup]:
     """Copy the datastore into a temporary subdirectory, and measure the volumes. Raises what `as_command_error`
     translates."""
     record = require_record(layout)

@@ -53,7 +53,7 @@ def make_scheduled_backup(layout: Layout, now_s: float) -> None:
     backup.report_saved()
 
 
-def _write_what_fits(backup: Backup, archive: Path, generations: "_Generations") -> None:
+def _write_what_fits(backup: Backup, archive: Path, generations: _Generations) -> None:
     """Write the backup, and after each attempt that is too large, leave out more volumes. Only an attempt shows how far
     the data can be compressed, and how much of it changes meanwhile."""
     volumes, budget_bytes = backup.volumes, generations.single_limit_bytes()

@@ -12,7 +12,6 @@ from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
 
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds.core import NODE
@@ -43,7 +42,6 @@ TAKEN_UP_S = CHECK_INTERVAL_S + 2.0
 LOCAL_TIMEOUT_S = 120.0
 CONTROL_PLANE_TIMEOUT_S = 600.0
 _POLL_S = 0.5
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -141,7 +139,7 @@ async def take_lead(client: Client, layout: Layout, record: ClusterRecord, clock
     return await _locked(layout, CARotation(layout.pki, clock).stages)
 
 
-async def _locked(layout: Layout, act: Callable[[], T]) -> T:
+async def _locked[T](layout: Layout, act: Callable[[], T]) -> T:
     def run() -> T:
         with changing_cas(layout.pki):
             return act()
@@ -149,7 +147,7 @@ async def _locked(layout: Layout, act: Callable[[], T]) -> T:
     return await asyncio.to_thread(run)  # the lease is renewed meanwhile
 
 
-async def _retrying(request: Callable[[], Awaitable[T]], clock: Clock) -> T:
+async def _retrying[T](request: Callable[[], Awaitable[T]], clock: Clock) -> T:
     """Repeat a request that fails: the API server or etcd may be loading new certificates. Raises CommandError."""
     reported, until_s = False, clock.monotonic() + CONTROL_PLANE_TIMEOUT_S
     while True:

@@ -138,7 +138,7 @@ def _asked(layout: Layout, ask: Callable[[Client], Awaitable[bool]]) -> bool | N
             while True:
                 try:
                     return await ask(client)
-                except (StatusError, Disconnected):
+                except StatusError, Disconnected:
                     if clock.monotonic() > until_s:
                         return None
                 await clock.sleep(_PAUSE_S)

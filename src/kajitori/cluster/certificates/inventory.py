@@ -87,14 +87,14 @@ def _departed(layout: Layout, record: ClusterRecord, path: Path) -> bool:
 def _read(path: Path) -> list[x509.Certificate]:
     try:
         return x509.load_pem_x509_certificates(path.read_bytes())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return []
 
 
 def _signs(found: x509.Certificate) -> bool:
     try:
         return found.extensions.get_extension_for_class(x509.BasicConstraints).value.ca
-    except (x509.ExtensionNotFound, ValueError):
+    except x509.ExtensionNotFound, ValueError:
         return False
 
 

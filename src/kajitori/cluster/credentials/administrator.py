@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.client.http import HttpClient
@@ -12,10 +11,8 @@ from kajitori.cluster.datadir.layout import Layout
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.errors import CommandError
 
-T = TypeVar("T")
 
-
-def ask(layout: Layout, question: Callable[[Client], Awaitable[T]]) -> T:
+def ask[T](layout: Layout, question: Callable[[Client], Awaitable[T]]) -> T:
     """The response to the request. Raises NotFound, and CommandError for every other failure."""
 
     async def respond() -> T:

@@ -34,7 +34,7 @@ class LocalAddress:
 def _ask_ip(*arguments: str) -> list[dict[str, Any]]:
     try:
         printed = subprocess.run(("ip", "-json", *arguments), capture_output=True, timeout=10, check=True).stdout
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return []
     return list(json.loads(printed or b"[]"))
 

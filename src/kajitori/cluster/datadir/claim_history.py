@@ -26,7 +26,7 @@ def read_history(directory: Path) -> list[Binding]:
         return []
     try:
         return decode_history(json.loads((directory / CLAIM_HISTORY).read_bytes()))
-    except (FileNotFoundError, NotADirectoryError, ValueError):
+    except FileNotFoundError, NotADirectoryError, ValueError:
         return []
 
 

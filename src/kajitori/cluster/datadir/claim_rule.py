@@ -41,7 +41,7 @@ class Binding:
     def key(self) -> tuple[str, str, str]:
         return self.claim, self.claim_uid, self.directory
 
-    def is_same(self, other: "Binding") -> bool:
+    def is_same(self, other: Binding) -> bool:
         return self.key == other.key
 
 

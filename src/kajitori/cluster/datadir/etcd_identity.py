@@ -49,7 +49,7 @@ def read_identity(layout: Layout) -> Identity:
     journal_uid = _uid_in_journal(layout)
     try:
         stored = Identity(**json.loads(layout.etcd_identity.read_bytes()))
-    except (FileNotFoundError, ValueError, TypeError):
+    except FileNotFoundError, ValueError, TypeError:
         stored = Identity(journal_uid)
     return replace(stored, reached=max(stored.reached, reached_revision(layout)), journal_uid=journal_uid)
 

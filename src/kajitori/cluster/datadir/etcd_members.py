@@ -9,6 +9,6 @@ def other_members(layout: Layout) -> list[str]:
     """Return the client addresses of the members on other servers."""
     try:
         members = json.loads(layout.etcd.members.read_text())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return []
     return [each for each in members if isinstance(each, str)]

@@ -41,7 +41,7 @@ class KnownServers:
         began_s = self._clock.monotonic()
         try:
             status, _, _ = await within(self._clock, limit_s, self._client(server).raw("GET", READY))
-        except (TimeoutError, Disconnected):
+        except TimeoutError, Disconnected:
             return False
         self._usual_s = max(self._clock.monotonic() - began_s, FADING * self._usual_s)
         return status < 500
@@ -71,7 +71,7 @@ def read_servers(path: Path) -> tuple[str, ...]:
     """The remembered servers; none when the file is missing or broken."""
     try:
         found = json.loads(path.read_text())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ()
     if not isinstance(found, list):
         return ()

@@ -198,7 +198,7 @@ def _holder(path: Path) -> str | None:
     """The note of the lock's holder; None when the lock is free."""
     try:
         descriptor = os.open(path, os.O_RDONLY)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     except PermissionError as error:
         raise CommandError(f"{path} belongs to another user: run this as root (sudo)") from error

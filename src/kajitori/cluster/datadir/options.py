@@ -7,12 +7,10 @@ One field of `ClusterOptions` declares an option with its type, default, scope a
 from collections.abc import Iterable
 from dataclasses import dataclass, field, fields, replace
 from enum import Flag, auto
-from typing import Any, TypeVar
+from typing import Any
 
 from kajitori.configuration.option import Kind, Option
 from kajitori.upstream.release import RELEASE, RELEASES
-
-T = TypeVar("T")
 
 DISABLEABLE = ("scheduler", "controllers", "dns", "ingress", "proxy", "cni", "forwarding", "network-log")
 STORES = ("sqlite", "etcd", "memory")
@@ -33,7 +31,7 @@ class Scope(Flag):
     """It describes this machine, so `restore` keeps the present value."""
 
 
-def _option(default: T, scope: Scope, help_text: str, kind: Kind = "text", section: str = CLUSTER, **more: Any) -> T:
+def _option[T](default: T, scope: Scope, help_text: str, kind: Kind = "text", section: str = CLUSTER, **more: Any) -> T:
     shown = str(default).lower() if isinstance(default, bool) else "" if default in ("", ()) else str(default)
     option = Option("", help_text, kind, default=more.pop("shown_default", shown), **more)
     return field(default=default, metadata={"scope": scope, "option": option, "section": section})

@@ -61,7 +61,7 @@ class BrokenRecord(CommandError):
 class UnfinishedRestore(BrokenRecord):
     """A restore has begun to replace the cluster's files. `record` applies when `moves` are complete."""
 
-    def __init__(self, layout: Layout, record: "ClusterRecord", moves: Moves) -> None:
+    def __init__(self, layout: Layout, record: ClusterRecord, moves: Moves) -> None:
         super().__init__(f"a restore in {layout.root} has not finished: `{up_command(layout.root)}` completes it")
         self.record = record
         self.moves = moves
@@ -107,10 +107,10 @@ class ClusterRecord(ClusterOptions):
         """The address at which other machines reach this one (see `node_ip.py`); empty without nodes or a network."""
         return self.machine_ip or self.first_server_ip
 
-    def with_address(self, address: str) -> "ClusterRecord":
+    def with_address(self, address: str) -> ClusterRecord:
         return replace(self, machine_ip=address) if self.role.has_joined else replace(self, first_server_ip=address)
 
-    def with_address_of(self, other: "ClusterRecord") -> "ClusterRecord":
+    def with_address_of(self, other: ClusterRecord) -> ClusterRecord:
         """This record with the address and the interfaces of the other."""
         moved = self.with_address(other.address)
         return replace(moved, interface=other.interface, left_interface=other.left_interface)
@@ -170,16 +170,16 @@ class ClusterRecord(ClusterOptions):
     def node_names(self) -> tuple[str, ...]:
         return tuple(map(self.name_of, self.node_numbers))
 
-    def with_nodes(self, nodes: int) -> "ClusterRecord":
+    def with_nodes(self, nodes: int) -> ClusterRecord:
         """Change the number of nodes: new ones get the lowest free numbers; those with the highest leave first."""
         numbers = self.node_numbers
         free = (number for number in count(1) if number not in numbers)
         return self._numbered((*numbers[:nodes], *islice(free, max(0, nodes - len(numbers)))))
 
-    def without_node(self, name: str) -> "ClusterRecord":
+    def without_node(self, name: str) -> ClusterRecord:
         return self._numbered(number for number in self.node_numbers if self.name_of(number) != name)
 
-    def _numbered(self, numbers: Iterable[int]) -> "ClusterRecord":
+    def _numbered(self, numbers: Iterable[int]) -> ClusterRecord:
         kept = set(numbers)
         vacant = tuple(number for number in range(1, max(kept, default=0)) if number not in kept)
         return replace(self, nodes=len(kept), vacant=vacant)
@@ -242,7 +242,7 @@ def read_record(layout: Layout) -> ClusterRecord | None:
     """The record, or None without a cluster. Raises CommandError for another version's record, and BrokenRecord."""
     try:
         document: Any = json.loads(layout.record.read_text())
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     except PermissionError as error:
         raise CommandError(f"{layout.record} belongs to another user: run this as root (sudo)") from error

@@ -97,7 +97,7 @@ class SandboxLayout:
         """Those of the last run if the sandbox was killed."""
         try:
             return [Forward(**each) for each in json.loads(self.ports.read_text())]
-        except (OSError, ValueError, TypeError):
+        except OSError, ValueError, TypeError:
             return []
 
     def reachable(self, path: Path) -> Path:

@@ -13,7 +13,7 @@ def read_space_limit(layout: Layout) -> SpaceLimit:
     """Return the default until a node has started."""
     try:
         return SpaceLimit(**json.loads(layout.space_limit.read_bytes()))
-    except (OSError, ValueError, TypeError):
+    except OSError, ValueError, TypeError:
         return SpaceLimit()
 
 

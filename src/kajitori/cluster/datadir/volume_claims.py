@@ -24,7 +24,7 @@ def read_claims(directory: Path) -> dict[str, str]:
     """Return the claims of a copy of the volumes; none if their file is missing or damaged."""
     try:
         return decode_claims(json.loads((directory / VOLUME_CLAIMS).read_bytes()))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return {}
 
 

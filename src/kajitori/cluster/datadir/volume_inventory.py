@@ -95,7 +95,7 @@ def read_volume_list(layout: Layout) -> list[VolumeObject]:
             VolumeObject(each["path"], each["claim"], each["has_data"])
             for each in json.loads(layout.volume_list.read_bytes())
         ]
-    except (FileNotFoundError, ValueError, TypeError, KeyError):
+    except FileNotFoundError, ValueError, TypeError, KeyError:
         return []
 
 

@@ -34,7 +34,7 @@ class Mark:
     has_history: bool = False
     """Whether the history of claims beside the mark is complete."""
 
-    def is_after(self, other: "Mark") -> bool:
+    def is_after(self, other: Mark) -> bool:
         return self.previous_id == other.id or (self.branch == other.branch and self.generation > other.generation)
 
     def describe_age(self) -> str:
@@ -96,7 +96,7 @@ def read_mark(directory: Path) -> MarkFile | None:
         with (directory / VOLUME_MARK).open("rb") as file:
             mark, status = decode_mark(file.read()), os.fstat(file.fileno())
             return mark and replace(mark, inode=identify_file(file.fileno()), changed_ns=status.st_ctime_ns)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
 
 
@@ -142,7 +142,7 @@ def decode_mark(content: bytes | str) -> Expected | None:
     try:
         document = json.loads(content)
         values = {each.name: document.get(each.name, each.default) for each in fields(Expected)}
-    except (ValueError, AttributeError):
+    except ValueError, AttributeError:
         return None
     is_valid = all(isinstance(values[each.name], type(each.default)) for each in fields(Expected))
     return Expected(**values) if is_valid and values["id"] else None

@@ -212,5 +212,5 @@ def read_record(line: bytes) -> tuple[int, str]:
         found: dict[str, Any] = json.loads(line)
         fields = " ".join(f"{name}={value}" for name, value in found.items() if name not in _DULL)
         return _LEVELS.get(found["level"], logging.ERROR), f"{found['msg']} {fields}".strip()
-    except (ValueError, KeyError, TypeError, AttributeError):
+    except ValueError, KeyError, TypeError, AttributeError:
         return logging.ERROR, line.decode(errors="replace").strip()

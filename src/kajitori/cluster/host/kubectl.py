@@ -58,6 +58,6 @@ def kubectl_completions(kubeconfigs: Sequence[Path], arguments: Sequence[str]) -
         command = [str(kubectl_path()), "__completeNoDesc", *arguments]
         environment = _environment(kubeconfigs)
         printed = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=5).stdout
-    except (CommandError, OSError, subprocess.SubprocessError):
+    except CommandError, OSError, subprocess.SubprocessError:
         return []
     return printed.splitlines()[:-1]  # the last line is a directive for the shell

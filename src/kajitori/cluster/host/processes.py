@@ -153,7 +153,7 @@ def read_state(layout: Layout, component: str) -> ComponentState | None:
             found.get("last_stall", ""),
             bool(found.get("is_held")),
         )
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         return None
 
 

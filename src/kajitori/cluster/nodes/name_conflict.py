@@ -40,7 +40,7 @@ async def reject_namesake(client: Client, name: str, address: str, clock: Clock)
         before = await _lease(client, name, clock)
         await clock.sleep(RENEWED_WITHIN_S)
         renewed = (await _lease(client, name, clock))["spec"] != before["spec"]
-    except (StatusError, Disconnected, TimeoutError):
+    except StatusError, Disconnected, TimeoutError:
         return  # Without a response a node continues with what it has.
     if renewed:
         raise CommandError(

@@ -93,7 +93,7 @@ async def _shut_down(busy: list[HostNode], limit_s: float, clock: Clock) -> None
         _report(f"killed after the grace period: {killed}")
 
 
-async def _report_waiting(state: "ShutdownProgress", clock: Clock) -> None:
+async def _report_waiting(state: ShutdownProgress, clock: Clock) -> None:
     await clock.sleep(FIRST_REPORT_S)
     while True:
         left_s = {name: max(end_s - clock.monotonic(), 0) for name, end_s in state.stopping.items()}

@@ -114,5 +114,5 @@ async def _evict(client: Client, pod: Object) -> None:
     eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name, "namespace": namespace}}
     try:
         await client.create(POD, eviction, namespace, name=name, subresource="eviction")
-    except (NotFound, TooManyRequests):
+    except NotFound, TooManyRequests:
         return  # It has gone, or a disruption budget wants it for now.

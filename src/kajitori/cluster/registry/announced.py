@@ -27,7 +27,7 @@ def _is_listening(host: str, new_socket: Callable[[int, int], socket.socket]) ->
     try:
         ports = [url.port] if url.port else [443, 80]
         found = [each for port in ports for each in socket.getaddrinfo(url.hostname, port, type=socket.SOCK_STREAM)]
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
     for family, kind, _, _, address in found:
         with suppress(OSError), new_socket(family, kind) as probe:

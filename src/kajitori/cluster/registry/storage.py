@@ -87,5 +87,5 @@ def _read_variants(files: RegistryLayout, digest: str) -> tuple[str, ...]:
     blob = _repositories(files).with_name("blobs") / algorithm / number[:2] / number / "data"
     try:
         return tuple(each["digest"] for each in json.loads(blob.read_bytes()).get("manifests") or ())
-    except (FileNotFoundError, ValueError):  # a damaged image can still be removed
+    except FileNotFoundError, ValueError:  # a damaged image can still be removed
         return ()

@@ -29,7 +29,7 @@ def connect(files: SandboxLayout) -> socket.socket | None:
     try:
         with short_path(files.socket) as path:
             connection.connect(path)
-    except (FileNotFoundError, ConnectionRefusedError):
+    except FileNotFoundError, ConnectionRefusedError:
         connection.close()
         return None
     return connection

@@ -18,7 +18,7 @@ def respond_locally(query: bytes) -> bytes | None:
     try:
         response = dns.message.make_response(dns.message.from_wire(query), recursion_available=True)
         (question,) = response.question
-    except (dns.exception.DNSException, ValueError):
+    except dns.exception.DNSException, ValueError:
         return None
     name = question.name.to_text(omit_final_dot=True).lower()
     if name != HOST_NAME and name.rpartition(".")[2] != "localhost":

@@ -43,5 +43,5 @@ class PortChoices:
 def _read(file: Path) -> _Choices:
     try:
         return {(name, protocol): int(port) for name, protocol, port in json.loads(file.read_bytes())}
-    except (OSError, ValueError, TypeError):
+    except OSError, ValueError, TypeError:
         return {}

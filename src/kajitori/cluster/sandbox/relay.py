@@ -37,7 +37,7 @@ class Tasks:
         self.running.add(task := asyncio.create_task(work))
         task.add_done_callback(self.running.discard)
 
-    def __enter__(self) -> "Tasks":
+    def __enter__(self) -> Tasks:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -11,13 +11,10 @@ from concurrent.futures import Executor
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 
 from kajitori.cluster.sandbox.local_names import respond_locally
 from kajitori.cluster.sandbox.network import ADDRESS, redirect
 from kajitori.cluster.sandbox.relay import Tasks, connected, relay_tcp
-
-T = TypeVar("T")
 
 RESOLV_CONF = Path("/etc/resolv.conf")
 ADDRESSES = ("10.0.2.3", "10.0.2.4", "10.0.2.5")
@@ -79,7 +76,7 @@ class Resolvers:
                 with suppress(OSError):
                     self.update()
 
-    async def _try_from(self, index: int, attempt: Callable[[str], Awaitable[T]]) -> T:
+    async def _try_from[T](self, index: int, attempt: Callable[[str], Awaitable[T]]) -> T:
         """The client would not see that a resolver is unreachable, so the next one takes its place. Raises OSError."""
         *first, last = self._servers[index:] + self._servers[:index]
         async with asyncio.timeout(_TIMEOUT_S):

@@ -32,7 +32,7 @@ class Heartbeat:
         self._discard_stacks()
 
     @classmethod
-    def create(cls, suspects: Mapping[str, float] | None = None) -> "Heartbeat | None":
+    def create(cls, suspects: Mapping[str, float] | None = None) -> Heartbeat | None:
         """Create one for a child. Returns None on failure, which must not keep the child from starting."""
         try:
             with ExitStack() as on_failure:
@@ -47,7 +47,7 @@ class Heartbeat:
         return heartbeat
 
     @classmethod
-    def inherit(cls) -> "Heartbeat | None":
+    def inherit(cls) -> Heartbeat | None:
         """Take the one that the parent has passed, if any, and beat once."""
         if not (variable := os.environ.pop(HEARTBEAT, "")):
             return None

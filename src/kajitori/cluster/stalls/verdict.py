@@ -48,7 +48,7 @@ class Silence:
     label: str = ""
     """The last object that the process was seen working on."""
 
-    def extend(self, usage: Usage | None, label: str) -> "Silence":
+    def extend(self, usage: Usage | None, label: str) -> Silence:
         """Return the silence after one more check without a heartbeat."""
         cause, charge_s = _judge(self.usage, usage)
         return Silence(self.length_s + CHECK_S, self.charged_s + charge_s, cause, usage, label or self.label)

@@ -96,7 +96,7 @@ def fork_command(
             os.set_inheritable(descriptor, True)
             os.environ[variable] = str(descriptor)
         become(command, after)
-    except (Exception, KeyboardInterrupt):
+    except Exception, KeyboardInterrupt:
         sys.excepthook(*sys.exc_info())
         sys.exit(1)
 

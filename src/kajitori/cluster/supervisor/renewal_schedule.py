@@ -79,7 +79,7 @@ async def renew_in_process(layout: Layout, clock: Clock, restart: Callable[[str]
             logger.info("restarting %s for new certificates or a new IP address", name)
             await restart(name)
         return float(found["due_s"])
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         reason = errors.decode(errors="replace").strip() or f"exit code {process.returncode}"
         logger.error("certificate renewal failed and will be retried: %s", reason)
         return clock.now() + TRIED_AGAIN_S

@@ -72,7 +72,7 @@ class HorizontalPodAutoscalerController(Controller):
         self._metrics.count(key, round_.status.get("desiredReplicas", 0), round_.change, failed=round_.failed)
         return self.settings.period_s
 
-    async def _autoscale(self, key: ObjectKey, round_: "_Round") -> None:
+    async def _autoscale(self, key: ObjectKey, round_: _Round) -> None:
         """Read the target's scale, compute the desired size, and resize the target.
 
         Raises _SyncAborted on a failure.
@@ -110,7 +110,7 @@ class HorizontalPodAutoscalerController(Controller):
             raise LookupError(f'no matches for kind "{reference["kind"]}" in group "{group}"')
         return resource, await self.client.get(resource, reference["name"], namespace, subresource="scale")
 
-    async def _decide(self, key: ObjectKey, round_: "_Round", scale: Object, memory: ScalingHistory) -> tuple[int, str]:
+    async def _decide(self, key: ObjectKey, round_: _Round, scale: Object, memory: ScalingHistory) -> tuple[int, str]:
         """Return the number of replicas that the target should have, and the reason for the event if that changes."""
         current = round_.status["currentReplicas"]
         # A target that a user has scaled to zero stays stopped.
@@ -128,7 +128,7 @@ class HorizontalPodAutoscalerController(Controller):
         round_.condition("ScalingLimited", decision.is_limited, *decision.limited)
         return decision.replicas, f"{best.name} above target" if proposed > current else "All metrics below target"
 
-    async def _measure(self, key: ObjectKey, round_: "_Round", scale: Object) -> Measured:
+    async def _measure(self, key: ObjectKey, round_: _Round, scale: Object) -> Measured:
         """Read all metrics, and return the one that asks for the most replicas.
 
         Raises _SyncAborted if no metric can be read, or if one fails and the others ask for a scale-down.
@@ -154,7 +154,7 @@ class HorizontalPodAutoscalerController(Controller):
         round_.condition("ScalingActive", True, "ValidMetricFound", message)
         return best
 
-    def _build_query(self, key: ObjectKey, round_: "_Round", scale: Object) -> MetricQuery:
+    def _build_query(self, key: ObjectKey, round_: _Round, scale: Object) -> MetricQuery:
         """Find the target's pods, and return the query for their metrics.
 
         Raises _SyncAborted if the target has no valid selector, or if another autoscaler controls some of the pods.
@@ -187,7 +187,7 @@ class HorizontalPodAutoscalerController(Controller):
         )
         return MetricQuery(key.namespace, text, int(status_of(scale).get("replicas") or 0), inputs)
 
-    async def _resize(self, round_: "_Round", resource: Resource, scale: Object, wanted: int, why: str) -> None:
+    async def _resize(self, round_: _Round, resource: Resource, scale: Object, wanted: int, why: str) -> None:
         """Set the target's replicas to `wanted`, and retry after conflicts.
 
         `why` is the reason for the event. Raises _SyncAborted if the write fails.

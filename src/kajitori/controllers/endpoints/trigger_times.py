@@ -25,7 +25,7 @@ class TriggerTime:
         """Forget a pod."""
         self._changed_at.pop(name, None)
 
-    def take(self, service: Object, before: "TriggerTime | None") -> str:
+    def take(self, service: Object, before: TriggerTime | None) -> str:
         """Return the time of the earliest readiness change since the last call, and reset it; "" if there was none.
 
         `before` is the TriggerTime of the Service's previous reconciliation. If there is none, the Service's creation

@@ -28,7 +28,7 @@ class Failures:
     """The uids of the pods in the last update. The Job's status does not record every pod that has ended, so such a
     pod comes again in each round until its finalizer is removed."""
 
-    def after(self, succeeded: Sequence[Object], failed: Sequence[Object]) -> "Failures":
+    def after(self, succeeded: Sequence[Object], failed: Sequence[Object]) -> Failures:
         """Return the record updated with pods that have ended, except those that the last update had too.
 
         A success resets the count to the later failures.

@@ -70,7 +70,7 @@ class NodeIpamController(Controller):
         self.nodes = context.informer(NODE)
         self.events = context.recorder("cidrAllocator")
         settings = context.settings
-        self._ranges = tuple(map(Ranges, settings.pod_cidrs, settings.node_prefix_lengths))
+        self._ranges = tuple(map(Ranges, settings.pod_cidrs, settings.node_prefix_lengths, strict=False))
         self._waiting: dict[ObjectKey, None] = {}
         """Nodes that wait because no network was free."""
 

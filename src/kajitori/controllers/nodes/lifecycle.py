@@ -200,7 +200,7 @@ class NodeLifecycleController(Controller):
             await self.client.get(NODE, name)
         except NotFound:
             return
-        except (StatusError, Disconnected):
+        except StatusError, Disconnected:
             self._seen_s = dict.fromkeys(self._seen_s, self.clock.monotonic())
             raise
 

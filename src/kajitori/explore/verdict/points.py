@@ -59,13 +59,13 @@ class Write:
         """The resource without its subresource."""
         return self.resource.partition("/")[0]
 
-    def with_any_name(self) -> "Write":
+    def with_any_name(self) -> Write:
         return replace(self, name=ANY_NAME)
 
-    def without_times(self) -> "Write":
+    def without_times(self) -> Write:
         return replace(self, name=mask_times_in_name(self.name))
 
-    def list_patterns(self) -> set["Write"]:
+    def list_patterns(self) -> set[Write]:
         """The forms in which a fault point may name this write."""
         return {self, self.without_times(), self.with_any_name()}
 

@@ -29,7 +29,7 @@ class Usage:
     used: set[Permission] = field(default_factory=set)
     denied: set[str] = field(default_factory=set)
 
-    def add(self, other: "Usage") -> None:
+    def add(self, other: Usage) -> None:
         self.granted |= other.granted
         self.used |= other.used
         self.denied |= other.denied

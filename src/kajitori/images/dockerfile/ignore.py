@@ -24,7 +24,7 @@ class Pattern:
     matches: Callable[[str], bool]
 
     @classmethod
-    def of(cls, written: str) -> "Pattern":
+    def of(cls, written: str) -> Pattern:
         """Raises Rejected."""
         written = clean(written.strip())
         if not (text := written.removeprefix("!")):

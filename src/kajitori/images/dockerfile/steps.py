@@ -19,7 +19,7 @@ class Mount:
     kind: str
     target: str
     """Absolute. A secret that is only a variable has none."""
-    origin: "Stage | None"
+    origin: Stage | None
     """The stage or image of `from`."""
     is_writable: bool
     options: dict[str, str]
@@ -49,7 +49,7 @@ class Copy:
     """The names and contents of heredocs."""
     destination: str
     """Absolute. It ends with a slash if it was written as a directory."""
-    origin: "Stage | None"
+    origin: Stage | None
     chown: str
     chmod: str
     checksum: str
@@ -71,7 +71,7 @@ Step = Run | Copy | MakeDirectory
 
 @dataclass(eq=False, slots=True)
 class Stage:
-    base: "Stage | Image | None"
+    base: Stage | Image | None
     """None is `scratch`."""
     document: Object
     """The fields of the configuration blob that do not depend on layers: `config`, `author` and the platform."""

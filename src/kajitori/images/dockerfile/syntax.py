@@ -114,7 +114,7 @@ def json_list(arguments: str) -> list[str] | None:
     """The arguments of the exec form; None for the shell form."""
     try:
         found = json.loads(arguments) if arguments.startswith("[") else None
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     return found if found is not None and all(isinstance(each, str) for each in found) else None
 

@@ -3,9 +3,7 @@
 import asyncio
 import sys
 from collections.abc import Coroutine
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 if sys.platform == "win32":
     _PEER_IS_GONE = (59, 64, 1236, 10053, 10054)
@@ -25,7 +23,7 @@ if sys.platform == "win32":
                     if error.winerror not in _PEER_IS_GONE:
                         raise
 
-    def run(main: Coroutine[Any, Any, T]) -> T:
+    def run[T](main: Coroutine[Any, Any, T]) -> T:
         with asyncio.Runner(loop_factory=lambda: asyncio.ProactorEventLoop(_Proactor())) as runner:
             return runner.run(main)
 
@@ -47,6 +45,6 @@ else:
         loop.set_exception_handler(_report_error)
         return loop
 
-    def run(main: Coroutine[Any, Any, T]) -> T:
+    def run[T](main: Coroutine[Any, Any, T]) -> T:
         """Like `asyncio.run`."""
         return uvloop.run(main, loop_factory=_new_loop)

@@ -4,9 +4,7 @@ import asyncio
 import errno
 import time
 from collections.abc import Callable
-from typing import Any, NoReturn, TypeVar
-
-T = TypeVar("T")
+from typing import Any, NoReturn
 
 TURN_S = 0.02
 """The longest run of callbacks before the host gets its turn, for example to deliver a message."""
@@ -56,7 +54,7 @@ class HostedLoop(asyncio.BaseEventLoop):
     def _write_to_self(self) -> None:
         """No other thread can wake the loop."""
 
-    def run_in_executor(self, executor: object, func: Callable[..., T], *args: Any) -> asyncio.Future[T]:  # type: ignore[override]
+    def run_in_executor[T](self, executor: object, func: Callable[..., T], *args: Any) -> asyncio.Future[T]:  # type: ignore[override]
         future: asyncio.Future[T] = self.create_future()
         try:
             future.set_result(func(*args))

@@ -29,7 +29,7 @@ def start_time(pid: int) -> int | None:
     if sys.platform == "linux":
         try:
             stat = Path(f"/proc/{pid}/stat").read_text()
-        except (FileNotFoundError, ProcessLookupError):
+        except FileNotFoundError, ProcessLookupError:
             return None
         fields = stat.rpartition(")")[2].split()
         has_ended = fields[0] in "ZX" and int(fields[17]) <= 1

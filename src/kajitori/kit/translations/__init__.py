@@ -40,10 +40,10 @@ class Message(str):
         """So `str(error)` is still a message if the error was raised with one."""
         return self
 
-    def __add__(self, other: str) -> "Message":
+    def __add__(self, other: str) -> Message:
         return Message("{first}{second}", first=self, second=other)
 
-    def __radd__(self, other: str) -> "Message":
+    def __radd__(self, other: str) -> Message:
         return Message("{first}{second}", first=other, second=self)
 
 

@@ -60,5 +60,5 @@ class Attachments:
     async def _attachment(self, volume: VolumeId) -> Object | None:
         try:
             return await self._client.get(VOLUME_ATTACHMENT, volume.attachment_name(self._node_name))
-        except (NotFound, Forbidden):  # The node authorizer forbids reading an attachment that does not exist.
+        except NotFound, Forbidden:  # The node authorizer forbids reading an attachment that does not exist.
             return None

@@ -29,7 +29,7 @@ def read_topology() -> Topology:
         try:
             socket = int((directory / "topology/physical_package_id").read_text())
             core = min(parse_cpus((directory / "topology/thread_siblings_list").read_text()))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             socket, core = 0, cpu
         found[cpu] = Position(socket, numa_node, core)
     return found

@@ -12,7 +12,7 @@ from kajitori.api.validation.resources import is_extended
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.devices.checkpoint import Checkpoint
 from kajitori.kubelet.devices.edits import DeviceProblem
-from kajitori.kubelet.plugins.interface import CallFailed, Plugin, PluginRejected, Response
+from kajitori.kubelet.plugins.interface import CallFailed, Plugin, PluginRejected
 
 logger = logging.getLogger(__name__)
 
@@ -39,7 +39,7 @@ class PluginResource:
     has_preference: bool = False
     task: asyncio.Task[None] | None = None
 
-    async def call(
+    async def call[Response](
         self, method: str, request: Any, response: type[Response], timeout_s: float = CALL_TIMEOUT_S
     ) -> Response:
         """Raises CallFailed."""

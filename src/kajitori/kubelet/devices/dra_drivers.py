@@ -13,7 +13,7 @@ from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, Timer
 from kajitori.kubelet.devices.edits import DeviceProblem
-from kajitori.kubelet.plugins.interface import CallFailed, Plugin, PluginRejected, Response
+from kajitori.kubelet.plugins.interface import CallFailed, Plugin, PluginRejected
 
 logger = logging.getLogger(__name__)
 
@@ -82,7 +82,7 @@ class DraDrivers:
             raise DeviceProblem(f"DRA driver {driver} is not registered")
         return instance
 
-    async def call(self, driver: str, method: str, request: Any, response: type[Response]) -> Response:
+    async def call[Response](self, driver: str, method: str, request: Any, response: type[Response]) -> Response:
         """Raises DeviceProblem."""
         instance = self._required(driver)
         try:

@@ -306,7 +306,7 @@ class Images:
             raise RuntimeFailure("pull QPS exceeded")
         await self._runtime.pull_image(name, credential)
 
-    def _in_backoff(self, image: str, failed: "_Failure", left_s: float, record_event: RecordEvent) -> ImageProblem:
+    def _in_backoff(self, image: str, failed: _Failure, left_s: float, record_event: RecordEvent) -> ImageProblem:
         message = f'Back-off pulling image "{image}"'
         record_event("Normal", "BackOff", message)
         record_event("Warning", "Failed", "Error: ImagePullBackOff")

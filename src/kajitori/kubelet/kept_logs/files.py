@@ -60,7 +60,7 @@ def find_logs(root: Path) -> Iterator[KeptLog]:
             header = file.readline()
         try:
             log = KeptLog(**orjson.loads(header))
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             log = None
         if log is None or log.file_name != path.name:
             logger.warning("deleting the unfinished log %s", path)

@@ -31,7 +31,7 @@ class DirectorySize(NamedTuple):
     """Otherwise, the directory has at least this size."""
 
 
-def count_in_slices(root: Path) -> Generator[DirectorySize, None, None]:
+def count_in_slices(root: Path) -> Generator[DirectorySize]:
     """Yield the total so far after each slice. A file with several names counts once, and other file systems not at
     all. A missing directory is empty."""
     size_bytes = inodes = entries = 0
@@ -60,7 +60,7 @@ def count_in_slices(root: Path) -> Generator[DirectorySize, None, None]:
         yield DirectorySize(size_bytes, inodes, is_whole=True)
 
 
-def _read_entries(directory: int) -> Generator[tuple[str, os.stat_result], None, None]:
+def _read_entries(directory: int) -> Generator[tuple[str, os.stat_result]]:
     with suppress(OSError), os.scandir(directory) as entries:
         for entry in entries:
             try:

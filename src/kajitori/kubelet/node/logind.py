@@ -97,7 +97,7 @@ def announced(line: bytes) -> bool | None:
     try:
         message = json.loads(line)
         return bool(message["payload"]["data"][0]) if message["member"] == "PrepareForShutdown" else None
-    except (ValueError, KeyError, TypeError, IndexError):
+    except ValueError, KeyError, TypeError, IndexError:
         return None
 
 

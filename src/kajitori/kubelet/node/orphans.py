@@ -89,7 +89,7 @@ def pod_of_sandbox(sandbox: SandboxRecord) -> Object:
     try:
         pod: Any = json.loads(sandbox.annotations[labels.POD_MANIFEST])
         return {**pod, "metadata": dict(pod["metadata"]), "spec": {"containers": [], **pod["spec"]}}
-    except (KeyError, ValueError, TypeError):
+    except KeyError, ValueError, TypeError:
         return _bare_pod(sandbox.namespace, sandbox.name, sandbox.uid)
 
 

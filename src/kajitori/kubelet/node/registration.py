@@ -128,7 +128,7 @@ class NodeRegistration:
         status["allocatable"] |= self._plugins.allocatable()
         return status
 
-    async def _observe(self) -> "_Seen":
+    async def _observe(self) -> _Seen:
         health, version, images = await asyncio.gather(
             self._runtime.health(), self._runtime.version(), self._runtime.images()
         )

@@ -3,11 +3,9 @@
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 CSI_PLUGIN, DRA_PLUGIN, DEVICE_PLUGIN = "CSIPlugin", "DRAPlugin", "DevicePlugin"
-
-Response = TypeVar("Response")
 
 
 class CallFailed(Exception):
@@ -26,10 +24,10 @@ class PluginRejected(Exception):
 class Endpoint(Protocol):
     """A plugin's gRPC server. `method` is a full path such as `/csi.v1.Node/NodeGetInfo`."""
 
-    async def call(self, method: str, request: Any, response: type[Response], timeout_s: float) -> Response:
+    async def call[Response](self, method: str, request: Any, response: type[Response], timeout_s: float) -> Response:
         """Raises CallFailed."""
 
-    def stream(self, method: str, request: Any, response: type[Response]) -> AsyncIterator[Response]:
+    def stream[Response](self, method: str, request: Any, response: type[Response]) -> AsyncIterator[Response]:
         """The messages of a server-side stream. Raises CallFailed."""
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from kajitori.kit.rpc import Channel, RpcError, parse
-from kajitori.kubelet.plugins.interface import CallFailed, Response
+from kajitori.kubelet.plugins.interface import CallFailed
 
 
 class SocketEndpoint:
@@ -16,12 +16,12 @@ class SocketEndpoint:
     def __init__(self, path: Path) -> None:
         self.path = path
 
-    async def call(self, method: str, request: Any, response: type[Response], timeout_s: float) -> Response:
+    async def call[Response](self, method: str, request: Any, response: type[Response], timeout_s: float) -> Response:
         async with self._channel() as channel:
             result: Response = parse(response, await channel.call(method, request.SerializeToString(), timeout_s))
             return result
 
-    async def stream(self, method: str, request: Any, response: type[Response]) -> AsyncIterator[Response]:
+    async def stream[Response](self, method: str, request: Any, response: type[Response]) -> AsyncIterator[Response]:
         async with self._channel() as channel:
             async for message in channel.stream(method, request.SerializeToString()):
                 yield parse(response, message)

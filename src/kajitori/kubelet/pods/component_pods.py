@@ -69,7 +69,7 @@ class MirroredComponent:
     name: str
     process: str
     observe: Callable[[], Run]
-    read_log: Callable[[LogQuery], AsyncGenerator[list[LogEntry], None]]
+    read_log: Callable[[LogQuery], AsyncGenerator[list[LogEntry]]]
     metrics_port: int = 0
     """The port at which Prometheus is asked to scrape the node; 0 for none."""
 

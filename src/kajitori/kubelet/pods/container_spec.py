@@ -4,7 +4,6 @@ import hashlib
 import json
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
-from typing import TypeVar
 
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.api.objects.pods import ContainerKind
@@ -21,8 +20,6 @@ from kajitori.kubelet.runtime.interface import (
     Resources,
     Security,
 )
-
-Placed = TypeVar("Placed", Mount, Device)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -63,7 +60,7 @@ def log_path(container: str, attempt: int) -> str:
     return f"{container}/{attempt}.log"
 
 
-def _by_path(added: Iterable[Placed], but: Iterable[Placed]) -> list[Placed]:
+def _by_path[Placed: (Mount, Device)](added: Iterable[Placed], but: Iterable[Placed]) -> list[Placed]:
     """Return the `added` mounts or devices, one per container path, without the paths that `but` already uses.
 
     Several allocated devices may add the same path, and the container's own volumes take precedence.

@@ -6,7 +6,7 @@ import secrets
 from collections.abc import Callable, Coroutine
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from kajitori.api.errors import StatusError
 from kajitori.api.kinds.core import CONFIG_MAP, SECRET
@@ -53,7 +53,6 @@ CREATE_RETRY_S = 10.0
 _RESOURCES = {"ConfigMap": CONFIG_MAP, "Secret": SECRET}
 
 RecordEvent = Callable[[str, str, str], None]
-Response = TypeVar("Response")
 
 
 class StartProblem(Exception):
@@ -314,7 +313,7 @@ class ContainerStarter:
         return path
 
 
-async def _finish_despite_cancellation(call: Coroutine[Any, Any, Response]) -> Response:
+async def _finish_despite_cancellation[Response](call: Coroutine[Any, Any, Response]) -> Response:
     """Await a call to the runtime. If the caller is cancelled, let the call finish before passing that on.
 
     Cancelling the call itself would make the runtime kill the container that it is creating or starting.

@@ -107,7 +107,7 @@ class StatusWriter:
             return uid_of(await self._client.get(POD, name_of(pod), namespace_of(pod))) != uid_of(pod)
         except NotFound:
             return True
-        except (StatusError, Disconnected):
+        except StatusError, Disconnected:
             return False
 
 

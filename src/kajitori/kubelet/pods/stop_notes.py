@@ -23,7 +23,7 @@ def read_interrupted(config: KubeletConfig) -> set[str]:
     """The ids that `write_interrupted` has recorded."""
     try:
         return set((config.root_dir / POWER_OFF).read_text().split())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return set()
 
 

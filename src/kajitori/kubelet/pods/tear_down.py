@@ -114,7 +114,7 @@ class TearDownActions:
             await status_written()
             try:
                 await context.client.delete(POD, name_of(pod), namespace_of(pod), grace_period_s=0, uid=state.uid)
-            except (NotFound, Conflict):
+            except NotFound, Conflict:
                 # The pod is gone already. A Conflict means that a new pod has its name.
                 pass
             except (StatusError, Disconnected) as error:

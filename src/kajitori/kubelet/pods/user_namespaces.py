@@ -58,5 +58,5 @@ def _noted(note: Path) -> UserRange | None:
     try:
         (mapping,) = json.loads(note.read_text())["uidMappings"]
         return UserRange(int(mapping["hostId"]), int(mapping["length"]))
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         return None

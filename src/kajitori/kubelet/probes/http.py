@@ -74,7 +74,7 @@ class HttpRequest:
     def url(self) -> str:
         return f"{self.scheme}://{self.address}{self.path}"
 
-    def plain(self) -> "HttpRequest":
+    def plain(self) -> HttpRequest:
         """The same request without TLS, and without credentials that are only for the server behind it."""
         headers = tuple((name, value) for name, value in self.headers if name.lower() != "authorization")
         return replace(self, scheme="http", headers=headers)
@@ -226,7 +226,7 @@ async def get(request: HttpRequest, progress: _Progress | None = None) -> HttpRe
     try:
         writer.write(_head(request))
         return await _respond(reader, progress)
-    except (ValueError, asyncio.LimitOverrunError):
+    except ValueError, asyncio.LimitOverrunError:
         raise BadResponse("net/http: HTTP/1.x transport connection broken: malformed HTTP response") from None
     finally:
         writer.close()
@@ -270,7 +270,7 @@ async def _read_body(reader: asyncio.StreamReader, headers: dict[str, str]) -> N
         else:
             while left > 0 and (data := await reader.read(left)):
                 left -= len(data)
-    except (EOFError, OSError, ValueError):
+    except EOFError, OSError, ValueError:
         raise ProbeError("unexpected EOF", "failure") from None
 
 

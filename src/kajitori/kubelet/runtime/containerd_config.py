@@ -118,7 +118,7 @@ def read_config(config: ContainerdConfig) -> Table:
 
     try:
         return tomllib.loads(config.config_file.read_text())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return {}
 
 

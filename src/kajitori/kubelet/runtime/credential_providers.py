@@ -153,7 +153,7 @@ class CredentialProviders:
         began_s = self._clock.monotonic()
         try:
             response = await _respond(self._programs / provider.name, provider, request, self._clock)
-        except (ProviderFailed, OSError):
+        except ProviderFailed, OSError:
             self._metrics.provider_errors.add(provider.name)
             raise
         finally:

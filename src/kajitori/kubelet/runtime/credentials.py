@@ -96,7 +96,7 @@ def places(text: str, origin: Origin | None, *, old: bool = False) -> Places:
         document: Any = json.loads(text)
         entries: Mapping[str, Any] = document if old else document.get("auths") or {}
         return [(_place(key), _credential(entry or {}, origin)) for key, entry in entries.items()]
-    except (ValueError, AttributeError, TypeError, binascii.Error):
+    except ValueError, AttributeError, TypeError, binascii.Error:
         raise BadCredentials("not a Docker configuration with usernames and passwords") from None
 
 

@@ -25,7 +25,7 @@ def _ask_version(program: str, _file: FileVersion | None) -> tuple[int, int]:
     """The version of the file is part of the cache's key, because a node outlives upgrades of its programs."""
     try:
         output = subprocess.run([program, "--version"], capture_output=True, text=True, timeout=60).stdout
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return UNKNOWN_VERSION
     match = re.search(r"\sv?(\d+)\.(\d+)", output)
     return (int(match[1]), int(match[2])) if match else UNKNOWN_VERSION

@@ -77,7 +77,7 @@ class Containers:
             yield _Container(processes, places)
 
     @asynccontextmanager
-    async def pausing(self, places: Callable[[], Collection[Place]]) -> AsyncIterator["Pause"]:
+    async def pausing(self, places: Callable[[], Collection[Place]]) -> AsyncIterator[Pause]:
         """Yield a pause of the containers that write to these places. It ends with the context or at its deadline."""
 
         def find_writers() -> list[_Process]:

@@ -69,5 +69,5 @@ def _lifetime_s(certificate: Path, now_s: float) -> float:
     """The time until a certificate expires. It is infinite for an unreadable one, which must not fail the scrape."""
     try:
         return x509.load_pem_x509_certificate(certificate.read_bytes()).not_valid_after_utc.timestamp() - now_s
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return math.inf

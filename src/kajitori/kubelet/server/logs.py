@@ -36,7 +36,7 @@ class LogOptions:
     """`stdout` or `stderr`; both when empty."""
 
     @classmethod
-    def of(cls, request: Request, now_s: float) -> "LogOptions":
+    def of(cls, request: Request, now_s: float) -> LogOptions:
         """Raises ValueError."""
         since_s = None
         if seconds := request.value("sinceSeconds"):
@@ -84,7 +84,7 @@ class Renderer:
         return text
 
 
-async def render_log(log: AsyncGenerator[list[LogEntry], None], options: LogOptions) -> AsyncGenerator[bytes, None]:
+async def render_log(log: AsyncGenerator[list[LogEntry]], options: LogOptions) -> AsyncGenerator[bytes]:
     """For a log that is not a file of the runtime."""
     renderer = Renderer(options)
     async with aclosing(log):
@@ -172,7 +172,7 @@ def _watch_or_poll(directory: Path, clock: Clock) -> AbstractContextManager[Dire
 
 async def read_log(
     path: Path, options: LogOptions, is_over: Callable[[], bool], on_change: Subscribe, clock: Clock
-) -> AsyncGenerator[bytes, None]:
+) -> AsyncGenerator[bytes]:
     """`is_over` returns whether the container will write no more; `on_change(wake)` subscribes `wake` to changes of
     that."""
     renderer = Renderer(options)

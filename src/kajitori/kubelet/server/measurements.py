@@ -1,7 +1,5 @@
 """Collects the metrics and statistics of the kubelet API, reading files in threads."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Iterator, Mapping
@@ -117,7 +115,7 @@ class Measurements:
             images = await self._node.runtime.image_disk()
             image_disk = disk_stats(Path(images.path), now_s)
             image_disk |= {"usedBytes": images.used_bytes, "inodesUsed": images.inodes_used}
-        except (RuntimeFailure, OSError):
+        except RuntimeFailure, OSError:
             image_disk = {}
         logs = await self._logs(pods)
         boxes = {uid: worker.state.sandbox for uid, worker in self._node.workers.items()}

@@ -147,7 +147,7 @@ class NodeServer:
             await self._serve(reader, writer)
         except BadMessage as error:
             await send_response(writer, Response(str(error).encode(), status=HTTPStatus.BAD_REQUEST))
-        except (ConnectionError, ssl.SSLError, asyncio.IncompleteReadError):
+        except ConnectionError, ssl.SSLError, asyncio.IncompleteReadError:
             pass
         except Exception:
             logger.exception("a kubelet API request failed")

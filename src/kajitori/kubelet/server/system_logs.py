@@ -44,7 +44,7 @@ def open_log(root: Path, request_path: str) -> Response | BinaryIO:
             return path.open("rb")
     except PermissionError:
         raise Failure(HTTPStatus.FORBIDDEN, "403 Forbidden") from None
-    except (OSError, ValueError):
+    except OSError, ValueError:
         pass
     raise Failure(HTTPStatus.NOT_FOUND, "404 page not found")
 

@@ -38,7 +38,7 @@ def _compare(path: str, origin: int, target: int, since_s: float) -> list[str]:
             return []  # these are not copied
         try:
             copied = _open(stack, path, os.O_PATH | os.O_NOFOLLOW, target)
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             is_equal = False
         else:
             is_equal = stat.S_IFMT(os.fstat(copied).st_mode) == stat.S_IFMT(status.st_mode)

@@ -24,7 +24,7 @@ class JobRecord:
     job: Job
     first_pods: int
     """The number of its pods at its arrival, for which its run time is stated."""
-    open: dict[str, "Record"] = field(default_factory=dict)
+    open: dict[str, Record] = field(default_factory=dict)
     """Its pods that have not ended, by UID."""
     submitted: int = 0
     running: int = 0

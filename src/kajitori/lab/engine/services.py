@@ -34,7 +34,7 @@ class ModelledServices:
         experiment: Experiment,
         policy: Policy,
         workload: Workload,
-        backend: "FastBackend | FullBackend",
+        backend: FastBackend | FullBackend,
         clock: VirtualClock,
         ledger: Ledger,
         seed: int,

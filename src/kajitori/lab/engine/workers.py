@@ -40,7 +40,7 @@ class _Worker:
 
 def run_all(
     experiment: Experiment, jobs: int, on_progress: Callable[[float], None]
-) -> Generator[tuple[int, RunResult | RunFailure], None, None]:
+) -> Generator[tuple[int, RunResult | RunFailure]]:
     """Yields runs as they finish, each with the index of its point in the sweep, or 0.
 
     All policies run with one seed before the next, so a partial result compares them.

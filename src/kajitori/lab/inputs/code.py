@@ -6,12 +6,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from types import ModuleType
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from kajitori.configuration.section import Section
 from kajitori.lab.errors import described
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,7 +51,7 @@ class Code:
         return self.files[path]
 
 
-class Recipe(Generic[T]):
+class Recipe[T]:
     """A subclass of `base` with its arguments; an instance stands for itself. Raises BadConfiguration."""
 
     def __init__(

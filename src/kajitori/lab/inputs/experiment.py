@@ -65,7 +65,7 @@ class Experiment:
     """The settings of the tables and figures."""
     parameters: sweeps.Parameters
     """The values of the sweep's parameters."""
-    points: Sequence["Experiment"] = ()
+    points: Sequence[Experiment] = ()
     """With a sweep, one experiment for each combination of values. The other fields are those of the first."""
     mode: str
     """Whether runs use only the scheduling core or the whole control plane, or also real containers."""

@@ -118,11 +118,11 @@ class Policy:
         """The calls, limits and load balancing of each service under this policy, by its name."""
         return read_traffic({each.service.key.name: each.entry for each in services}, self.entry, self._code)
 
-    def with_entry(self, entry: Section) -> "Policy":
+    def with_entry(self, entry: Section) -> Policy:
         """Another policy of the same experiment."""
         return Policy(entry, self._code.directory, self._code.files)
 
-    def on_real_containers(self) -> "Policy":
+    def on_real_containers(self) -> Policy:
         """The same policy for the real mode, under a name of its own."""
         real = copy.copy(self)
         real.name, real.is_real = self.name + REAL_SUFFIX, True

@@ -125,7 +125,7 @@ class Snapshot:
                 continue
             try:
                 kept = reduced(obj)
-            except (AttributeError, KeyError, TypeError):
+            except AttributeError, KeyError, TypeError:
                 raise error("spec", f"this is not a valid {obj['kind']}: take the snapshot again") from None
             if kept is not None:
                 if resource.namespaced:

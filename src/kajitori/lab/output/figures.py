@@ -176,7 +176,8 @@ class _Catalog:
         else:
             span_s = choice.x_range or (shortest_s, longest_s)
             x_axis = duration_axis(f"{title} (log scale)", *span_s, tight=bool(choice.x_range))
-        xs = (np.geomspace if x_axis.is_log else np.linspace)(x_axis.low, x_axis.high, SAMPLES)
+        ends = x_axis.low, x_axis.high
+        xs = np.geomspace(*ends, SAMPLES) if x_axis.is_log else np.linspace(*ends, SAMPLES)
         lines = {
             policy: band(
                 self._plots.numbers[policy],

@@ -44,7 +44,7 @@ def band(number: int, xs: Floats, rows: Sequence[Floats]) -> Line:
 
 def band_with_gaps(number: int, xs: Floats, rows: Sequence[Floats]) -> Line:
     """The same over the seeds that have a value. The line is interrupted where all are NaN."""
-    known = np.flatnonzero(~np.isnan(rows).all(axis=0))
+    known = np.flatnonzero(~np.isnan(np.array(rows)).all(axis=0))
     values, breaks = np.array(rows)[:, known], (np.flatnonzero(np.diff(known) > 1) + 1).tolist()
     return Line(number, xs[known], np.nanmean(values, 0), np.nanmin(values, 0), np.nanmax(values, 0), breaks)
 

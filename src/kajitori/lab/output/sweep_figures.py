@@ -56,7 +56,7 @@ def _figure(
         for number, (name, each) in enumerate(series.items())
     }
     means = np.concatenate([line.ys for line in lines.values()])
-    low, high = values.min() / size, values.max() / size
+    low, high = float(values.min()) / size, float(values.max()) / size
     title = capitalized(title_of(metric).partition(" (")[0])
     if of_differences:
         low, high = min(0, low), max(0, high)

@@ -31,7 +31,7 @@ class QueuePolicy:
         """The order of the waiting jobs, smallest first. Called when a job begins to wait, and by `run_in_order`."""
         return job.number
 
-    def schedule(self, queue: "Queue") -> None:
+    def schedule(self, queue: Queue) -> None:
         """Start and preempt jobs. Called once per instant at which jobs arrived or ended, nodes changed, or a timer
         fired."""
         raise NotImplementedError("define the method schedule(self, queue)")
@@ -366,7 +366,7 @@ class Queue:
         is_sortable = rank is not None and rank <= rank  # false for NaN
         if is_sortable and not job.nodes and type(rank) is tuple:
             # A tuple hides a NaN, so each item is compared with itself. Running jobs are ranked too often for that.
-            is_sortable = not any(map(ne, rank, rank))
+            is_sortable = not any(map(ne, rank, rank, strict=False))
         if not is_sortable:
             raise TypeError(f"rank() returned {rank!r}: return a number, or a tuple of numbers")
         return rank

@@ -3,12 +3,11 @@
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Callable, Iterator
 from heapq import heappop, heappush
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final
 
 from kajitori.lab.jobs import Job
 from kajitori.lab.queues.capacity import Shape
 
-K = TypeVar("K")
 Entry = tuple[Any, int, Job, Shape, int]
 """The rank, a unique number that keeps equal ranks in the order of their arrival, the job, its shape and its CPU."""
 # Indexes into an Entry. It is a plain tuple, because a named one is slower to create.
@@ -18,7 +17,7 @@ SHAPE: Final = 3
 CPU_MILLI: Final = 4
 
 
-class _Groups(Generic[K]):
+class _Groups[K]:
     """The entries of each group, and the first of every group, all in their order."""
 
     def __init__(self) -> None:

@@ -4,7 +4,6 @@ import copy
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from itertools import islice
-from typing import TypeVar
 
 import numpy as np
 from numpy.typing import ArrayLike
@@ -133,10 +132,9 @@ class QueueAgent(QueuePolicy):
 
 
 Agent = ReplicaAgent | PlacementAgent | QueueAgent
-T = TypeVar("T")
 
 
-def separate_copy(original: T) -> T:
+def separate_copy[T](original: T) -> T:
     """A copy with a state of its own. It shares only the attributes that cannot be copied, such as an open file."""
     twin = copy.copy(original)
     copied: dict[int, object] = {id(original): twin}

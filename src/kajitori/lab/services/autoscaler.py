@@ -26,7 +26,7 @@ class ServiceState:
         size: Resources,
         totals: Totals,
         rates: Sequence[float],
-        read_services: Callable[[], Mapping[str, "ServiceState"]] = dict,
+        read_services: Callable[[], Mapping[str, ServiceState]] = dict,
     ) -> None:
         self._read_services = read_services
         self._pod_totals = totals
@@ -62,12 +62,12 @@ class ServiceState:
         """The requests per second that it sent to each service that it calls."""
 
     @cached_property
-    def services(self) -> Mapping[str, "ServiceState"]:
+    def services(self) -> Mapping[str, ServiceState]:
         """All running services by name, over the same period, as they were before any class decided at this time."""
         return self._read_services()
 
     @cached_property
-    def end_to_end(self) -> "ServiceState":
+    def end_to_end(self) -> ServiceState:
         """The same service with the `rate`, latency, `late` and `failed` of its clients outside the cluster."""
         state = copy.copy(self)
         vars(state).pop("late", None)

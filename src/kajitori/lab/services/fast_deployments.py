@@ -26,7 +26,7 @@ class _Deployment:
     hpa: FastHpa | None
     replicas: int = 0
     created: int = 0
-    pods: dict[str, "_Pod"] = field(default_factory=dict)
+    pods: dict[str, _Pod] = field(default_factory=dict)
     """Its pods, by UID."""
     targets: dict[str, TargetPod] = field(default_factory=dict)
     """The same pods as the HPA reads them."""

@@ -46,7 +46,7 @@ class _Sums:
         self.slower: Floats = np.zeros(len(grid_s))
 
     @staticmethod
-    def of(totals: Totals, grid_s: Floats, slo_s: float) -> "_Sums":
+    def of(totals: Totals, grid_s: Floats, slo_s: float) -> _Sums:
         sums, slower = _Sums(grid_s), totals.slower_than(np.append(grid_s, slo_s))
         sums.amounts.update({name: getattr(totals, name) for name in _SUMMED})
         sums.amounts.update(late=float(slower[-1]), latency_s=totals.responses.total_s if totals.responses else 0.0)
@@ -54,7 +54,7 @@ class _Sums:
         sums.slower = slower[:-1]
         return sums
 
-    def add(self, other: "_Sums") -> None:
+    def add(self, other: _Sums) -> None:
         for name, amount in other.amounts.items():
             self.amounts[name] += amount
         self.slower = self.slower + other.slower
@@ -97,7 +97,7 @@ class _Sums:
         counts = {"calls": sums["requests"], "retries": sums["retries"], "timeouts": sums["timeouts"]}
         return {**counts, **self.quality(), "rejected": sums["rejected"]}
 
-    def of_operation(self, clients: "_Sums") -> dict[str, float]:
+    def of_operation(self, clients: _Sums) -> dict[str, float]:
         return {
             "requests": self.amounts["requests"],
             **self.quality(),

@@ -31,7 +31,7 @@ class Container:
         record: ContainerRecord,
         config: ContainerConfig,
         machine: ContainerMachine,
-        ended: Callable[["Container"], None],
+        ended: Callable[[Container], None],
     ) -> None:
         self.record, self.config, self.machine, self._ended = record, config, machine, ended
         self.log = Log(machine.clock)

@@ -38,7 +38,7 @@ class Engines:
             replies.put_nowait(text)
 
     @asynccontextmanager
-    async def _connect(self, name: str) -> AsyncIterator["Worker"]:
+    async def _connect(self, name: str) -> AsyncIterator[Worker]:
         if (send := self._send) is None:
             raise EngineFailure(Message("{name} runs only in the playground's page", name=name))
         number = next(self._numbers)
@@ -58,7 +58,7 @@ class Engines:
                 pass
 
     @asynccontextmanager
-    async def start(self, name: str) -> AsyncIterator["Worker"]:
+    async def start(self, name: str) -> AsyncIterator[Worker]:
         """Raises EngineFailure."""
         most = ({"node": 8, "postgres": 1} if self.is_small_device else {"node": 24, "postgres": 3})[name]
         if self._running[name] >= most:

@@ -88,7 +88,7 @@ class Image:
     def is_busybox(self) -> bool:
         return self.base not in ("debian", "redhat")
 
-    def built_as(self, config: Object, root: Volume) -> "Image":
+    def built_as(self, config: Object, root: Volume) -> Image:
         entrypoint = tuple(config.get("Entrypoint") or ())
         return replace(
             self,

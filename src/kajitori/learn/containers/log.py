@@ -44,7 +44,7 @@ class Log:
                 return count
         return len(self.entries)
 
-    async def read(self, tail_lines: int | None, *, follow: bool) -> AsyncGenerator[list[LogEntry], None]:
+    async def read(self, tail_lines: int | None, *, follow: bool) -> AsyncGenerator[list[LogEntry]]:
         position = 0 if tail_lines is None else self._written - self._entries_of_last(tail_lines)
         while True:
             count, position = self._written - position, self._written

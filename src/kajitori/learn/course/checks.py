@@ -129,7 +129,7 @@ async def check_all_steps(client: Client, clock: Clock, lesson: Lesson, terminal
     async def is_met(check: Check) -> bool:
         try:
             return (await within(clock, _REQUEST_S, moment.judge(check.query))).is_met
-        except (TimeoutError, WhyError):  # one broken task must not cost the points of the others
+        except TimeoutError, WhyError:  # one broken task must not cost the points of the others
             return False
 
     return [[await is_met(check) for check in step.checks] for step in lesson.steps]

@@ -31,17 +31,17 @@ class Reading:
     value: Any
     owner: Object | None = None
 
-    def child(self, key: object, value: Any) -> "Reading":
+    def child(self, key: object, value: Any) -> Reading:
         if isinstance(value, dict) and "kind" in value and value_at(value, ("metadata", "name")):
             return Reading(self.variable, (), value, owner=value)
         return replace(self, fields=(*self.fields, key) if isinstance(key, str) else self.fields, value=value)
 
-    def select(self, key: object) -> "Reading":
+    def select(self, key: object) -> Reading:
         if self.value is MISSING:
             return self
         try:
             return self.child(key, self.value[key])
-        except (LookupError, TypeError):
+        except LookupError, TypeError:
             return self.child(key, MISSING)
 
 

@@ -8,7 +8,7 @@ import traceback
 from collections.abc import Callable
 from numbers import Real
 from types import FrameType, SimpleNamespace
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar
 
 import numpy as np
 
@@ -22,7 +22,6 @@ from kajitori.scheduler.model.pod_view import PodView
 
 FILE = "score.py"
 CHARACTERS_MAX, LINES_MAX, DECISIONS_MAX = 20_000, 100_000, 8
-T = TypeVar("T")
 
 
 class ScoringError(Exception):
@@ -106,7 +105,7 @@ def _shown(pod: PodView) -> SimpleNamespace:
     return SimpleNamespace(name=pod.name, labels=dict(pod.labels), cpu=pod.requests.get("cpu", 0))
 
 
-def _guarded(run: Callable[[], T]) -> T:
+def _guarded[T](run: Callable[[], T]) -> T:
     """The whole cluster shares this thread, so an endless loop has to be ended. Raises ScoringError."""
     left = LINES_MAX
 

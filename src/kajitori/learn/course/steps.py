@@ -3,7 +3,6 @@
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import TypeVar
 
 from kajitori.configuration.section import Section
 from kajitori.kit.translations import Message
@@ -23,7 +22,6 @@ _FIELDS = (
     *("remember", "files", "traffic", "load", "scoring"),
 )
 
-T = TypeVar("T")
 Text = Mapping[str, str]
 """Maps a language to the text. A text for all languages has the key ""."""
 LiveText = Mapping[str, Template]
@@ -119,7 +117,7 @@ class Step:
             yield from ((place, template) for template in text.values())
 
 
-def in_language(text: Mapping[str, T], language: str) -> T:
+def in_language[T](text: Mapping[str, T], language: str) -> T:
     """In its first language if it lacks this one."""
     return text.get(language) or next(iter(text.values()))
 

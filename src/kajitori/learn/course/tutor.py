@@ -49,13 +49,13 @@ class Try:
     violated_earlier: list[int] = field(default_factory=list)
 
     @staticmethod
-    def of(record: Object) -> "Try":
+    def of(record: Object) -> Try:
         """Reads what the page has kept across a reload. Raises BadRequest."""
         try:
             return Try(
                 Phase(record["phase"]), record["before"], list(record["violated"]), list(record["violated_earlier"])
             )
-        except (LookupError, ValueError, TypeError):
+        except LookupError, ValueError, TypeError:
             raise BadRequest("the saved record of this step is damaged: start the lesson again") from None
 
 

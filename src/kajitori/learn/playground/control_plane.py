@@ -75,7 +75,7 @@ class _Component(logging.Handler):
         is_running = self.running.is_set()
         return Run(self._started_s, max(0, self._starts - 1), is_running, is_running, not self.wanted.is_set())
 
-    async def read_log(self, query: LogQuery) -> AsyncGenerator[list[LogEntry], None]:
+    async def read_log(self, query: LogQuery) -> AsyncGenerator[list[LogEntry]]:
         if query.before_s is None:
             async for entries in self._log.read(query.tail_lines, follow=query.follow):
                 yield entries

@@ -71,7 +71,7 @@ class Containers(Protocol):
     """/etc/hosts of all terminals and the browser pane."""
     shared_folders: dict[str, Mount]
     """Those of `minikube mount`, by their paths on the nodes."""
-    terminals: list["Machine"]
+    terminals: list[Machine]
     """The machines of the open terminals."""
 
     def explain(self, namespace: str, kind: str, *values: str) -> None:
@@ -81,7 +81,7 @@ class Containers(Protocol):
         """The node for an alias, or else the name itself."""
 
     @property
-    def programs(self) -> Mapping[str, "Program"]:
+    def programs(self) -> Mapping[str, Program]:
         """Those that only the playground's terminal has."""
 
     def find(self, pod: Object, name: str) -> Inside:
@@ -113,7 +113,7 @@ class Context:
     files: MutableMapping[str, str]
     """Those of the editor, by their paths below the home directory."""
     namespace: str
-    programs: Mapping[str, "Program"]
+    programs: Mapping[str, Program]
     cache: dict[str, Any]
     """Documents of discovery, which programs keep between commands."""
     containers: Containers | None = None
@@ -156,7 +156,7 @@ class Machine:
 
     hostname: str
     files: FileSystem
-    programs: Mapping[str, "Program"]
+    programs: Mapping[str, Program]
     network: Network
     engine: Engine
     clock: Clock

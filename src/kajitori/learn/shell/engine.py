@@ -74,7 +74,7 @@ class NodeEngine:
                 _send_to_node({"id": job, "drop": True})
 
 
-def _send_to_node(message: Object) -> "subprocess.Popen[bytes]":
+def _send_to_node(message: Object) -> subprocess.Popen[bytes]:
     node = _start_node()
     if node.stdin and node.poll() is None:
         node.stdin.write(json.dumps(message).encode() + b"\n")
@@ -83,7 +83,7 @@ def _send_to_node(message: Object) -> "subprocess.Popen[bytes]":
 
 
 @cache
-def _start_node() -> "subprocess.Popen[bytes]":
+def _start_node() -> subprocess.Popen[bytes]:
     if (program := shutil.which("node")) is None:
         raise Failure("sh: without a browser, the shell needs Node.js: install version 18 or later", 126)
     command = [program, "--disallow-code-generation-from-strings", "-e", _HOST, str(_BUNDLE)]

@@ -260,7 +260,7 @@ class FileSystem:
         volume.inodes.pop(name, None)
         self._store(posixpath.dirname(path), parent)  # a directory without an inode would vanish with its last file
 
-    def copy(self, source: str, target: str, into: "FileSystem | None" = None) -> None:
+    def copy(self, source: str, target: str, into: FileSystem | None = None) -> None:
         """A file, or a directory with all below it."""
         into, top = into or self, self.stat(source)
         below = [(f"/{name}", inode) for name, inode in self.walk(source)] if top.kind == DIRECTORY else []

@@ -5,13 +5,12 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from kajitori.kit.translations import Message
 
 TEXT_MAX = 16 << 20
 """Characters that may wait in a pipe, or make up an input. A command that exceeds this fails."""
-T = TypeVar("T", bound="str | Output")
 Write = Callable[[str], None]
 
 
@@ -34,7 +33,7 @@ class Output(NamedTuple):
     is_error: bool = False
 
 
-class Pipe(Generic[T]):
+class Pipe[T: "str | Output"]:
     """Output on its way to one reader. Writing never waits."""
 
     def __init__(self) -> None:
@@ -57,7 +56,7 @@ class Pipe(Generic[T]):
         self.is_closed = True
         self._changed.set()
 
-    def __aiter__(self) -> "Pipe[T]":
+    def __aiter__(self) -> Pipe[T]:
         return self
 
     async def __anext__(self) -> T:
@@ -78,7 +77,7 @@ class Input(Pipe[str]):
     """Standard input. Reads return "" at its end."""
 
     @classmethod
-    def of(cls, text: str = "") -> "Input":
+    def of(cls, text: str = "") -> Input:
         stream = cls()
         stream.write(text)
         stream.close()
@@ -167,7 +166,7 @@ class Keyboard(Input):
             self._interrupts.remove(action)
 
     @contextmanager
-    def attached_to(self, remote: "Keyboard") -> Iterator[None]:
+    def attached_to(self, remote: Keyboard) -> Iterator[None]:
         self._remote, before, remote._on_prompt = remote, remote._on_prompt, self._show
         remote.ask = self.ask
         self._show(remote._prompt)

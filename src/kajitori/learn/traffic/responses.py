@@ -35,7 +35,7 @@ class Response:
     fault: Fault | None = None
     reason: str = ""
     headers: tuple[tuple[str, str], ...] = ()
-    handover: "Handover | None" = None
+    handover: Handover | None = None
     """If set, this only stands for the response of a container in the playground."""
     server: str = ""
     """The pod or other container of the playground that has responded, as `KIND/NAME`."""
@@ -93,7 +93,7 @@ class Network(Protocol):
     def address_of(self, host: str) -> str:
         """Empty if it is unknown."""
 
-    async def send(self, request: Request, count: int = 1) -> "Destination":
+    async def send(self, request: Request, count: int = 1) -> Destination:
         """Has `count` responses. Raises WhyError, StatusError and Disconnected."""
 
 

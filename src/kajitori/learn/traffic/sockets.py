@@ -7,7 +7,7 @@ UNREAD_BYTES_MAX = 16 << 20
 
 
 class Socket:
-    def __init__(self, peer: "Socket | None" = None) -> None:
+    def __init__(self, peer: Socket | None = None) -> None:
         self.peer: Socket = peer or Socket(self)
         self.is_accepted = False
         self._unread = bytearray()

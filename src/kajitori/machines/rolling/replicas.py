@@ -76,7 +76,7 @@ class Census:
     def count_ready(self, workload: Workload) -> int:
         return sum(map(is_ready, self.pods.get(workload, ())))
 
-    def has_progressed(self, workload: Workload, earlier: "Census") -> bool:
+    def has_progressed(self, workload: Workload, earlier: Census) -> bool:
         """Whether a Job has completed a task since `earlier`, and none of its pods has been starting all that time."""
         has_completed = bool(self._succeeded[workload] - earlier._succeeded[workload])
         return has_completed and self._starting(workload).isdisjoint(earlier._starting(workload))

@@ -70,7 +70,7 @@ class RollingRun:
             await self._announce()
             while remaining := self._remaining():
                 await self._take_turn(remaining[0], lock, execute)
-        except (Exception, asyncio.CancelledError):
+        except Exception, asyncio.CancelledError:
             self._report_stop(is_uncordoned=await self._undo_cordon(lock))
             raise
         finally:

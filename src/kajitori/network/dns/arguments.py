@@ -65,7 +65,7 @@ def dotted(text: str) -> str:
 def read_name(text: str) -> Name:
     try:
         return dns.name.from_text(text).canonicalize()
-    except (dns.exception.DNSException, ValueError):
+    except dns.exception.DNSException, ValueError:
         raise ValueError(f"{text} is not a DNS name") from None
 
 
@@ -107,14 +107,14 @@ def read_number(text: str) -> int:
 def read_type(text: str) -> RdataType:
     try:
         return dns.rdatatype.from_text(text)
-    except (dns.exception.DNSException, ValueError):
+    except dns.exception.DNSException, ValueError:
         raise ValueError(f"{text} is not a record type") from None
 
 
 def read_rcode(text: str) -> dns.rcode.Rcode:
     try:
         return dns.rcode.from_text(text)
-    except (dns.exception.DNSException, ValueError):
+    except dns.exception.DNSException, ValueError:
         raise ValueError(f"{text} is not a response code such as NXDOMAIN") from None
 
 
@@ -126,5 +126,5 @@ def read_pattern(text: str) -> Any:
     options.log_errors = False
     try:
         return re2.compile(text, options)
-    except (re2.error, UnicodeEncodeError):
+    except re2.error, UnicodeEncodeError:
         raise ValueError(f"{text} is not a regular expression") from None

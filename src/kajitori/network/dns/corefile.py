@@ -18,7 +18,7 @@ class Directive:
     """The words of a line, and the directives in the block after it. For a server block the words are its zones."""
 
     words: tuple[str, ...]
-    children: tuple["Directive", ...] = field(default=())
+    children: tuple[Directive, ...] = field(default=())
     line: int = 0
     has_braces: bool = field(default=False, compare=False)
 

@@ -23,7 +23,7 @@ _MESSAGE_MAX = 960
 
 class CustomRulesController:
     def __init__(
-        self, client: Client, cache: Cache, clock: Clock, changed: Callable[["CustomRules"], None], domain: str
+        self, client: Client, cache: Cache, clock: Clock, changed: Callable[[CustomRules], None], domain: str
     ) -> None:
         self._maps = {
             name: cache.informer(CONFIG_MAP, namespace=NAMESPACE, field_selector=f"metadata.name={name}")

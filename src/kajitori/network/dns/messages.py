@@ -83,7 +83,7 @@ def rejection(query: bytes, rcode: dns.rcode.Rcode) -> bytes:
         response = dns.message.make_response(message, recursion_available=True)
         response.set_rcode(rcode)
         return response.to_wire()
-    except (dns.exception.DNSException, ValueError):
+    except dns.exception.DNSException, ValueError:
         return bare_rejection(query, rcode)
 
 

@@ -85,7 +85,7 @@ class QueryLog:
         try:
             message = dns.message.from_wire(query)
             name = message.question[0].name.canonicalize()
-        except (dns.exception.DNSException, ValueError, IndexError):
+        except dns.exception.DNSException, ValueError, IndexError:
             return
         rule = next((rule for rule in self._rules_of(name) if name.is_subdomain(rule.zone)), None)
         if rule is not None and not rule.classes.isdisjoint(("all", class_of(answer))):

@@ -94,7 +94,7 @@ class Responder:
             return bare_rejection(query, dns.rcode.NOTIMP)
         try:
             message = dns.message.from_wire(query)
-        except (dns.exception.DNSException, ValueError):
+        except dns.exception.DNSException, ValueError:
             return rejection(query, dns.rcode.FORMERR)
         if len(message.question) != 1 or message.question[0].rdclass != dns.rdataclass.IN:
             return rejection(query, dns.rcode.FORMERR if len(message.question) != 1 else dns.rcode.REFUSED)

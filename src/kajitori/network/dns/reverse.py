@@ -23,7 +23,7 @@ def address_of(lowered: dns.name.Name) -> str:
         if len(digits) != 32 or any(len(digit) != 1 for digit in digits):
             return ""
         return str(IPv6Address(int(b"".join(reversed(digits)), 16)))
-    except (AddressValueError, ValueError):
+    except AddressValueError, ValueError:
         return ""
 
 

@@ -140,7 +140,7 @@ class DnsServer:
         except OSError as error:
             raise AddressTaken("cluster DNS", *where, error.strerror or str(error)) from None
 
-    async def prepared(self) -> "Answering":
+    async def prepared(self) -> Answering:
         """The import runs in a thread, because it takes 50 ms."""
         if self.answering is None:
             async with self._importing:
@@ -149,7 +149,7 @@ class DnsServer:
                     self._made()
         return self._made()
 
-    def _made(self) -> "Answering":
+    def _made(self) -> Answering:
         if self.answering is None:
             from kajitori.network.dns.answering import Answering
 
@@ -160,7 +160,7 @@ class DnsServer:
             )
         return self.answering
 
-    def _customize(self, custom_rules: "CustomRules") -> None:
+    def _customize(self, custom_rules: CustomRules) -> None:
         self._made().customize(custom_rules)
 
     def _forget(self, service: ObjectKey | None) -> None:
@@ -199,7 +199,7 @@ class DnsServer:
                     answering.log.note(query, answer, peer, tcp=True, began_s=began_s)
                 writer.write(len(answer).to_bytes(2, "big") + answer)
                 await within(self._clock, self._config.idle_s, writer.drain())
-        except (TimeoutError, EOFError, OSError):
+        except TimeoutError, EOFError, OSError:
             return
         finally:
             self._connections -= 1
@@ -223,7 +223,7 @@ class _Datagrams(asyncio.DatagramProtocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.DatagramTransport, transport)
 
-    def datagram_received(self, data: bytes, address: "Peer") -> None:
+    def datagram_received(self, data: bytes, address: Peer) -> None:
         assert self._transport is not None
         if not self._serves(address[0]):
             return
@@ -239,7 +239,7 @@ class _Datagrams(asyncio.DatagramProtocol):
             self._pending.add(task)
             task.add_done_callback(self._pending.discard)
 
-    async def _respond(self, data: bytes, address: "Peer") -> None:
+    async def _respond(self, data: bytes, address: Peer) -> None:
         answering = await self._server.prepared()
         began_s = answering.log.began_s()
         answer = await answering.responder.respond(data, tcp=False, client=address[0])

@@ -125,5 +125,5 @@ def _records(texts: Sequence[str]) -> list[dns.rrset.RRset]:
     lines = "\n".join(text.strip() for text in texts)
     try:
         return dns.zonefile.read_rrsets(lines, rdclass=None, default_ttl=_DEFAULT_TTL_S, origin=ROOT)
-    except (dns.exception.DNSException, ValueError, KeyError):
+    except dns.exception.DNSException, ValueError, KeyError:
         raise ValueError(f"`{lines}` is not a record: write NAME [TTL] [IN] TYPE DATA") from None

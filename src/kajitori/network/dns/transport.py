@@ -65,7 +65,7 @@ class TlsClient:
                 continue
             try:
                 return await self._use(stream, query)
-            except (OSError, EOFError):
+            except OSError, EOFError:
                 continue  # the server has closed it
         opened = await asyncio.open_connection(*self._server, ssl=self._context, server_hostname=self._server_name)
         return await self._use(opened, query)
@@ -91,7 +91,7 @@ class TlsClient:
 class _Exchange(asyncio.DatagramProtocol):
     """One query on a socket of its own; datagrams with another ID are ignored."""
 
-    def __init__(self, query: bytes, answer: "asyncio.Future[bytes]") -> None:
+    def __init__(self, query: bytes, answer: asyncio.Future[bytes]) -> None:
         self._query = query
         self._answer = answer
 

@@ -111,7 +111,7 @@ class HostResolvers:
 class _PendingQuery:
     """A query in flight. Its result is None if it failed."""
 
-    result: "asyncio.Future[bytes | None]"
+    result: asyncio.Future[bytes | None]
     waiters: int = 0
 
 
@@ -133,7 +133,7 @@ class Upstream:
             context = trusting(config.options.tls_ca.encode())
             self._tls = {server: TlsClient(server, name, context, clock) for server, name in names}
 
-    def towards(self, servers: tuple[Server, ...], options: ForwardOptions) -> "Upstream":
+    def towards(self, servers: tuple[Server, ...], options: ForwardOptions) -> Upstream:
         """A client with these options for other resolvers; without servers, for the same ones."""
         concurrency = min(options.concurrency or self._config.concurrency, _CONCURRENCY_MAX)
         config = replace(self._config, servers=servers, options=options, concurrency=concurrency)

@@ -334,7 +334,7 @@ class Gateways:
             served = self._informers[wanted.resource].resource
             new |= {"apiVersion": served.api_version, "kind": served.kind}
             await self._client.update(served, new, subresource="status")
-        except (NotFound, Conflict):
+        except NotFound, Conflict:
             return True  # A newer state is on its way, and brings us back.
         except Invalid as error:  # Another attempt would only hold up the states of other objects.
             logger.warning("status of %s %s: %s", wanted.resource.kind, key_of(wanted.document), error)

@@ -29,7 +29,7 @@ MISDIRECTED = {"status": 421, "body": {"inline_string": "421: another listener s
 _EVERYTHING = {"prefix": "/"}
 _FILTERS = envoy_routes.OFF_FOR_HOSTS | {UNDERSCORES: DISABLED}
 _LOOKALIKES = [
-    "".join(map(str.__add__, name.split("-"), (*marks, "")))
+    "".join(map(str.__add__, name.split("-"), (*marks, ""), strict=False))
     for name in (*dict(FORWARDED), "x-forwarded-proto")
     for marks in product("-_", repeat=name.count("-"))
     if "_" in marks
@@ -53,7 +53,7 @@ class Site:
             known = self.known[host] = routes, _virtual_host(host, ordered)
         return known[1]
 
-    def emptied(self) -> "Site":
+    def emptied(self) -> Site:
         """The site for the next compilation."""
         return Site(self.listener, known={host: self.known[host] for host in self.routes if host in self.known})
 

@@ -1,13 +1,9 @@
 """An index from keys to the owners that need them."""
 
 from collections.abc import Hashable, Iterable
-from typing import Generic, TypeVar
-
-K = TypeVar("K", bound=Hashable)
-Owner = TypeVar("Owner", bound=Hashable)
 
 
-class Claims(Generic[K, Owner]):
+class Claims[K: Hashable, Owner: Hashable]:
     """A key exists as long as it has an owner."""
 
     def __init__(self) -> None:

@@ -6,7 +6,7 @@ hosts that it touches, and in a large host on its paths.
 """
 
 from collections.abc import Collection, Iterable, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from kajitori.api.kinds.networking import DEFAULT_CERTIFICATE
 from kajitori.api.meta import Object, ObjectKey, key_of
@@ -26,8 +26,6 @@ from kajitori.network.ingress.ports import Ports, compile_ports
 from kajitori.network.ingress.readings import Known, Readings
 
 Resource = dict[str, Any]
-K = TypeVar("K")
-V = TypeVar("V")
 
 _DEFAULT = "default backend"
 """Stands among the hosts for the default backend of the oldest Ingress without rules."""
@@ -186,7 +184,7 @@ class Compiler:
         return self._hosts.get(name, _NO_HOST).rules
 
 
-def _put(found: dict[K, V], key: K, value: V | None) -> None:
+def _put[K, V](found: dict[K, V], key: K, value: V | None) -> None:
     if value is None:
         found.pop(key, None)
     else:

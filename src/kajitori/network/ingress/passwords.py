@@ -40,7 +40,7 @@ def read_users(secret: Object, auth: BasicAuth) -> Mapping[str, str]:
 def _decoded(value: str) -> str:
     try:
         return base64.b64decode(value, validate=True).decode()
-    except (binascii.Error, UnicodeDecodeError):
+    except binascii.Error, UnicodeDecodeError:
         raise ValueError("its data is not text") from None
 
 

@@ -3,7 +3,7 @@
 import logging
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, TypeVar
+from typing import Any
 
 from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.api.objects.ingresses import class_of
@@ -21,7 +21,6 @@ from kajitori.network.ingress.references import References
 
 logger = logging.getLogger(__name__)
 
-T = TypeVar("T")
 FAULT = "internal error in Kajitori; see the node agent's log"
 
 
@@ -161,7 +160,7 @@ def _with_targets(ingress: Object, references: References) -> Reading:
     return replace(reading, rules=rules, default=default, notices=tuple(notices))
 
 
-def alone(compute: Callable[[Any], T], subject: Any, instead: Callable[[Any], T]) -> T:
+def alone[T](compute: Callable[[Any], T], subject: Any, instead: Callable[[Any], T]) -> T:
     """An internal error affects only the object that causes it."""
     try:
         return compute(subject)

@@ -109,7 +109,7 @@ def parse_flow(body: bytes, family: IPFamily = IPV4) -> Flow | None:
             is_masqueraded=source != (senders[_DESTINATIONS[family.number]], sender_ports[_DESTINATION_PORT]),
             identity=_nest(_TUPLE_ORIGINAL, original) + _zone(attributes),
         )
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return None
 
 

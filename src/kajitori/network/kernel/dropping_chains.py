@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from enum import Enum, auto
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from kajitori.api.objects.firewalls import FIREWALLD, IPTABLES, NFTABLES, UFW
 from kajitori.network.family import FAMILIES, IPFamily
@@ -22,7 +22,6 @@ HOOKS = ("forward", "input", "output")
 _REJECTIONS = frozenset({"drop", "reject"})
 _IPTABLES = {family.nft: family.iptables for family in FAMILIES.values()}
 
-T = TypeVar("T")
 Place = tuple[str, str, str]
 """Family, table and name of a chain."""
 
@@ -171,7 +170,7 @@ def legacy_families() -> list[IPFamily]:
     return found
 
 
-def _with_leading(rejecting: set[T], leads: Iterable[tuple[T, T]]) -> set[T]:
+def _with_leading[T](rejecting: set[T], leads: Iterable[tuple[T, T]]) -> set[T]:
     """These chains, and those from which every packet jumps to one of them."""
     while more := {chain for chain, target in leads if target in rejecting} - rejecting:
         rejecting |= more

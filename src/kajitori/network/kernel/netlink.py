@@ -17,7 +17,7 @@ class NetlinkHeader(NamedTuple):
     """The socket that sent the request, or that caused the event."""
 
     @classmethod
-    def parse(cls, data: bytes) -> "NetlinkHeader":
+    def parse(cls, data: bytes) -> NetlinkHeader:
         """The header at the start of `data`."""
         return cls(*_LAYOUT.unpack_from(data))
 

@@ -27,7 +27,7 @@ class SysctlRecord:
     """The bridges of other programs that existed before."""
     is_complete: bool = True
 
-    def with_changes(self, wanted: Mapping[str, str], read: Read) -> "SysctlRecord":
+    def with_changes(self, wanted: Mapping[str, str], read: Read) -> SysctlRecord:
         """The record for writing `wanted`. A value that is written again keeps its first original."""
         changes = dict(self.changes)
         for name, value in ({REDIRECTS: "0", **wanted} if FORWARDING in wanted else wanted).items():
@@ -48,7 +48,7 @@ def read_record(path: Path) -> SysctlRecord | None:
         return SysctlRecord(changes, tuple(found["bridges"]), bool(found["complete"]))
     except FileNotFoundError:
         return None
-    except (ValueError, KeyError, TypeError, AttributeError):
+    except ValueError, KeyError, TypeError, AttributeError:
         return UNRECORDED
 
 

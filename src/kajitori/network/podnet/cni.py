@@ -94,7 +94,7 @@ def write_conflist(directory: Path, document: dict[str, Any]) -> bool:
     path = directory / CONFLIST
     try:
         present = json.loads(path.read_bytes())
-    except (FileNotFoundError, ValueError, RecursionError):
+    except FileNotFoundError, ValueError, RecursionError:
         present = {}
     wanted = _merge(present, document) if find_own_bridge(present) else document
     # Installers watch the file, and would react to a write that changes only its layout.

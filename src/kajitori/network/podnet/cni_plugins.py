@@ -46,7 +46,7 @@ def _copy_plugins(installed: Path, bin_dir: Path) -> None:
         raise OSError("its file system is mounted with noexec")
     try:
         copies = dict(json.loads((bin_dir / _COPIES).read_bytes()))
-    except (FileNotFoundError, ValueError, TypeError):
+    except FileNotFoundError, ValueError, TypeError:
         copies = {}
     for plugin in _list_plugins(installed):
         target = bin_dir / plugin.name

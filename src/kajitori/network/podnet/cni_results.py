@@ -67,7 +67,7 @@ def read_all_results() -> Iterator[PodResult]:
     for path in (path for directory in RESULTS for path in directory.glob(f"{CNI_NETWORK}-*")):
         try:
             found = parse_result(json.loads(path.read_text()), path)
-        except (OSError, ValueError, KeyError, TypeError):
+        except OSError, ValueError, KeyError, TypeError:
             continue  # half written, just deleted, or in another version's format
         if found is not None and found.sandbox and Path(found.sandbox).exists():
             yield found

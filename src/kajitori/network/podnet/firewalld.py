@@ -64,7 +64,7 @@ async def close_firewalld(record: Path = RECORD) -> None:
     if own := _recorded(record):
         try:
             present = await _present()
-        except (CommandFailed, CommandMissing):  # firewalld has stopped, and its runtime configuration is gone
+        except CommandFailed, CommandMissing:  # firewalld has stopped, and its runtime configuration is gone
             present = set()
         await _change("remove", own & present)
     await asyncio.to_thread(record.unlink, missing_ok=True)

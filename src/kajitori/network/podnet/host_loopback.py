@@ -15,7 +15,6 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from ipaddress import ip_address
 from pathlib import Path
-from typing import TypeVar
 
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.streams import copy
@@ -23,7 +22,6 @@ from kajitori.network.kernel.netns import join_netns
 
 logger = logging.getLogger(__name__)
 
-T = TypeVar("T")
 Endpoint = tuple[str, int]
 """An IP address or a host name, and a port."""
 
@@ -63,7 +61,7 @@ class HostLoopback:
         self._listeners = contextlib.ExitStack()
         self._tasks: set[asyncio.Task[None]] = set()
 
-    async def during(self, pull: Callable[[], Awaitable[T]]) -> T:
+    async def during[T](self, pull: Callable[[], Awaitable[T]]) -> T:
         """Run `pull`, and again whenever it fails to reach a further server that listens on the host's loopback. Such
         errors also reveal proxies, token services and the targets of redirects."""
         self._pulls += 1
@@ -98,7 +96,7 @@ class HostLoopback:
         try:
             lookup = asyncio.get_running_loop().run_in_executor(self._host_names, find)
             found = await within(self._clock, _LOOKUP_S, lookup)
-        except (OSError, UnicodeError):
+        except OSError, UnicodeError:
             return []
         return [(str(each[4][0]), endpoint[1]) for each in found if _is_loopback(str(each[4][0]))]
 

@@ -1,8 +1,6 @@
 """Enforces NetworkPolicies on one node. While the cluster has none, only their kind is watched, and there is no
 table."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Collection, Sequence
@@ -152,7 +150,7 @@ class PolicyController:
             return  # it has waited for those, and a lost sandbox must be replaced even while the API server hangs
         try:
             policies = (await self._client.list(NETWORK_POLICY, namespace_of(pod))).items
-        except (StatusError, Disconnected):
+        except StatusError, Disconnected:
             return  # without an API server there is nothing newer
         while not all(map(self._is_known, policies)):
             self._changed.clear()

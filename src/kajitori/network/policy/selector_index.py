@@ -1,11 +1,9 @@
 """Finds the selectors that match some labels, or the objects that a selector matches, without looking at all."""
 
 from collections.abc import Hashable, Iterator, Mapping
-from typing import Generic, TypeVar
 
 from kajitori.api.selectors import IN, LabelSelector
 
-Item = TypeVar("Item", bound=Hashable)
 Labels = Mapping[str, str]
 _Pair = tuple[str, str]
 
@@ -16,7 +14,7 @@ def _needed(selector: LabelSelector) -> list[_Pair]:
     return [(values.key, value) for value in values.values] if values else []
 
 
-class SelectorIndex(Generic[Item]):
+class SelectorIndex[Item: Hashable]:
     """Items with a selector each. One that names a label's value costs nothing for objects without it."""
 
     def __init__(self) -> None:
@@ -50,7 +48,7 @@ class SelectorIndex(Generic[Item]):
                     yield item
 
 
-class LabelIndex(Generic[Item]):
+class LabelIndex[Item: Hashable]:
     """Items with labels each."""
 
     def __init__(self) -> None:

@@ -6,16 +6,14 @@ If two Services claim the same key of a map, the first by name gets it, as in `r
 
 from collections.abc import Hashable, Mapping
 from heapq import heappop, heappush
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from kajitori.network.kernel.tables.ruleset import Names, Ruleset
-
-Value = TypeVar("Value")
 
 _NOTHING = Ruleset()
 
 
-class _Claims(Generic[Value]):
+class _Claims[Value]:
     """A map in which several owners can set the same key. `effective` has the value of the lowest-sorting owner."""
 
     def __init__(self) -> None:
@@ -51,7 +49,7 @@ class _Claims(Generic[Value]):
             del self._others[key]
 
 
-class _Queue(Generic[Value]):
+class _Queue[Value]:
     """The waiting claims for one key, from which that of the lowest-sorting owner can be taken.
 
     It uses a heap, because all Services may claim the same key, and a scan would then be slow.
@@ -162,5 +160,5 @@ def _without(rules: Ruleset, other: Ruleset) -> Ruleset:
     )
 
 
-def _differing(entries: Mapping[str, Value], others: Mapping[str, Value]) -> dict[str, Value]:
+def _differing[Value](entries: Mapping[str, Value], others: Mapping[str, Value]) -> dict[str, Value]:
     return {key: value for key, value in entries.items() if others.get(key) != value}

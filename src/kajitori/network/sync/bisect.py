@@ -1,12 +1,9 @@
 """Finds the invalid items in a rejected batch by bisection."""
 
 from collections.abc import Awaitable, Callable, Sequence
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-async def find_rejected(parts: Sequence[T], rejection: Callable[[Sequence[T]], Awaitable[str]]) -> dict[T, str]:
+async def find_rejected[T](parts: Sequence[T], rejection: Callable[[Sequence[T]], Awaitable[str]]) -> dict[T, str]:
     """Parts without which the rest is accepted, each with the reason against it.
 
     `rejection` returns why these parts together are rejected, or "". If two parts clash only with each other, the later
@@ -19,7 +16,7 @@ async def find_rejected(parts: Sequence[T], rejection: Callable[[Sequence[T]], A
     return blamed
 
 
-async def _add(
+async def _add[T](
     good: list[T], more: Sequence[T], rejection: Callable[[Sequence[T]], Awaitable[str]], blamed: dict[T, str]
 ) -> list[T]:
     """`good`, extended by those of `more` that are accepted with it."""
@@ -29,7 +26,7 @@ async def _add(
     return await _divide(good, more, reason, rejection, blamed) if reason else [*good, *more]
 
 
-async def _divide(
+async def _divide[T](
     good: list[T],
     more: Sequence[T],
     reason: str,

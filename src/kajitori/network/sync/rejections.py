@@ -3,27 +3,25 @@ or for a while."""
 
 from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 
 from kajitori.api.meta import ObjectKey
 from kajitori.kit.backoff import Backoff
 
 RETRY = Backoff(initial_s=30.0, max_s=3600.0)
 
-Spec = TypeVar("Spec")
 FindRejected = Callable[[Collection[ObjectKey]], Awaitable[Mapping[ObjectKey, str]]]
 """Returns those of these objects whose specs are rejected, with the reasons."""
 
 
 @dataclass(slots=True)
-class _Rejection(Generic[Spec]):
+class _Rejection[Spec]:
     wish: Spec
     reason: str
     failures: int
     retry_at_s: float
 
 
-class Rejections(Generic[Spec]):
+class Rejections[Spec]:
     """A spec is the desired content of an object, in any form that can be compared. Bounded by the objects that
     exist."""
 

@@ -2,13 +2,12 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Hashable, Mapping
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
 from kajitori.network.sync.changes import Changes
 
-K = TypeVar("K", bound=Hashable)
 Write = Callable[[], Awaitable[bool]]
 """Returns whether the write is done with; False asks for another attempt."""
 
@@ -21,7 +20,7 @@ class _Wait(NamedTuple):
     until_s: float
 
 
-class Writes(Generic[K]):
+class Writes[K: Hashable]:
     """`changes` is marked when a rejected write is due again."""
 
     def __init__(self, clock: Clock, changes: Changes) -> None:

@@ -39,7 +39,7 @@ def device_of(result: Object) -> DeviceId:
 class Device:
     """One entry of a slice. `placement` is the object that selects its nodes: the slice's spec, or the entry itself."""
 
-    def __init__(self, pool: "Pool", document: Object, spec: Object) -> None:
+    def __init__(self, pool: Pool, document: Object, spec: Object) -> None:
         self.pool, self.document = pool, document
         self.id: DeviceId = (pool.id, document["name"])
         self.placement = document if spec.get("perDeviceNodeSelection") else spec

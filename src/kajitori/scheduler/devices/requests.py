@@ -31,7 +31,7 @@ class Option:
     def is_admin(self) -> bool:
         return bool(self.spec.get("adminAccess"))
 
-    def selectors(self, claim: "Claim") -> Iterator[tuple[str, int, str]]:
+    def selectors(self, claim: Claim) -> Iterator[tuple[str, int, str]]:
         """The owner, index and expression of each selector, those of the class first."""
         for owner, holder in (
             (f"class {name_of(self.device_class)}", spec_of(self.device_class)),

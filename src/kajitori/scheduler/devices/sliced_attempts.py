@@ -1,13 +1,10 @@
 """Cuts the search for devices into slices, between which the event loop serves others."""
 
 from collections.abc import Callable, Container
-from typing import TypeVar
 
 from kajitori.scheduler.devices.allocator import Budget, SearchPaused
 from kajitori.scheduler.devices.inventory import DeviceInventory
 from kajitori.scheduler.model.cluster import Cluster
-
-T = TypeVar("T")
 
 SLICE_STEPS = 2500
 """About 10 ms. Counting steps instead of time keeps virtual time deterministic."""
@@ -24,7 +21,7 @@ class SlicedAttempts:
         self._paused: dict[str, Budget] = {}
         """By the UID of a pod that is `pending`."""
 
-    def run(self, uid: str, attempt: Callable[[], T]) -> T | None:
+    def run[T](self, uid: str, attempt: Callable[[], T]) -> T | None:
         """Return the result of a pod's attempt; None if it has paused. It has then changed nothing."""
         inventory: DeviceInventory | None = self._cluster.trackers.get(DeviceInventory)
         if inventory is None:

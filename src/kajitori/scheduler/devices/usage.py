@@ -1,15 +1,12 @@
 """The devices, and the parts of shared devices, that allocations hold."""
 
 from collections import Counter
-from typing import TypeVar
 
 from kajitori.api.cel.errors import CelError
 from kajitori.api.meta import Object, spec_of
 from kajitori.api.objects.resource_claims import allocated_devices
 from kajitori.api.values.quantity import parse
 from kajitori.scheduler.devices.pools import CounterId, DeviceId, Pool, PoolId, Reach, device_of
-
-Key = TypeVar("Key")
 
 
 class Usage:
@@ -54,7 +51,7 @@ class Usage:
         return free
 
 
-def _add(counts: Counter[Key], key: Key, amount: int) -> None:
+def _add[Key](counts: Counter[Key], key: Key, amount: int) -> None:
     counts[key] += amount
     if not counts[key]:
         del counts[key]

@@ -74,7 +74,7 @@ def _document_obstacle(plugin: str, problem: str, fix: str) -> Object:
     return {"plugin": plugin, "problem": problem, "fix": fix, "messages": messages}
 
 
-def _distance(pod: PodView, profile: Profile, cluster: Cluster) -> "np.typing.NDArray[np.float64]":
+def _distance(pod: PodView, profile: Profile, cluster: Cluster) -> np.typing.NDArray[np.float64]:
     """Per node: a weight for each filter that rejects it, and for each resource the missing share of the request."""
     nodes = cluster.nodes
     distance = np.where(nodes.alive, 0.0, np.inf)

@@ -53,7 +53,7 @@ async def serve_queries(client: Client, core: SchedulingCore) -> None:
                 failures = 0
                 status = queries.respond(event.object["spec"])
                 await client.create(RESPONSE, {"metadata": {}, "query": name_of(event.object), "status": status})
-        except (NotFound, Forbidden):
+        except NotFound, Forbidden:
             await core.clock.sleep(_UNSUPPORTED_RETRY_S)
         except (StatusError, Disconnected) as error:
             logger.debug("the watch of queries failed: %s", error)

@@ -133,7 +133,7 @@ class FreeResources:
         else:
             _, amounts = cached
         operation = sub if sign > 0 else add
-        return list(map(operation, free, amounts))
+        return list(map(operation, free, amounts, strict=False))
 
     def shortages(self, free: Sequence[int]) -> list[str]:
         """The reasons why the pod does not fit; empty when it does."""

@@ -4,7 +4,7 @@ import logging
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from enum import Flag, auto
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar
 
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.api.resource import Resource
@@ -60,7 +60,7 @@ class Tracker:
     watches: ClassVar[tuple[Resource, ...]] = ()
     """Kinds other than nodes and pods. They are synced before the first decision; see `Cluster.objects`."""
 
-    def __init__(self, cluster: "Cluster") -> None:
+    def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
 
     def object_changed(self, resource: Resource, old: Object | None, new: Object | None) -> Event | None:
@@ -85,9 +85,6 @@ class Tracker:
 
     def pod_released(self, uid: str) -> None:
         """A pod left its node permanently: it finished, was deleted, or its assumption was undone."""
-
-
-T = TypeVar("T", bound=Tracker)
 
 
 @dataclass(slots=True)
@@ -132,7 +129,7 @@ class Cluster:
         """The objects of a kind that a Tracker watches."""
         return self.stores.setdefault(resource, {})
 
-    def tracker(self, kind: type[T], *, replay: bool = True) -> T:
+    def tracker[T: Tracker](self, kind: type[T], *, replay: bool = True) -> T:
         """The cluster's instance of a tracker, created on first use. Without `replay`, a watch reports the objects."""
         found: T | None = self.trackers.get(kind)
         if found is None:

@@ -6,7 +6,6 @@ on the nodes (their anti-affinity keeps other pods away) are counted in the same
 
 from collections.abc import Hashable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 
 import numpy as np
 
@@ -14,8 +13,6 @@ from kajitori.scheduler.model.label_sets import LabelSets
 from kajitori.scheduler.model.node_table import ABSENT, Column, NodeTable, resized
 from kajitori.scheduler.model.pod_view import AffinityTerm, PodView
 from kajitori.scheduler.model.terms import Term, TermIndex, selects_namespaces
-
-K = TypeVar("K", bound=Hashable)
 
 TERMS_MAX = 2048
 """Terms counted; beyond this number the one asked for longest ago is dropped, and counted again if asked for again."""
@@ -38,7 +35,7 @@ class _Domains:
     """The revision of the nodes whose labels defined the domains."""
 
 
-class _Columns(Generic[K]):
+class _Columns[K: Hashable]:
     """Columns of counts by key, with the term of each."""
 
     def __init__(self, nodes: NodeTable, namespaces: Mapping[str, Mapping[str, str]]) -> None:

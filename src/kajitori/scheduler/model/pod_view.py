@@ -41,7 +41,7 @@ class AffinityTerm:
         """Cached, because a decision looks a term up a dozen times."""
         return self._hash
 
-    def matches(self, pod: "PodView", namespaces: Mapping[str, Mapping[str, str]]) -> bool:
+    def matches(self, pod: PodView, namespaces: Mapping[str, Mapping[str, str]]) -> bool:
         """Whether the term selects the pod. `namespaces` gives each namespace's labels."""
         if self.skips_deleting and (pod.deleting or self.selector.empty):
             return False
@@ -103,7 +103,7 @@ class PodView:
         """Take another version of the document that asks for the same."""
         self.document, self.spec = pod, pod["spec"]
 
-    def relabelled(self, pod: Object) -> "PodView":
+    def relabelled(self, pod: Object) -> PodView:
         """A view of another version of the document, which asks for the same but has other labels."""
         view = object.__new__(PodView)
         vars(view).update(vars(self))
@@ -111,7 +111,7 @@ class PodView:
         view._set_labels(pod)
         return view
 
-    def twin(self, pod: Object) -> "PodView":
+    def twin(self, pod: Object) -> PodView:
         """A view of another new pod with an equal namespace, labels and spec. It shares what was parsed of them."""
         view = object.__new__(PodView)
         vars(view).update(vars(self))

@@ -33,7 +33,7 @@ class SpecView:
         self._spec = spec
 
     @once
-    def needs(self) -> "Needs":
+    def needs(self) -> Needs:
         return _needs_in(self._spec)
 
     @once

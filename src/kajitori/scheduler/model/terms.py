@@ -2,12 +2,10 @@
 
 from collections.abc import Hashable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 
 from kajitori.api.selectors import IN
 from kajitori.scheduler.model.pod_view import AffinityTerm, PodView
 
-K = TypeVar("K", bound=Hashable)
 Anchor = tuple[str, str, str]
 """Namespace ("" for any), label and value that a selected pod has."""
 _NAMESPACES_MAX = 8
@@ -54,7 +52,7 @@ def anchor_choices(term: Term) -> list[list[Anchor]]:
     return choices or [[ANYWHERE]]
 
 
-class TermIndex(Generic[K]):
+class TermIndex[K: Hashable]:
     """Terms by key. Each is indexed by the label that it requires with the fewest others, because the workloads of a
     chart share most of their labels."""
 

@@ -37,7 +37,7 @@ class Ranking(NamedTuple):
 
     nodes: tuple[str, ...]
     plugins: tuple[str, ...]
-    scores: "array[float]"
+    scores: array[float]
     ties: int
     """The number of nodes that share the best total, the winner included."""
 

@@ -50,9 +50,9 @@ class Flow:
     """The requests and responses that have found their pod idle, if that has a cost."""
     by_pod: dict[str, float] = field(default_factory=dict)
     """The requests that were sent to each ready pod."""
-    clients: "Flow | None" = None
+    clients: Flow | None = None
     """The service's requests from outside the cluster, as their clients see them: from end to end."""
-    calls: dict[str, "Flow"] = field(default_factory=dict)
+    calls: dict[str, Flow] = field(default_factory=dict)
     """The service's own calls, by the name of their target."""
-    operations: dict[str, "Flow"] = field(default_factory=dict)
+    operations: dict[str, Flow] = field(default_factory=dict)
     """The same requests by the name of their operation, if the service has any."""

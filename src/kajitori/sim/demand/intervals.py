@@ -69,9 +69,9 @@ class Totals:
     retries: float = 0.0
     timeouts: float = 0.0
     by_pod: dict[str, float] = field(default_factory=dict)
-    clients: "Totals | None" = None
-    calls: dict[str, "Totals"] = field(default_factory=dict)
-    operations: dict[str, "Totals"] = field(default_factory=dict)
+    clients: Totals | None = None
+    calls: dict[str, Totals] = field(default_factory=dict)
+    operations: dict[str, Totals] = field(default_factory=dict)
     overdue_change: float = 0.0
     waited_s: float = 0.0
     rejected: float = 0.0

@@ -36,7 +36,7 @@ class Series:
         """The integral from 0 to each start."""
 
     @staticmethod
-    def constant(level: float) -> "Series":
+    def constant(level: float) -> Series:
         """Return a series that never changes."""
         return Series([0.0], [level])
 

@@ -191,7 +191,7 @@ async def _of_cluster(component: str, view: View) -> Observation | None:
     async def read_if_allowed() -> Observation | None:
         try:
             return await read()
-        except (Forbidden, NotFound):
+        except Forbidden, NotFound:
             return None
         except (StatusError, Disconnected) as error:
             raise view.record_failure(

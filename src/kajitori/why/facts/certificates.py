@@ -23,7 +23,7 @@ def certificate_problem(secret: Object | None, hosts: Sequence[str], now_s: floa
         names = [name.lower() for each in alternatives for name in each.get_values_for_type(x509.DNSName)]
         # The key is only compared, so the slow test of its primes is not needed.
         key = load_pem_private_key(base64.b64decode(data.get("tls.key", "")), None, unsafe_skip_rsa_key_validation=True)
-    except (ValueError, TypeError, UnsupportedAlgorithm):
+    except ValueError, TypeError, UnsupportedAlgorithm:
         return "invalid", ""
     if key.public_key() != certificate.public_key():
         return "other_key", ""

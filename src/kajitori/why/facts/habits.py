@@ -58,7 +58,7 @@ class Habit:
     def goes_on(self, time_s: float) -> bool:
         return len(self.times_s) >= REPEATED and time_s - self.times_s[-1] <= self.patience_s
 
-    def within(self, since_s: float, until_s: float) -> "Habit":
+    def within(self, since_s: float, until_s: float) -> Habit:
         return replace(self, times_s=[each for each in self.times_s if since_s <= each <= until_s])
 
 

@@ -51,7 +51,7 @@ def group_lines(lines: Sequence[str], least: Severity = Severity.CAUTION) -> lis
 
 
 def _is_similar(template: list[str], words: list[str]) -> bool:
-    return sum(map(str.__eq__, template, words)) >= min(_SIMILARITY * len(words), max(len(words) - 1, 3))
+    return sum(map(str.__eq__, template, words, strict=False)) >= min(_SIMILARITY * len(words), max(len(words) - 1, 3))
 
 
 def summarize(groups: Sequence[Group]) -> list[str]:

@@ -65,7 +65,7 @@ class Log:
         """Whether the line is known not to have been written since that time."""
         return self.times.get(line.strip(), time_s) < time_s
 
-    def since(self, time_s: float) -> "Log":
+    def since(self, time_s: float) -> Log:
         return replace(self, lines=[each for each in self.lines if not self.is_before(each, time_s)], earlier=())
 
     @cached_property

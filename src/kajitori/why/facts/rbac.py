@@ -33,7 +33,7 @@ class Request:
     groups: tuple[str, ...] = ()
 
     @classmethod
-    def of(cls, denial: re.Match[str]) -> "Request":
+    def of(cls, denial: re.Match[str]) -> Request:
         found = denial.groupdict("")
         return cls(found["user"], found["verb"], found["group"], found["resource"], found["namespace"], found["name"])
 

@@ -22,6 +22,6 @@ async def would_fit(pod: Object, view: View, without: Sequence[Object] = ()) -> 
     try:
         view.spend(Message("decisions of the scheduler"), _TRIALS_MAX)
         (result,) = (await Reader(view.client, []).ask_scheduler(namespace_of(pod), question))["workloads"]
-    except (StatusError, Unreadable):
+    except StatusError, Unreadable:
         return None
     return bool(result["fitting"]) if result["complete"] else None

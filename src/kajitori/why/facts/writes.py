@@ -78,7 +78,7 @@ class Write:
     def replaces_program(self) -> bool:
         return any(re.search(r"\]\.(image|command|args)\b", each["path"]) for each in self.fields)
 
-    def reverts(self, other: "Write") -> bool:
+    def reverts(self, other: Write) -> bool:
         """Whether it sets fields back that an earlier write to the object has changed."""
         restored = [(each["path"], each.get("new")) for each in self.fields]
         is_earlier = other.ref == self.ref and other.time_s < self.time_s
@@ -111,7 +111,7 @@ async def recent_writes(namespace: str, view: View) -> Sequence[Write]:
             listed = await query("none", 0)
             revisions = [int(each["revision"]) for each in listed if _may_break(each)]
             entries = await query("states", min(revisions) - 1) if revisions else []
-        except (NoJournal, StatusError, Unreadable):
+        except NoJournal, StatusError, Unreadable:
             return []
         writes = (Write(each) for each in entries if _may_break(each) and each.get("kind"))
         return [each for each in writes if each.fields or each.is_deletion or each.entry["type"] == "created"]

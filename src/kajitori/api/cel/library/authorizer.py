@@ -8,7 +8,7 @@ and evaluates again.
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, replace
-from typing import Any, TypeVar
+from typing import Any
 
 from kajitori.api.cel.errors import EvaluationError
 from kajitori.api.cel.functions import Overload, member
@@ -78,7 +78,7 @@ class Authorizer(_Step):
     def __init__(self, responses: Responses, query: Query | None = None) -> None:
         super().__init__(responses, query or Query())
 
-    def resource(self, query: Query) -> "ResourceCheck":
+    def resource(self, query: Query) -> ResourceCheck:
         """The variable `authorizer.requestResource`."""
         return ResourceCheck(self.responses, query)
 
@@ -112,10 +112,7 @@ class Decision(Opaque):
         return hash(self.response)
 
 
-T = TypeVar("T")
-
-
-async def decided(evaluate: Callable[[], T], responses: Responses, ask: Callable[[Query], Awaitable[Response]]) -> T:
+async def decided[T](evaluate: Callable[[], T], responses: Responses, ask: Callable[[Query], Awaitable[Response]]) -> T:
     """Evaluates until every authorization check has its response, and returns the result."""
     for _ in range(_ASKED_MAX):
         try:

@@ -5,15 +5,13 @@ Text that is not a number or a boolean is rejected with the messages of Go's str
 
 from collections.abc import Callable
 from math import isinf, isnan
-from typing import Any, TypeVar
+from typing import Any
 
 from kajitori.api.cel import times
 from kajitori.api.cel.errors import EvaluationError, no_overload
 from kajitori.api.cel.functions import plain
 from kajitori.api.cel.values import INT_MAX, INT_MIN, Duration, Timestamp, UInt, checked_int, checked_uint
 from kajitori.api.values.go_text import go_float
-
-T = TypeVar("T", Timestamp, Duration)
 
 
 def _int(value: Any) -> int:
@@ -144,7 +142,7 @@ def _duration(value: Any) -> Duration:
     return _parsed(times.parse_duration, str(value), "google.protobuf.Duration")
 
 
-def _parsed(parse: Callable[[str], T], text: str, kind: str) -> T:
+def _parsed[T: (Timestamp, Duration)](parse: Callable[[str], T], text: str, kind: str) -> T:
     try:
         return parse(text)
     except ValueError:

@@ -55,7 +55,7 @@ def _uuid(text: str) -> list[str]:
 def _byte(text: str) -> list[str]:
     try:
         base64.b64decode(text, validate=True)
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         return ["invalid base64"]
     return []
 

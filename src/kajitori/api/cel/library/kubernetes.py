@@ -152,7 +152,7 @@ class Semver(Opaque):
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Semver) and self.order == other.order
 
-    def __lt__(self, other: "Semver") -> bool:
+    def __lt__(self, other: Semver) -> bool:
         return self.order < other.order
 
     def __hash__(self) -> int:

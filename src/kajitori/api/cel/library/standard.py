@@ -6,7 +6,7 @@ Operators accept values of any type and reject wrong combinations, because the t
 from collections.abc import Callable, Mapping
 from datetime import datetime
 from math import inf
-from typing import Any, TypeVar
+from typing import Any
 
 from kajitori.api.cel import times
 from kajitori.api.cel.equality import Members, contains, equal
@@ -31,7 +31,6 @@ from kajitori.api.cel.values import (
     type_of,
 )
 
-T = TypeVar("T", Timestamp, Duration)
 # Joining lists costs 1, so its time is counted as work.
 _MERGE_WORK, _COPIED_PER_UNIT = 4, 32
 

@@ -70,7 +70,7 @@ async def _fetch_keys(url: str, download: Download) -> list[VerifyingKey]:
             continue
         try:
             keys.append(VerifyingKey(jwt.PyJWK(entry).key, str(entry.get("kid") or "")))
-        except (jwt.PyJWTError, ValueError, TypeError):
+        except jwt.PyJWTError, ValueError, TypeError:
             continue  # a kind of key that no accepted algorithm uses
     if not keys:
         raise ValueError(f"{url} lists no usable key")

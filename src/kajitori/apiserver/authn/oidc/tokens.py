@@ -48,7 +48,7 @@ class IdTokens:
             # Still unverified: it only shows which issuer the token claims to be from.
             unverified = jwt.decode(token, options=_UNVERIFIED)
             header = jwt.get_unverified_header(token)
-        except (jwt.PyJWTError, RecursionError):
+        except jwt.PyJWTError, RecursionError:
             return None
         if unverified.get("iss") != self._issuer.url:
             return None

@@ -7,7 +7,6 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TypeVar
 
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.kinds.core import NODE
@@ -36,12 +35,11 @@ from kajitori.kit.clock import Clock
 from kajitori.kit.console import progress, warn
 from kajitori.kit.errors import CommandError
 
-T = TypeVar("T")
 FIRST_NODE = "node-1"
 _NAME = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
 
 
-async def introduce(
+async def introduce[T](
     layout: Layout,
     before: ClusterRecord | None,
     options: JoinOptions,

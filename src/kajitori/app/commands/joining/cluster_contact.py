@@ -108,7 +108,7 @@ def _ca(body: bytes) -> bytes:
         kubeconfig = load_yaml(orjson.loads(body)["data"]["kubeconfig"])
         found = base64.b64decode(kubeconfig["clusters"][0]["cluster"]["certificate-authority-data"])
         x509.load_pem_x509_certificates(found)
-    except (ValueError, LookupError, TypeError):
+    except ValueError, LookupError, TypeError:
         return b""
     return found
 

@@ -89,7 +89,7 @@ async def _warn_of_missing_members(layout: Layout, record: ClusterRecord, server
     """etcd accepts no new member while one is down, so the join would wait without saying for which."""
     try:
         survey = await within(clock, SURVEY_LIMIT_S, _survey_at(layout, server, clock))
-    except (KubeconfigError, StatusError, Disconnected, TimeoutError):
+    except KubeconfigError, StatusError, Disconnected, TimeoutError:
         return  # only the warnings are lost
     own = member_name(record)  # this machine replaces the member of its name
     for disagreement in compare_members(survey):

@@ -18,7 +18,7 @@ def _is_hidden(path: object) -> bool:
     return isinstance(path, (str, os.PathLike)) and str(path).startswith(_HIDDEN)
 
 
-def _audit(event: str, arguments: "tuple[object, ...]") -> None:
+def _audit(event: str, arguments: tuple[object, ...]) -> None:
     if event == "open" and _is_hidden(arguments[0]):
         raise FileNotFoundError(errno.ENOENT, "hidden by Kajitori, so that tests use their own cluster", arguments[0])
 

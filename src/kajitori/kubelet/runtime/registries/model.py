@@ -41,7 +41,7 @@ class Tls:
     clients: tuple[tuple[Path, Path], ...] = ()
     """Certificates and their keys."""
 
-    def __or__(self, other: "Tls") -> "Tls":
+    def __or__(self, other: Tls) -> Tls:
         return Tls(self.verifies and other.verifies, self.cas + other.cas, self.clients + other.clients)
 
 

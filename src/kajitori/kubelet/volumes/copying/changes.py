@@ -23,7 +23,7 @@ class Entry(NamedTuple):
     path: bytes
 
     @classmethod
-    def parse(cls, line: bytes) -> "Entry":
+    def parse(cls, line: bytes) -> Entry:
         return cls._make(line.split(b" ", 6))
 
     @property

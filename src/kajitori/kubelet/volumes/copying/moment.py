@@ -78,11 +78,11 @@ async def copy_at_one_moment(copies: Sequence[Copy], containers: Containers, ope
                 await each.deliver_changes()
 
 
-def _intact(passes: Sequence["_Passes"]) -> list["_Passes"]:
+def _intact(passes: Sequence[_Passes]) -> list[_Passes]:
     return [each for each in passes if each.copy.error is None]
 
 
-async def _pack_changes_in_pause(passes: Sequence["_Passes"], containers: Containers) -> None:
+async def _pack_changes_in_pause(passes: Sequence[_Passes], containers: Containers) -> None:
     # The smallest come first, so that one that runs out of time fails no other.
     waiting = sorted(passes, key=lambda each: each.changes.size_bytes)
     try:

@@ -44,7 +44,7 @@ class Dates:
         if self._pattern:
             try:
                 moment = datetime.strptime(cell, self._pattern)
-            except (ValueError, re.error):
+            except ValueError, re.error:
                 raise ValueError(f"does not match the dateFormat {self._pattern!r}: correct one of them") from None
         elif compact and (parts := _COMPACT.fullmatch(cell)):
             moment = self._parsed("{}-{}-{} {}:{}:{}.{}".format(*parts.groups("00")))
@@ -70,7 +70,7 @@ class Dates:
         try:
             moment = datetime(int(parts["year"]), month, day, hour, int(parts["minute"] or 0), tzinfo=_zone(parts))
             return moment + timedelta(seconds=float(parts["seconds"].replace(",", ".") or 0))
-        except (ValueError, OverflowError):
+        except ValueError, OverflowError:
             raise ValueError(f"is not a valid date: {_FIX}") from None
 
     def _day_and_month(self, parts: dict[str, str]) -> tuple[int, int]:

@@ -93,7 +93,7 @@ def _access_cells(line: str) -> list[str]:
 def _json_cells(keys: Sequence[str], line: str) -> list[str]:
     try:
         record = json.loads(line)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         record = None
     if not isinstance(record, dict):
         raise ValueError("the line is not a JSON object")

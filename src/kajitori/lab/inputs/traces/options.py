@@ -70,7 +70,7 @@ class Options:
         name = self._entry.text("encoding")
         try:
             return name and codec_of(name)
-        except (LookupError, ValueError):
+        except LookupError, ValueError:
             why = f"{name!r}: must be an encoding such as UTF-8, Shift_JIS, GBK, Big5, EUC-KR or cp1252"
             raise self._entry.error("encoding", why) from None
 
@@ -130,5 +130,5 @@ def _zone(entry: Section) -> tzinfo:
     name = entry.text("timeZone")
     try:
         return ZoneInfo(name) if name else UTC
-    except (LookupError, ValueError, OSError):
+    except LookupError, ValueError, OSError:
         raise entry.error("timeZone", f"{name!r}: must be a time zone such as Asia/Tokyo") from None

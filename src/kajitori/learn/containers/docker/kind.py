@@ -51,7 +51,7 @@ async def _read_config(call: Call, path: str) -> tuple[str, dict[int, int]]:
         return str(config.get("name") or ""), {int(each["hostPort"]): int(each["containerPort"]) for each in usable}
     except YamlError as error:
         raise Failure(f"kind: {path}: invalid YAML: {yaml_problem(error)}") from None
-    except (AttributeError, KeyError, OverflowError, TypeError, ValueError):
+    except AttributeError, KeyError, OverflowError, TypeError, ValueError:
         shape = "nodes: [{extraPortMappings: [{containerPort: 30080, hostPort: 8080}]}]"
         raise Failure(
             Message(

@@ -169,7 +169,7 @@ class Sessions:
                     self._waits_for_client = True
                     messages = await self._receive(session)
                     self._waits_for_client = False
-            except (EOFError, SqlError):
+            except EOFError, SqlError:
                 self._waits_for_client = False
                 await self._backend.execute(Message(b"Q", b"ROLLBACK\0"), Message(b"S"), Message(b"Q", b"ROLLBACK\0"))
                 await self._save()

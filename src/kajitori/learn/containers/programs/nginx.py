@@ -132,7 +132,7 @@ class _Nginx:
         for each in parser.top.walk():
             try:
                 self._check(each)
-            except (ValueError, WhyError):
+            except ValueError, WhyError:
                 raise ConfigError(f'invalid value "{each.words[-1]}" in {each.place}') from None
         self.top, self.paths = parser.top, parser.paths
 

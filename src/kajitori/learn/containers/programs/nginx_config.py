@@ -33,19 +33,19 @@ class Directive:
     name: str
     words: list[str]
     place: str
-    parent: "Directive | None" = None
-    children: list["Directive"] = field(default_factory=list)
+    parent: Directive | None = None
+    children: list[Directive] = field(default_factory=list)
 
-    def own(self, name: str) -> list["Directive"]:
+    def own(self, name: str) -> list[Directive]:
         return [each for each in self.children if each.name == name]
 
-    def inherited(self, name: str) -> list["Directive"]:
+    def inherited(self, name: str) -> list[Directive]:
         return self.own(name) or (self.parent.inherited(name) if self.parent else [])
 
     def setting(self, name: str, *default: str) -> list[str]:
         return found[-1].words if (found := self.inherited(name)) else list(default)
 
-    def walk(self) -> Iterator["Directive"]:
+    def walk(self) -> Iterator[Directive]:
         for each in self.children:
             if not _TUNING.fullmatch(each.name):
                 yield each

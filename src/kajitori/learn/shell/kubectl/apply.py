@@ -86,7 +86,7 @@ async def view_last_applied(k: Kubectl) -> None:
 def _last_applied(target: Target, current: Object) -> Object:
     try:
         return dict(orjson.loads(annotations_of(current).get(ANNOTATION_LAST_APPLIED) or "{}"))
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise Error(
             f"the annotation {ANNOTATION_LAST_APPLIED} of {target} is not JSON: remove it with kubectl annotate"
         ) from None

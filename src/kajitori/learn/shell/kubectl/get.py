@@ -4,7 +4,7 @@ import re
 from codecs import getincrementaldecoder
 from collections.abc import Callable
 from contextlib import aclosing, suppress
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import unquote
 
 from kajitori.api.columns import cells
@@ -19,7 +19,6 @@ from kajitori.learn.shell.kubectl.printing import as_list, relaxed_path
 from kajitori.learn.shell.kubectl.tabs import Columns
 from kajitori.learn.shell.kubectl.targets import listed, queries, read, select, selectors
 
-T = TypeVar("T")
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 SEE_RESOURCES = 'Use "kubectl api-resources" for a complete list of supported resources.'
 
@@ -177,7 +176,7 @@ def _cell(value: Any) -> str:
     return first + "..." * len(rest)
 
 
-def _sorted(k: Kubectl, entries: list[T], object_of: Callable[[T], Object]) -> list[T]:
+def _sorted[T](k: Kubectl, entries: list[T], object_of: Callable[[T], Object]) -> list[T]:
     if not (path := k.flags.text("sort-by")) or not entries:
         return entries
     find = relaxed_path(path)

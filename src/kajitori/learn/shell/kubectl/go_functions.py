@@ -32,7 +32,7 @@ def _index(value: Any, *keys: Any) -> Any:
 def _exists(value: Any, *keys: Any) -> bool:
     try:
         return _index(value, *keys) is not None
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return False
 
 

@@ -27,7 +27,7 @@ class TemplateError(Exception):
 
 @dataclass(slots=True)
 class _Pipeline:
-    commands: list[list["_Operand"]]
+    commands: list[list[_Operand]]
     variables: list[str]
     assigns: bool
 
@@ -45,8 +45,8 @@ class _Operand:
 class _Action:
     keyword: str
     pipeline: _Pipeline
-    body: list["_Action | str"] = field(default_factory=list)
-    otherwise: list["_Action | str"] = field(default_factory=list)
+    body: list[_Action | str] = field(default_factory=list)
+    otherwise: list[_Action | str] = field(default_factory=list)
 
 
 def _split_actions(text: str) -> Iterator[str | deque[str]]:

@@ -40,7 +40,7 @@ class RequestLog:
         return response
 
     @asynccontextmanager
-    async def stream(self, target: str, accept: str = "") -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
+    async def stream(self, target: str, accept: str = "") -> AsyncGenerator[tuple[int, AsyncIterator[bytes]]]:
         began_s = self._clock.monotonic()
         async with self._connection.stream(target, accept) as (status, pieces):
             self._log_response("GET", target, status, began_s)

@@ -24,7 +24,7 @@ RENEWAL_S = 30 * 86400.0
 @dataclass(frozen=True, slots=True)
 class _Issued:
     certificate: Certificate
-    issuer: "LocalCa"
+    issuer: LocalCa
     at_s: float
 
 

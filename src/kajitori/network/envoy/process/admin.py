@@ -27,7 +27,7 @@ class Admin:
         """Whether every listener has been set up."""
         try:
             return (await self._ask("/ready"))[0] == 200
-        except (OSError, NetworkError):
+        except OSError, NetworkError:
             return False
 
     async def listeners(self) -> dict[str, int]:

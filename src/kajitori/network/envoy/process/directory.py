@@ -25,7 +25,7 @@ def fallback_certificate(directory: Path, make: Callable[[], tuple[bytes, bytes]
     file = directory / _FALLBACK_FILE
     try:
         chain, key = json.loads(file.read_text())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         chain, key = (pem.decode() for pem in make())
         try:
             replace_file(file, json.dumps([chain, key]).encode())

@@ -24,7 +24,7 @@ def read_record(directory: Path) -> tuple[list[ProcessIdentity], str]:
         record = json.loads((directory / RECORD_FILE).read_text())
         every = (record, *record.get("before", ()))
         newest, *before = [ProcessIdentity(found["pid"], found["start_ticks"]) for found in every]
-    except (OSError, ValueError, KeyError):
+    except OSError, ValueError, KeyError:
         return [], ""
     alive = [process for process in (newest, *before) if process.is_alive()]
     return alive, record.get("settings", "") if newest in alive else ""

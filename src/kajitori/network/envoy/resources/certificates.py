@@ -158,7 +158,7 @@ def read_crl(pem: bytes) -> str:
         raise ValueError(f"ca.crl cannot be read: {error}") from None
 
 
-def _names(certificate: "X509Certificate") -> frozenset[str]:
+def _names(certificate: X509Certificate) -> frozenset[str]:
     """Subject alternative names, or the common name when there are none. Names that no host can have are left out."""
     from cryptography import x509
 

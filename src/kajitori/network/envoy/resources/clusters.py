@@ -74,7 +74,7 @@ class Upstream:
     fixed_port: int = 0
     sends_proxy: bool = False
     """Whether each connection begins with a header of the PROXY protocol."""
-    shares: tuple[tuple["Upstream", int], ...] = ()
+    shares: tuple[tuple[Upstream, int], ...] = ()
     """Service ports that share the datagrams, each with its weight. Envoy can weigh clusters for connections only."""
     hashes: bool = False
     """Whether the route's hash key chooses the pod."""
@@ -86,9 +86,9 @@ class Upstream:
     may_be_local: bool = False
     """Whether loopback addresses are allowed, because the port is the Ingress's own."""
     retry: Retry | None = None
-    session_peers: tuple["Upstream", ...] = ()
+    session_peers: tuple[Upstream, ...] = ()
     """The other backends of a rule with session affinity. Their pods get only the requests of their own sessions."""
-    fallback: "Upstream | None" = None
+    fallback: Upstream | None = None
     """Gets the requests while this Service port has no endpoints."""
 
     @property
@@ -97,7 +97,7 @@ class Upstream:
         others = (*(one for one, _ in self.shares), *self.session_peers, self.fallback)
         return frozenset((self.key, *(one.key for one in others if one)))
 
-    def variant(self, **changes: Any) -> "Upstream":
+    def variant(self, **changes: Any) -> Upstream:
         """Another cluster for the same Service port. Its name follows from the changes."""
         digest = hashlib.sha256(repr(sorted(changes.items())).encode()).hexdigest()[:16]
         return replace(self, name=f"{self.name}/{digest}", **changes)

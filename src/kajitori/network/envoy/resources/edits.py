@@ -6,9 +6,6 @@ Equal stretches are skipped without a step of Python code for each element.
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import compress, count, islice
 from operator import is_not
-from typing import TypeVar
-
-T = TypeVar("T")
 
 _EDITS_MAX = 16
 _WINDOW = 64
@@ -31,7 +28,7 @@ def edits(before: Sequence[object], after: Sequence[object]) -> Iterator[tuple[s
     yield slice(old, len(before) - same), slice(new, len(after) - same)
 
 
-def differing(before: Sequence[T], after: Sequence[T]) -> tuple[dict[int, T], dict[int, T]]:
+def differing[T](before: Sequence[T], after: Sequence[T]) -> tuple[dict[int, T], dict[int, T]]:
     """The elements of each list that are in an edit, by their identity."""
     found = list(edits(before, after))
     olds = {id(each): each for old, _ in found for each in before[old]}
@@ -39,4 +36,4 @@ def differing(before: Sequence[T], after: Sequence[T]) -> tuple[dict[int, T], di
 
 
 def _same(one: Iterable[object], other: Iterable[object], length_max: int) -> int:
-    return next(compress(count(), map(is_not, islice(one, length_max), other)), length_max)
+    return next(compress(count(), map(is_not, islice(one, length_max), other, strict=False)), length_max)

@@ -41,7 +41,7 @@ class Rule:
     """Whether the Ingress lists the host under `tls`, with or without a certificate."""
     target: Upstream | str = "a backend must be a Service"
     """The Service port behind it, or the reason why there is none."""
-    canary: "Rule | None" = None
+    canary: Rule | None = None
     """The rule of another Ingress that takes a part of the requests."""
 
     def needs_https(self, *, has_certificate: bool) -> bool:

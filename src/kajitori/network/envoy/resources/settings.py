@@ -194,7 +194,7 @@ class Settings:
         """Whether every request is redirected."""
         return bool(self.redirect_to) or self.rewrite_target.startswith(("http://", "https://", "${scheme}"))
 
-    def close(self, reason: str) -> "Settings":
+    def close(self, reason: str) -> Settings:
         return replace(self, closed=f"{self.closed}; {reason}" if self.closed else reason)
 
 

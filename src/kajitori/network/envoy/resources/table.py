@@ -5,22 +5,18 @@ One pass over ten thousand entries that are not in the CPU's cache takes millise
 
 from collections.abc import Hashable, Iterator, Mapping, MutableMapping
 from itertools import chain
-from typing import TypeVar
-
-K = TypeVar("K", bound=Hashable)
-V = TypeVar("V")
 
 _BUCKETS = 128
 
 
-class Table(MutableMapping[K, V]):
+class Table[K: Hashable, V](MutableMapping[K, V]):
     """Copies share each bucket of entries until one of them writes to it. The order of the keys is arbitrary."""
 
     def __init__(self) -> None:
         self.buckets: list[dict[K, V]] = [{}] * _BUCKETS
         self._unshared: set[int] = set()
 
-    def copy(self) -> "Table[K, V]":
+    def copy(self) -> Table[K, V]:
         other = Table[K, V]()
         other.buckets = self.buckets.copy()
         self._unshared.clear()
@@ -52,14 +48,14 @@ class Table(MutableMapping[K, V]):
         return self.buckets[place]
 
 
-def merged(base: Mapping[K, V], more: Mapping[K, V]) -> Mapping[K, V]:
+def merged[K: Hashable, V](base: Mapping[K, V], more: Mapping[K, V]) -> Mapping[K, V]:
     """A copy of `base` with `more` entries. A table remains one."""
     found: MutableMapping[K, V] = base.copy() if isinstance(base, Table) else dict(base)
     found.update(more)
     return found
 
 
-def changed_keys(before: Mapping[K, V], after: Mapping[K, V]) -> list[K]:
+def changed_keys[K: Hashable, V](before: Mapping[K, V], after: Mapping[K, V]) -> list[K]:
     """The keys that are new or gone, or whose value is another object."""
     if isinstance(before, Table) and isinstance(after, Table):
         pairs = zip(before.buckets, after.buckets, strict=True)

@@ -3,13 +3,11 @@
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TypeVar
 
 from kajitori.api.objects.ingresses import NGINX_PREFIX as PREFIX
 from kajitori.network.ingress.annotations import values as values
 from kajitori.network.ingress.annotations.table import BY_NAME
 
-T = TypeVar("T")
 _SHOWN_MAX = 60
 _NEVER_EMPTY = ("allowlist-source-range", "denylist-source-range")
 """ingress-nginx closes an Ingress if one of these is empty, and ignores other empty annotations."""
@@ -34,7 +32,7 @@ class Reader:
     def has(self, name: str) -> bool:
         return not values.is_off(self.left.get(name, ""))
 
-    def take(self, name: str, parse: Callable[[str], T], default: T) -> T:
+    def take[T](self, name: str, parse: Callable[[str], T], default: T) -> T:
         written = self.left.pop(name, None)
         text = (written or "").strip()
         if not text:

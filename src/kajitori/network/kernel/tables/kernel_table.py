@@ -2,7 +2,7 @@
 
 import json
 import logging
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Hashable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -11,7 +11,7 @@ from kajitori.network.errors import CommandFailed
 from kajitori.network.family import IPV4, IPFamily
 from kajitori.network.kernel.command import check_transaction, nft, run
 from kajitori.network.kernel.tables.ruleset import Names, Ruleset, difference
-from kajitori.network.kernel.tables.trial import Key, find_rejected_rules, reason_of
+from kajitori.network.kernel.tables.trial import find_rejected_rules, reason_of
 
 logger = logging.getLogger(__name__)
 
@@ -170,7 +170,7 @@ class KernelTable:
         text = self.whole(wanted)
         return reason_of(await _errors(text), text)
 
-    async def rejected(self, parts: Mapping[Key, Ruleset]) -> dict[Key, str]:
+    async def rejected[Key: Hashable](self, parts: Mapping[Key, Ruleset]) -> dict[Key, str]:
         """The parts that the kernel would reject each by itself, with the reasons."""
 
         def write(rules: Ruleset) -> str:

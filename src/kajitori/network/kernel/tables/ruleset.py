@@ -21,7 +21,7 @@ class Ruleset:
     elements: Mapping[str, AbstractSet[str]] = field(default_factory=dict)
     sets: Mapping[str, str] = field(default_factory=dict)
 
-    def has_shape_of(self, other: "Ruleset") -> bool:
+    def has_shape_of(self, other: Ruleset) -> bool:
         """Whether everything is equal except for the rules in chains, which cannot be read back as they were written:
         only their number counts."""
         mine, theirs = ({name: found for name, found in each.maps.items() if found} for each in (self, other))

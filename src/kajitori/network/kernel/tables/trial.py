@@ -8,11 +8,9 @@ share their verdict.
 import re
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Hashable, Mapping, Sequence
-from typing import TypeVar
 
 from kajitori.network.kernel.tables.ruleset import Ruleset
 
-Key = TypeVar("Key", bound=Hashable)
 Ask = Callable[[str], Awaitable[str]]
 """Returns the errors that `nft` writes about a text, or ""."""
 
@@ -35,7 +33,7 @@ def reason_of(errors: str, text: str) -> str:
     return next(iter(errors_by_line(errors, text).values()), "") or next(plain, "")[:500]
 
 
-async def find_rejected_rules(
+async def find_rejected_rules[Key: Hashable](
     parts: Mapping[Key, Ruleset], base: str, write: Callable[[Ruleset], str], ask: Ask
 ) -> dict[Key, str]:
     """The parts that are rejected each by itself, with the reasons. `base` is the transaction that makes the fixed part
@@ -49,7 +47,7 @@ async def find_rejected_rules(
     return {key: reason for text, reason in rejected.items() for key in keys[text]}
 
 
-def without_claimed(parts: Mapping[Key, Ruleset]) -> dict[Key, Ruleset]:
+def without_claimed[Key: Hashable](parts: Mapping[Key, Ruleset]) -> dict[Key, Ruleset]:
     """The parts without keys of maps that belong to an earlier part, as in `merge`."""
     owners: defaultdict[str, dict[str, Key]] = defaultdict(dict)
     found = {}

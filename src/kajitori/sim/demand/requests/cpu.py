@@ -4,12 +4,11 @@ import math
 from bisect import insort
 from collections.abc import Callable, Sequence
 from operator import itemgetter
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from kajitori.sim.demand.containers import QUOTA_PERIOD_S
 from kajitori.sim.demand.requests.events import Events
 
-Job = TypeVar("Job")
 _TINY_S = 1e-7
 """Less CPU time than this is an error of rounding."""
 _END = itemgetter(0)
@@ -65,7 +64,7 @@ def _fair_level(cores: float, claims: Sequence[Claim]) -> float:
     return math.inf
 
 
-class Processor(Generic[Job]):
+class Processor[Job]:
     """The CPU of one container. Each job has a thread, and `on_done` is called when a job has had its CPU time.
 
     All threads run at the same speed, so one number, the progress, follows them all. As in Linux, they stop when they

@@ -3,9 +3,7 @@
 from collections.abc import Callable
 from heapq import heappop, heappush
 from itertools import count
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
 class Events:
@@ -16,7 +14,7 @@ class Events:
         self._heap: list[tuple[float, int, Callable[[Any], None], Any]] = []
         self._numbers = count()
 
-    def at(self, time_s: float, action: Callable[[T], None], subject: T) -> None:
+    def at[T](self, time_s: float, action: Callable[[T], None], subject: T) -> None:
         """Plan the call `action(subject)`. Events of the same time happen in the order of their planning."""
         heappush(self._heap, (time_s, next(self._numbers), action, subject))
 

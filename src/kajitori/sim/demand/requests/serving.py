@@ -20,7 +20,7 @@ class Caller(Protocol):
     """Whoever waits for the result of a call: a request in another service, or a client."""
 
     @property
-    def server(self) -> "Server | None":
+    def server(self) -> Server | None:
         """The calling pod; None outside the cluster."""
 
     @property
@@ -37,7 +37,7 @@ class Link(Protocol):
     def call(self, caller: Caller) -> bool:
         """Start a call, or skip it by its probability. Return whether it was started."""
 
-    def on_response(self, request: "Request") -> None:
+    def on_response(self, request: Request) -> None:
         """Take the response to a request."""
 
 
@@ -70,7 +70,7 @@ class Service:
     """The longest wait in a queue."""
     wakeup_s: float = 0.0
     """The further CPU time of a request or a response that finds its pod idle."""
-    endpoints: Sequence["Server"] = ()
+    endpoints: Sequence[Server] = ()
     """The pods that get new requests."""
 
 
@@ -85,7 +85,7 @@ class Request:
     """The caller's record."""
     sent_s: float
     attempt: int = 0
-    first: "Request | None" = None
+    first: Request | None = None
     """For a retry, the first attempt. That stands for the whole call in `calls`."""
     travel_s: float = 0.0
     """The time in the network, for each direction."""
@@ -99,7 +99,7 @@ class Request:
     is_awaited: bool = True
     """False once its caller has the response, or has given up."""
     cost_s: float = field(init=False)
-    server: "Server" = field(init=False)
+    server: Server = field(init=False)
     arrived_s: float = field(init=False)
     begun_s: float = field(init=False)
     computed_s: float = field(init=False)

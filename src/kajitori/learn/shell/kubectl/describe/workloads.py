@@ -196,7 +196,7 @@ async def autoscaler(k: Kubectl, target: Target) -> Iterable[str]:
         *fields(
             _created(obj) | {"Reference": f"{reference['kind']}/{reference['name']}", "Metrics": "( current / target )"}
         ),
-        *map(_metric, metrics, measured),
+        *map(_metric, metrics, measured, strict=False),
         *fields({"Min replicas": spec.get("minReplicas", UNSET), "Max replicas": spec["maxReplicas"]}),
         *_behavior(spec.get("behavior")),
         f"{reference['kind']} pods:\t{now['currentReplicas']} current / {now['desiredReplicas']} desired\n",
