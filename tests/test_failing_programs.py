@@ -10,7 +10,7 @@ from kajitori.app.commands import trust
 from kajitori.cluster.host import bundled_programs, service_unit
 from kajitori.cluster.host.user import invoking_user
 from kajitori.cluster.sandbox.network import redirect
-from kajitori.images import archive_input, buildkit
+from kajitori.images import buildkit
 from kajitori.kit.errors import CommandError
 from kajitori.kubelet.images import loaded
 from kajitori.kubelet.node import logind
@@ -55,7 +55,6 @@ OPERATIONS = [
     Operation(lambda path: loaded.ctr(path, "images"), loaded.CtrFailed, "ctr"),
     Operation(export_image, loaded.CtrFailed, "ctr"),
     Operation(lambda path: containerd.import_archive(path, path), containerd.ContainerdError, "ctr"),
-    Operation(lambda path: archive_input._unzstd(path, None, None), EOFError, "zstd"),
     Operation(lambda _: buildkit._probe("buildctl"), buildkit.Unusable, "buildctl"),
     Operation(lambda _: service_unit._systemctl("start"), CommandError, "systemctl"),
     Operation(lambda _: trust._run(("mkcert",), invoking_user()), CommandError, "mkcert"),

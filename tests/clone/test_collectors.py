@@ -73,7 +73,7 @@ def write(tmp_path, files, archive=None):
     return tmp_path / (shutil.make_archive(tmp_path / "packed", archive, tmp_path, "dump") if archive else "dump")
 
 
-@pytest.mark.parametrize("archive", [None, "tar", "gztar", "xztar", "zip"])
+@pytest.mark.parametrize("archive", [None, "tar", "gztar", "xztar", "zstdtar", "zip"])
 @pytest.mark.parametrize("files", [BUNDLE, MUST_GATHER, CLUSTER_INFO])
 def test_objects_logs_and_time_are_read_and_the_rest_is_counted(tmp_path, files, archive):
     source = read_dump(write(tmp_path, files, archive), with_logs=True)

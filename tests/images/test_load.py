@@ -8,9 +8,9 @@ import json
 import lzma
 import os
 import re
-import subprocess
 import tarfile
 import time
+from compression import zstd
 from contextlib import ExitStack, nullcontext
 from pathlib import Path
 from types import SimpleNamespace
@@ -126,11 +126,7 @@ def pipe(content):
     return os.fdopen(reader)
 
 
-def zstd(content):
-    return subprocess.run(["zstd"], input=content, capture_output=True, check=True).stdout
-
-
-@pytest.mark.parametrize("compress", [bytes, gzip.compress, bz2.compress, lzma.compress, zstd])
+@pytest.mark.parametrize("compress", [bytes, gzip.compress, bz2.compress, lzma.compress, zstd.compress])
 @pytest.mark.parametrize("name", ["-", "/dev/fd/{}"])
 def test_a_pipe_reaches_every_node(nodes, monkeypatch, capsys, name, compress):
     with pipe(compress(oci_archive().read_bytes())) as source:
@@ -329,7 +325,7 @@ def test_imports_unpack_for_the_snapshotter_of_the_node(tmp_path):
     [
         ("-", "is a terminal"),
         ("absent.tar", "absent.tar"),
-        ("a.zst", "a.zst is compressed with zstd, which is missing"),
+        ("a.zst", "a.zst cannot be decompressed"),
     ],
 )
 def test_input_that_cannot_be_read_is_named(tmp_path, monkeypatch, name, reason):

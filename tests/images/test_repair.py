@@ -1,6 +1,9 @@
 """Unpacked layers are compared with their archive."""
 
+import gzip
+import io
 import subprocess
+from compression import zstd
 
 import pytest
 
@@ -18,6 +21,8 @@ def test_a_damaged_file_is_found(tmp_path, damage, expected):
     subprocess.run(["sh", "-ec", f"{LAYER}; {damage}"], cwd=root, check=True)
     with (tmp_path / "layer").open("rb") as layer:
         assert find_damaged_file(layer, root) == expected
+    with_zstd = zstd.compress(gzip.decompress((tmp_path / "layer").read_bytes()))
+    assert find_damaged_file(io.BytesIO(with_zstd), root) == expected
 
 
 def test_only_snapshots_above_a_damaged_one_are_removed_and_children_first():

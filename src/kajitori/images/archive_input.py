@@ -1,8 +1,6 @@
 """Makes an image archive readable in any order: stores a pipe's content, and decompresses it."""
 
 import os
-import shutil
-import subprocess
 import sys
 import tempfile
 from contextlib import ExitStack
@@ -12,15 +10,11 @@ from typing import IO
 from kajitori.cluster.datadir.failure import about_file
 from kajitori.cluster.datadir.layout import Layout
 from kajitori.cluster.datadir.space_limit import read_space_limit
-from kajitori.kit.archives import DAMAGED, HEAD_BYTES, Compression, compression_of, decompress
+from kajitori.kit.archives import DAMAGED, HEAD_BYTES, compression_of, decompress
 from kajitori.kit.disk_space import MIB
-from kajitori.kit.distribution import install_command
 from kajitori.kit.errors import CommandError
-from kajitori.kit.waiting import TRANSFER_S
 
 STANDARD_INPUT = Path("-")
-ZSTD_RATIO = 3
-"""An estimate of how many times as large the content is."""
 
 
 def shown(archive: Path) -> str:
@@ -42,12 +36,7 @@ def plain_tar(archive: Path, directory: Path, stack: ExitStack) -> Path:
         head = os.pread(source.fileno(), HEAD_BYTES, 0)
         if not head:
             raise CommandError(f"{shown(archive)} is empty: check the command that was to write the archive")
-        compression = compression_of(head)
-        if compression is Compression.ZSTD:
-            unpacked_bytes = ZSTD_RATIO * os.fstat(source.fileno()).st_size
-            read_space_limit(Layout(directory)).require(directory, unpacked_bytes, shown(archive))
-            source = _unzstd(archive, source, temporary())
-        elif compression:
+        if compression := compression_of(head):
             source = _copied(decompress(source, compression), temporary(), directory)
     except DAMAGED as error:
         raise CommandError(f"{shown(archive)} cannot be decompressed ({error}): save the image again") from error
@@ -63,15 +52,4 @@ def _copied(source: IO[bytes], copy: IO[bytes], data_dir: Path) -> IO[bytes]:
         copy.write(piece)
     copy.flush()
     copy.seek(0)
-    return copy
-
-
-def _unzstd(archive: Path, source: IO[bytes], copy: IO[bytes]) -> IO[bytes]:
-    if shutil.which("zstd") is None:
-        raise CommandError(f"{shown(archive)} is compressed with zstd, which is missing: {install_command('zstd')}")
-    done = subprocess.run(
-        ("zstd", "-dc"), stdin=source, stdout=copy, stderr=subprocess.PIPE, text=True, check=False, timeout=TRANSFER_S
-    )
-    if done.returncode:
-        raise EOFError(done.stderr.strip())
     return copy

@@ -61,7 +61,7 @@ def discard_damaged_layers(node: NodeImages, files: ImageFiles, variant: Variant
     that share a damaged layer when they are next used. Raises CommandError."""
     try:
         damaged = dict(_find_damaged_layers(node, files, variant, intact))
-    except UNREADABLE as error:  # such as layers that are compressed with zstd
+    except UNREADABLE as error:
         warn(f"{node.node}: the files of the image that it already had were not checked: {error}")
         return False
     if not damaged:

@@ -16,7 +16,6 @@ from typing import IO
 
 from kajitori.api.meta import Object
 from kajitori.images.archive_contents import ArchiveContents, ArchivedImage, blob_path
-from kajitori.images.archive_input import ZSTD_RATIO
 from kajitori.images.image_files import ImageFiles
 from kajitori.images.node_images import NodeImages, StoredImage
 from kajitori.images.oci import (
@@ -32,6 +31,8 @@ from kajitori.kit.archives import HEAD_BYTES, Compression, compression_of
 from kajitori.kit.waiting import TRANSFER_S, poll, waiting_for
 from kajitori.kubelet.runtime.ctr import ctr_command, own_platform
 
+_ZSTD_RATIO = 3
+"""An estimate of how many times as large the content is."""
 ACCEPTANCE_LIMIT_S, ACCEPTANCE_CHECK_S = 60.0, 0.02
 
 
@@ -96,7 +97,7 @@ def _unpacked_bytes(layer: IO[bytes], size_bytes: int) -> int:
     if compression is Compression.GZIP:  # its last bytes have the unpacked size, modulo 4 GiB
         layer.seek(max(size_bytes - 4, 0))
         return max(int.from_bytes(layer.read(4), "little"), size_bytes)
-    return size_bytes * (ZSTD_RATIO if compression is Compression.ZSTD else 1)
+    return size_bytes * (_ZSTD_RATIO if compression is Compression.ZSTD else 1)
 
 
 def import_parcel(node: NodeImages, parcel: Parcel, present: Collection[str]) -> None:

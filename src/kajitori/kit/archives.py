@@ -12,6 +12,7 @@ import re
 import tarfile
 import zlib
 from collections.abc import Iterator
+from compression import zstd
 from contextlib import contextmanager
 from pathlib import Path
 from typing import IO, Any, Self, cast
@@ -23,7 +24,7 @@ KEPT_HEADER_BYTES_MAX = 64 << 20
 """For the long names, attributes and maps of holes that are in memory together."""
 HEAD_BYTES = 10
 """The start of a file that `compression_of` needs."""
-DAMAGED = (tarfile.TarError, gzip.BadGzipFile, lzma.LZMAError, zlib.error, EOFError)
+DAMAGED = (tarfile.TarError, gzip.BadGzipFile, lzma.LZMAError, zlib.error, zstd.ZstdError, EOFError)
 """What reading raises, besides OSError."""
 _USUAL_HEADER_BYTES = 3 * tarfile.BLOCKSIZE + 1
 """A header with a few attributes. tarfile also reads the byte before it."""
@@ -47,8 +48,13 @@ def compression_of(head: bytes) -> Compression | None:
 
 
 def decompress(file: IO[bytes], compression: Compression) -> IO[bytes]:
-    """Return a stream of the content. Not for zstd, which the standard library lacks before Python 3.14."""
-    modules: dict[Compression, Any] = {Compression.GZIP: gzip, Compression.BZIP2: bz2, Compression.XZ: lzma}
+    """Return a stream of the content."""
+    modules: dict[Compression, Any] = {
+        Compression.GZIP: gzip,
+        Compression.BZIP2: bz2,
+        Compression.XZ: lzma,
+        Compression.ZSTD: zstd,
+    }
     return cast(IO[bytes], modules[compression].open(file))
 
 

@@ -89,8 +89,6 @@ def files_of(path: Path) -> Generator[PackedFile]:
             yield from _of_zip(file)
             return
         compression = compression_of(head)
-        if compression is Compression.ZSTD:
-            raise CannotUnpack(f"{path} is compressed with zstd: unpack it first")
         counted = _Counted(decompress(file, compression) if compression else file)
         stream = io.BufferedReader(counted)
         if stream.peek(tarfile.BLOCKSIZE)[257:265] in (tarfile.POSIX_MAGIC, tarfile.GNU_MAGIC):

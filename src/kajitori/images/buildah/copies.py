@@ -14,7 +14,7 @@ from kajitori.images.dockerfile.context import Context, has_wildcards, tree
 from kajitori.images.dockerfile.copy_step import changed_mode, is_symbolic, is_url
 from kajitori.images.dockerfile.ignore import Pattern, Patterns, clean
 from kajitori.images.dockerfile.steps import Copy
-from kajitori.kit.archives import DAMAGED, HEAD_BYTES, Compression, compression_of, scan_tar
+from kajitori.kit.archives import DAMAGED, scan_tar
 
 SOURCES_PER_LINE_MAX = 500
 _FROM_FILES = f"COPY --from={FILES}"
@@ -126,9 +126,6 @@ def _unpacked(workspace: Workspace, step: Copy, archive: str) -> _Source:
 def _is_archive(path: Path) -> bool:
     if not path.is_file():
         return False
-    with path.open("rb") as file:
-        if compression_of(file.peek(HEAD_BYTES)) is Compression.ZSTD:
-            return True
-        with suppress(*DAMAGED), scan_tar(file, may_be_compressed=True):
-            return True
+    with path.open("rb") as file, suppress(*DAMAGED), scan_tar(file, may_be_compressed=True):
+        return True
     return False
