@@ -156,7 +156,7 @@ async def test_issuer_discovery_publishes_the_key_that_signs(tmp_path: Path) -> 
         request = await api.ok("POST", "/api/v1/namespaces/default/serviceaccounts/app/token", {})
         configuration = await api.ok("GET", "/.well-known/openid-configuration")
         keys = await api.ok("GET", "/openid/v1/jwks")
-        key = jwt.PyJWK(keys["keys"][0]).key
+        key = jwt.PyJWK(keys["keys"][0])
         claims = jwt.decode(request["status"]["token"], key, algorithms=["ES256"], audience=wiring.CLUSTER_ISSUER)
         assert claims["iss"] == configuration["issuer"]
 

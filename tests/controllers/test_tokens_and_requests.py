@@ -68,7 +68,7 @@ def test_signature_is_a_detached_jws() -> None:
     assert content == ""
     middle = base64.urlsafe_b64encode(b"hello").rstrip(b"=").decode()
     whole = signature("hello", "abcdef", secret).replace("..", f".{middle}.")
-    assert jwt.PyJWS().decode(whole, secret, algorithms=["HS256"]) == b"hello"
+    assert jwt.PyJWS().decode(whole, jwt.Key.load(secret, "HS256")) == b"hello"
 
 
 async def test_cluster_info_is_signed_by_every_valid_token(loops: Any) -> None:

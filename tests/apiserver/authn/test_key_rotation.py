@@ -28,7 +28,7 @@ class Source:
         self.keys.use([VerifyingKey(self.published.public_key(), "k")])
 
     def verify(self, key, key_id="k"):
-        return asyncio.ensure_future(self.keys.verify(jwt.encode({"sub": "jane"}, key, "ES256"), key_id))
+        return asyncio.ensure_future(self.keys.verify(jwt.encode({"sub": "jane"}, jwt.Key.load(key, "ES256")), key_id))
 
 
 async def test_parallel_tokens_of_a_replaced_key_share_one_fetch_although_one_client_leaves():
@@ -73,4 +73,4 @@ async def test_known_keys_verify_at_once_while_the_source_is_down_which_is_logge
 async def test_two_keys_may_have_one_id():
     keys = Keyring([VerifyingKey(each.public_key(), "k") for each in (OLD, NEW)])
     for key in (OLD, NEW):
-        assert await keys.verify(jwt.encode({"sub": "jane"}, key, "ES256"), "k")
+        assert await keys.verify(jwt.encode({"sub": "jane"}, jwt.Key.load(key, "ES256")), "k")

@@ -105,7 +105,9 @@ async def test_issuer_of_the_settings_verifies_its_tokens(fetch, tmp_path):
     documents = (DISCOVERY, {"keys": [key.jwk()]})
     fetch.side_effect = map(orjson.dumps, documents)
     (authenticator,) = id_tokens([issuer_of_flags(flags)], ["api"], clock)
-    token = jwt.encode({"iss": URL, "aud": "c", "sub": "jane", "exp": clock.now() + 60}, key.private, key.algorithm)
+    token = jwt.encode(
+        {"iss": URL, "aud": "c", "sub": "jane", "exp": clock.now() + 60}, jwt.Key.load(key.private, key.algorithm)
+    )
     assert (await authenticator.authenticate(token, ["api"]))[0].name == f"{URL}#jane"
     assert fetch.call_args.args[0].cas == ca.certificate
     with pytest.raises(Unauthorized):

@@ -60,7 +60,7 @@ class OidcAuthentication:
         now = int(self.clock.now())
         usual = {"iss": URL, "aud": "kubernetes", "sub": "jane", "exp": now + 600, "iat": now}
         payload = {name: value for name, value in {**usual, **claims}.items() if value is not None}
-        return jwt.encode(payload, key, algorithm, headers={"kid": VerifyingKey(key.public_key()).id})
+        return jwt.encode(payload, jwt.Key.load(key, algorithm), headers={"kid": VerifyingKey(key.public_key()).id})
 
     def ask(self, token: str, audiences: tuple[str, ...] = ()) -> User | None:
         self.clock.jump_to(self.clock.monotonic() + self.pause_s)
@@ -132,7 +132,7 @@ def test_a_signature_must_be_of_a_listed_key_and_an_accepted_algorithm(caplog: p
     now = int(authn.clock.now())
     claims = {"iss": URL, "aud": "kubernetes", "sub": "root", "exp": now + 600}
     assert authn.rejected(jwt.encode(claims, None, "none"))  # type: ignore[arg-type]
-    assert authn.rejected(jwt.encode(claims, "public key as a password, long enough", "HS256"))
+    assert authn.rejected(jwt.encode(claims, jwt.Key.load("public key as a password, long enough", "HS256")))
 
 
 @pytest.mark.parametrize(

@@ -160,7 +160,7 @@ class Issuer(Role):
     def attempt(self, api: Target) -> str:
         # Upstream caches the verdict for each token, so no two are the same.
         claims = {"iss": self.peer.url, "aud": "cluster", "sub": self.name, "exp": time.time() + 600}
-        token = jwt.encode(claims, self._key, "ES256", {"kid": "key"})
+        token = jwt.encode(claims, jwt.Key.load(self._key, "ES256"), headers={"kid": "key"})
         status, body = send(api, "/apis/authentication.k8s.io/v1/selfsubjectreviews", {"metadata": {}}, token)
         return "" if status == 201 and self.name in body else f"{status} {body}"
 

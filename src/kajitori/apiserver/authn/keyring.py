@@ -118,7 +118,8 @@ class Keyring:
             candidates = self._keys
         for key in candidates:
             with suppress(jwt.PyJWTError, RecursionError, TypeError, ValueError):
-                claims: Object = jwt.decode(token, key.public, [algorithm or key.algorithm], options=_ONLY_SIGNATURE)
+                bound = jwt.Key.load(key.public, algorithm or key.algorithm)
+                claims: Object = jwt.decode(token, bound, options=_ONLY_SIGNATURE)
                 return claims
         return None
 

@@ -123,9 +123,8 @@ class TokenIssuer:
         return self.sign(payload)
 
     def sign(self, payload: Object) -> str:
-        return jwt.encode(
-            payload, self.key.private, algorithm=self.key.algorithm, headers={"kid": self.key.id, "typ": ""}
-        )
+        key = jwt.Key.load(self.key.private, self.key.algorithm)
+        return jwt.encode(payload, key, headers={"kid": self.key.id, "typ": ""})
 
 
 class _Bound(NamedTuple):
