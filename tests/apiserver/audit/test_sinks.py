@@ -156,10 +156,11 @@ def test_unwritable_path_is_rejected_at_startup(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("strict", [True, False])
-def test_a_blocking_log_on_a_full_disk_rejects_only_when_it_is_strict(strict: bool) -> None:
+async def test_a_blocking_log_on_a_full_disk_rejects_only_when_it_is_strict(strict: bool) -> None:
     sink = BlockingFile(LogFile(Path("/dev/full"), Rotation()), json_line, VirtualClock(), strict=strict)
     assert sink.put(entry()) is not strict
     assert sink.losses.count == 1
+    await sink.close()
 
 
 def test_the_legacy_format_is_one_line_of_text() -> None:

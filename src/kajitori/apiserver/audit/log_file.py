@@ -114,7 +114,8 @@ class LogFile:
 
     def close(self) -> None:
         if self._path is not None:
-            self._file.close()
+            with suppress(OSError):  # only events whose write has already failed are left
+                self._file.close()
         self.wait_for_packing()
 
     def wait_for_packing(self) -> None:
