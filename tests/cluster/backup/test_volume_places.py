@@ -9,7 +9,7 @@ import subprocess
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import AsyncMock, Mock, patch
 
 import apsw
 import pytest
@@ -50,10 +50,11 @@ def copy_of(layout):
     return Layout(shutil.copytree(layout.root, layout.root.with_name("the copy"), symlinks=True))
 
 
-def run_fix(error, number=0):
+def run_fix(error, number=0, more=()):
     words = shlex.split(str(error.value).split("`")[1 + 2 * number])
     assert words[:2] == ["kajitori", "restore"], "the owner chooses data in only one way"
-    cli.restore.main(words[2:], standalone_mode=False)
+    with patch("kajitori.app.commands.sandboxed.enter_new"):  # an ordinary user would get a sandbox
+        cli.restore.main([*words[2:], *more], standalone_mode=False)
 
 
 def has_backup(layout):
@@ -304,7 +305,7 @@ def test_a_new_machine_asks_for_a_disk_that_was_mounted_at_the_volumes(layout, t
     with pytest.raises(CommandError, match=r"were on a separate disk.* Mount their disk") as error:
         command(layout.root, archive)
     assert not layout.root.exists()
-    cli.restore.main([*shlex.split(str(error.value).split("`")[1])[2:], "--yes"], standalone_mode=False)
+    run_fix(error, more=["--yes"])
     assert (layout.volumes / "pvc-a/rows").read_text() == "first"
 
 
@@ -331,9 +332,8 @@ def test_a_new_machine_asks_for_the_link_that_its_user_had_made(layout, disk, tm
         layout.volumes.mkdir(parents=True)
     with pytest.raises(CommandError, match="exist twice") as error:
         restore(layout.root, archive)
-    link, keep = str(error.value).split("`")[1:4:2]
-    subprocess.run(["sh", "-c", link], check=True)
-    cli.restore.main([*shlex.split(keep)[2:], "--yes"], standalone_mode=False)
+    subprocess.run(["sh", "-c", str(error.value).split("`")[1]], check=True)
+    run_fix(error, 1, ["--yes"])
     assert (layout.volumes / "pvc-a/rows").read_text() == "second"
 
     shutil.rmtree(layout.root)
