@@ -75,12 +75,19 @@ async def test_a_namespace_evaluates_one_costly_expression_at_a_time():
 
 
 async def test_namespaces_take_turns_with_large_documents():
-    offloader, order = Offloader(), []
+    offloader, order, are_queued = Offloader(), [], threading.Event()
+
+    def work(namespace):
+        are_queued.wait()
+        order.append(namespace)
 
     async def request(namespace):
         NAMESPACE.set(namespace)
-        await offloader.run(LARGE_BYTES + 1, order.append, namespace)
+        await offloader.run(LARGE_BYTES + 1, work, namespace)
 
-    await asyncio.gather(*map(request, "aaaab"))
+    requests = asyncio.gather(*map(request, "aaaab"))
+    await asyncio.sleep(0)
+    are_queued.set()
+    await requests
     offloader.close()
     assert "".join(order) == "abaaa"

@@ -19,7 +19,7 @@ from kajitori.kit.ciphers import STRONG
 log = logging.getLogger("kajitori.http")
 
 _Verify = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_void_p, ctypes.c_void_p)
-_CONTEXT_IS_FIRST = ((3, 11), (3, 12), (3, 13), (3, 14), (3, 15))
+_CONTEXT_IS_FIRST = ((3, 14), (3, 15))
 """Versions of CPython in which an SSLContext begins with its SSL_CTX, right after the fields of every object."""
 _SET_SESSION_CACHE_MODE = 44
 _CACHE_OFF = 0
@@ -53,11 +53,7 @@ def sent_chain(connection: Any) -> Chain:
     own = None if connection is None else connection.getpeercert(binary_form=True)
     if not own:
         return ()
-    if hasattr(connection, "get_unverified_chain"):  # Python 3.13
-        sent = connection.get_unverified_chain() or []
-    else:
-        objects = connection._sslobj.get_unverified_chain() or []
-        sent = [ssl.PEM_cert_to_DER_cert(each.public_bytes()) for each in objects]
+    sent = connection.get_unverified_chain()
     return (own, *sent[1:])
 
 

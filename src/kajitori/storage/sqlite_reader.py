@@ -84,7 +84,7 @@ class Reader:
         from.
         """
         with self._snapshot(after) as (_, newest):
-            values: dict[str, Key | int] = {
+            values: dict[str, apsw.SQLiteValue] = {
                 "after": after,
                 "first": prefix,
                 "end": prefix_end(prefix),

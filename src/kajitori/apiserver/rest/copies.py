@@ -135,7 +135,7 @@ class Copies:
 
 
 def _can_repeat(plugin: AdmissionPlugin) -> TypeGuard[RepeatingPlugin]:
-    """Whether the plugin is a RepeatingPlugin. `isinstance` would take 40 us for a protocol in Python 3.11."""
+    """Whether the plugin is a RepeatingPlugin. Unlike `isinstance`, `issubclass` caches a negative result too."""
     return issubclass(type(plugin), RepeatingPlugin)
 
 

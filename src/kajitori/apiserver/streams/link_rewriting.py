@@ -39,8 +39,7 @@ _ATTRIBUTES: dict[str, tuple[str, ...]] = {
     "video": ("poster", "src"),
 }
 _START = re.compile(rb"<(?=[A-Za-z])")
-# No two alternatives can match the same text, so that a match takes time in proportion to its length. (Possessive
-# repetition of a group would express this directly; Python 3.11.2 gets it wrong.)
+# No two alternatives can match the same text, so that a match takes time in proportion to its length.
 _TAG = re.compile(rb"([A-Za-z][A-Za-z0-9]*)(?![A-Za-z0-9])((?:[^>\"']|\"[^\"]*\"|'[^']*')*)>")
 _VALUE = re.compile(r"""(?<![^\s"'<>/=])([^\s"'<>/=]+)(\s*=\s*)("[^"]*"|'[^']*'|[^\s"'>]+)""")
 

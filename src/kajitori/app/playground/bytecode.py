@@ -40,13 +40,13 @@ def compiled(files: Files, label: str, pyodide: Files) -> Files:
 
 def _compile(sources: Files, pyodide: Files, folder: Path) -> Files:
     if (node := shutil.which("node")) is None:
-        raise CommandError("cannot compile the playground: Node.js is missing; install version 18 or later")
+        raise CommandError("cannot compile the playground: Node.js is missing; install version 26 or later")
     for name, content in pyodide.items():
         (folder / name).write_bytes(content)
     _write(folder / "sources.zip", sources)
     shutil.copy(_SCRIPT, folder)
     if failure := failure_of([node, _SCRIPT.name], folder):
-        raise CommandError(f"cannot compile the playground with {node}, which must be version 18 or later:\n{failure}")
+        raise CommandError(f"cannot compile the playground with {node}, which must be version 26 or later:\n{failure}")
     return unzipped((folder / "compiled.zip").read_bytes())
 
 

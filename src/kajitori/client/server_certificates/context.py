@@ -95,11 +95,9 @@ class VerifyingContext(StandardContext):
         A resumed TLS session has no certificates, and would be rejected; no caller resumes sessions.
         """
         host = connection.server_hostname
-        # Python 3.13 made this method public; before, only the object within has it.
-        sent = cast(Any, connection)._sslobj.get_unverified_chain()
-        if not host or not sent:
+        chain = connection.get_unverified_chain()
+        if not host or not chain:
             raise Untrusted("the server has no name to verify, or sent no certificate")
-        chain = [ssl.PEM_cert_to_DER_cert(each.public_bytes()) for each in sent]
         own = verify_server(
             chain, host, self._trusted, datetime.now(UTC), accepts_common_name=self._accepts_common_name
         )

@@ -64,7 +64,7 @@ class NodeEngine:
             output = _send_to_node(message).stdout
             if not (line := output and output.readline()):
                 _start_node.cache_clear()
-                raise Failure("sh: Node.js has ended; it must be version 18 or later", 126)
+                raise Failure("sh: Node.js has ended; it must be version 26 or later", 126)
         reply: Object = json.loads(line)
         return reply
 
@@ -85,7 +85,7 @@ def _send_to_node(message: Object) -> subprocess.Popen[bytes]:
 @cache
 def _start_node() -> subprocess.Popen[bytes]:
     if (program := shutil.which("node")) is None:
-        raise Failure("sh: without a browser, the shell needs Node.js: install version 18 or later", 126)
+        raise Failure("sh: without a browser, the shell needs Node.js: install version 26 or later", 126)
     command = [program, "--disallow-code-generation-from-strings", "-e", _HOST, str(_BUNDLE)]
     node = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
     atexit.register(node.communicate)
