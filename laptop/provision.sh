@@ -2,7 +2,7 @@
 # Turns a new Debian 13 into a rootless cluster that starts at boot. See docs/tutorials/laptop.md.
 set -eu
 umask 022
-PATH=/usr/sbin:/usr/bin:/sbin:/bin
+PATH=/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/bin
 PREFIX=/opt/kajitori-laptop
 KAJITORI=$PREFIX/bin/kajitori
 UNIT=kajitori-laptop.service
@@ -91,7 +91,7 @@ read_source() {
     runuser -u "$reader" -- git "$@" || die "git could not read $source (see its message above)"
 }
 
-# After an upgrade of Debian's Python, the environment has lost its packages.
+# The environment stops working if its Python is removed.
 has_environment() { $PREFIX/bin/python -c 'import pip' 2>/dev/null; }
 
 is_up_to_date() {
@@ -120,11 +120,29 @@ pip() {
         die "pip failed (see its message above): check the network and the free disk space, and run this again"
 }
 
-# The cluster stops only after everything is installed, so that the new release's `down` stops it.
+# Debian's Python is too old, so it only installs uv, which downloads a newer one if the machine has none.
+prepare_environment() {
+    version=$(cat "$work/source/.python-version")
+    if has_environment && [ -d "$PREFIX/lib/python$version" ]; then return; fi
+    say "preparing Python $version"
+    python3 -m venv "$work/uv"
+    awk '/^[^ ]/ { wanted = /^uv==/ } wanted' "$work/source/requirements/tested.txt" > "$work/uv.txt"
+    "$work/uv/bin/pip" install -q --disable-pip-version-check --no-cache-dir --require-hashes -r "$work/uv.txt" ||
+        die "pip could not install uv (see its message above): check the network, and run this again"
+    export UV_PYTHON_INSTALL_DIR=$PREFIX-python UV_SYSTEM_CERTS=1 UV_NO_CACHE=1
+    "$work/uv/bin/uv" venv -q --python "$version" "$work/probe" ||
+        die "uv could not get Python $version (see its message above): check the network, and run this again"
+    # The running release loses its files.
+    stop_cluster
+    "$work/probe/bin/python" -m venv --clear $PREFIX
+}
+
+# Unless Python changes, the cluster stops only after everything is installed, so that the new release's
+# `down` stops it.
 install_kajitori() {
     commit=$(git -C "$work/source" rev-parse HEAD)
     say "installing commit $commit in $PREFIX"
-    has_environment || python3 -m venv --clear $PREFIX
+    prepare_environment
     rm -f $PREFIX/commit
     pip install --no-deps --require-hashes -r "$work/source/requirements/demo.txt"
     pip wheel --no-deps --no-build-isolation --wheel-dir "$work" "$work/source"

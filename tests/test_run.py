@@ -19,7 +19,7 @@ def run(tmp_path):
     """Returns the exit code, and the calls of `kajitori`."""
     shutil.copytree(ROOT / "requirements", tmp_path / "requirements")
     shutil.copytree(ROOT / "examples/notes", tmp_path / "examples/notes")
-    for name in ("run", "pyproject.toml"):
+    for name in ("run", "pyproject.toml", ".python-version"):
         shutil.copy(ROOT / name, tmp_path)
     (programs := tmp_path / "bin").mkdir()
     (calls := tmp_path / "calls").touch()
@@ -73,12 +73,22 @@ def test_pip_installs_if_uv_fails_or_would_bypass_the_configured_index(run, tmp_
 
 
 def test_all_missing_packages_are_reported_to_an_ordinary_user_at_once(run, tmp_path, capfd):
-    no_venv = {"id": "echo 1000", "dpkg-query": "exit 1", "pip": "exit 1"}
-    # This machine's Python has the module venv, so `run` is made to look for one that no Python has.
-    (tmp_path / "run").write_text((ROOT / "run").read_text().replace("ensurepip", "absent_module"))
-    assert run("demo", **no_venv) == (1, "")
+    run("demo", **{"id": "echo 1000", "dpkg-query": "exit 1"})
     [advice] = [line for line in capfd.readouterr().err.splitlines() if "sudo ./run packages" in line]
-    assert "python3-venv" in advice and "containernetworking-plugins" in advice
+    assert "debian-archive-keyring" in advice and "containernetworking-plugins" in advice
+
+
+def test_a_python_that_is_too_old_is_named_before_anything_is_installed(run, tmp_path, capfd):
+    too_old = dict.fromkeys(("python", "python3", "python3.14", "uv"), "exit 1")
+    assert run("docs", **too_old) == (1, "")
+    assert "uv python install 3.14" in capfd.readouterr().err
+    assert not list(tmp_path.glob("by-*"))
+
+
+def test_a_node_js_that_is_too_old_is_named(run, capfd):
+    engines = json.loads((ROOT / "web/package.json").read_text())["engines"]
+    assert run("web", node="exit 1") == (1, "")
+    assert f"needs Node.js {engines['node'].removeprefix('>=')} or later" in capfd.readouterr().err
 
 
 def test_the_demo_starts_nothing_after_a_failed_installation(run):

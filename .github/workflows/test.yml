@@ -39,7 +39,7 @@ jobs:
           persist-credentials: false
           fetch-depth: 0 # a test runs the last release
       - run: sudo modprobe br_netfilter
-      # It installs Helm, actionlint and the newest Python, which Debian lacks.
+      # It installs Helm, actionlint, Python and Node.js, which Debian lacks or has in older versions.
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: ${{ runner.temp }}/bin/micromamba
@@ -51,7 +51,8 @@ jobs:
           --volume /lib/modules:/lib/modules:ro --volume /tmp --volume /var/lib/kajitori
           --volume "$PWD:/kajitori" --workdir /kajitori
           debian:${{ matrix.command == 'slow newest-python' && 13 || 12 }}
-          ./run ${{ matrix.command }}
+          sh -ec 'micromamba create -qy -p /opt/tools -c conda-forge "python=$(cat .python-version)" nodejs=26;
+          PATH=$PATH:/opt/tools/bin ./run ${{ matrix.command }}'
 
   # The fast tests, on every Python that `requires-python` allows.
   python:
@@ -60,7 +61,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.11", "3.12", "3.13", "3.14", "3.15"]
+        python: ["3.14", "3.15"]
     steps:
       - uses: actions/checkout@v5
         with:
@@ -68,6 +69,9 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: ${{ matrix.python }}
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
       - run: pip install --no-deps --require-hashes -r requirements/tested.txt
       - run: pip install --no-deps --no-build-isolation .
       - run: pytest -n auto -m "not e2e and not slow"

@@ -1,4 +1,4 @@
-"""An isolated machine with a minimal Debian as its root file system, and a route to the host's package mirrors."""
+"""An isolated machine with a minimal Debian as its root, Python and Node.js, and a route to the host's mirrors."""
 
 import subprocess
 from collections.abc import Iterator
@@ -6,12 +6,21 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from kajitori.kit.distribution import KEYRING
-from tools.harness.builds import CACHES, apt_options, cached, copy_mirror_settings, debian_mirror, run_logged
+from tools.harness.builds import (
+    CACHES,
+    apt_options,
+    build_toolchain,
+    cached,
+    copy_mirror_settings,
+    debian_mirror,
+    install_toolchain,
+    run_logged,
+)
 from tools.harness.cluster import eventually
 from tools.harness.machines import Laboratory, Machine
 
 SUITE = "bookworm"
-PACKAGES = "git,python3,ca-certificates"
+PACKAGES = "git,ca-certificates"
 _SLIRP_DNS = "10.0.2.3"
 # chroot would not do: the kernel gives no user namespaces to a process in one.
 _INIT = """\
@@ -69,6 +78,7 @@ def bare_machine(folder: Path) -> Iterator[BareMachine]:
     try:
         machine.root.mkdir(parents=True)
         subprocess.run(("tar", "-C", machine.root, "--xattrs", "-xf", _root_archive()), check=True)
+        install_toolchain(machine.root, build_toolchain("linux-64", "nodejs=26"), "node", "npm")
         _copy_network_settings(machine)
         # The machine is thrown away, and dpkg would otherwise flush each file to the disk.
         (machine.root / "etc/dpkg/dpkg.cfg.d/unsafe-io").write_text("force-unsafe-io\n")

@@ -11,6 +11,8 @@ from pathlib import Path
 from kajitori.images.mirrors import host_sources
 
 CACHES = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "kajitori"
+PYTHON = (Path(__file__).parents[2] / ".python-version").read_text().strip()
+TOOLCHAIN = Path("/opt/toolchain")
 _SETTINGS_OF_THE_NETWORK = ("/etc/pip.conf", "/etc/npmrc", "/etc/uv/uv.toml")
 _HOST_CAS = Path("/etc/ssl/certs/ca-certificates.crt")
 
@@ -63,6 +65,28 @@ def cached(stem: Path, inputs: list[str], build: Callable[[Path, Path], None]) -
             build(directory, log)
             (directory / "complete").touch()
     return directory
+
+
+def build_toolchain(platform: str = "linux-64", *packages: str) -> Path:
+    """Return a directory that works as `TOOLCHAIN` of a test machine, with the project's Python and these packages.
+
+    Debian's Python is too old, and a test machine cannot reach the place from which uv downloads one."""
+    wanted = (f"python={PYTHON}", "pip", *packages)
+
+    def build(directory: Path, log: Path) -> None:
+        if shutil.which("micromamba") is None:
+            raise BuildError("micromamba is missing, which installs the test machine's Python")
+        places = ("-p", directory / "prefix", f"--relocate-prefix={TOOLCHAIN}", f"--platform={platform}")
+        run_logged(log, "micromamba", "create", "-y", "--always-copy", *places, "-c", "conda-forge", *wanted)
+
+    return cached(CACHES / "toolchains" / platform, [*wanted], build) / "prefix"
+
+
+def install_toolchain(root: Path, toolchain: Path, *programs: str) -> None:
+    """Copy it into the system in `root`, and put Python and these programs on the PATH."""
+    shutil.copytree(toolchain, root / TOOLCHAIN.relative_to("/"), symlinks=True)
+    for name in (f"python{PYTHON}", *programs):
+        (root / "usr/local/bin" / name).symlink_to(TOOLCHAIN / "bin" / name)
 
 
 def run_logged(log: Path, *command: str | Path) -> None:

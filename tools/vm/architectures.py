@@ -11,6 +11,7 @@ class Architecture:
     """The name in Debian and in images."""
     machine: str
     """The name in wheels and in QEMU."""
+    conda_platform: str
     board: str
     emulated_cpu: str
     console: str
@@ -18,8 +19,14 @@ class Architecture:
     """Goes before a command that executes the guest's programs on the host."""
 
 
-AMD64 = Architecture("amd64", "x86_64", "q35", "Nehalem", "ttyS0")
+AMD64 = Architecture("amd64", "x86_64", "linux-64", "q35", "Nehalem", "ttyS0")
 ARM64 = Architecture(
-    "arm64", "aarch64", "virt", "cortex-a72", "ttyAMA0", (sys.executable, str(Path(__file__).with_name("binfmt.py")))
+    "arm64",
+    "aarch64",
+    "linux-aarch64",
+    "virt",
+    "cortex-a72",
+    "ttyAMA0",
+    (sys.executable, str(Path(__file__).with_name("binfmt.py"))),
 )
 """The processor of a Raspberry Pi 4."""

@@ -1,8 +1,9 @@
 #!/bin/sh
 # Builds the base disk of the guest: Debian 13 with systemd, AppArmor, Kajitori's dependencies, and Docker and
 # firewalld, which are disabled.
-# Usage: base.sh DIRECTORY MIRROR DEBIAN_SH ARCHITECTURE. DIRECTORY holds wheels/ and apt.conf; tree/, disk.img,
-# vmlinuz, initrd and key are added. An arm64 guest has only what the demo needs. Without wheels, it is a plain Debian.
+# Usage: base.sh DIRECTORY MIRROR DEBIAN_SH ARCHITECTURE. DIRECTORY holds wheels/, apt.conf, and files/ with the
+# Python; tree/, disk.img, vmlinuz, initrd and key are added. An arm64 guest has only what the demo needs. Without
+# wheels, it is a plain Debian with that Python.
 set -eu
 out=$1 mirror=$2 debian_sh=$3 architecture=$4
 # For arm64 this runs in a user namespace, which cannot create devices.
@@ -26,7 +27,7 @@ install_dependencies() {
         system_packages $NODE_PACKAGES
     fi
 
-    python3 -m venv /opt/kajitori
+    /opt/toolchain/bin/python -m venv /opt/kajitori
     /opt/kajitori/bin/pip install -q --no-index --no-deps /tmp/wheels/*.whl
     echo /mnt/source/src > "$(echo /opt/kajitori/lib/python3*/site-packages)/kajitori.pth"
     printf '#!/opt/kajitori/bin/python\nfrom kajitori.cli.main import main\nmain()\n' > /opt/kajitori/bin/kajitori
@@ -69,6 +70,7 @@ mmdebstrap --variant=apt --mode="$mode" --architectures="$architecture" --skip=c
     --aptopt="$out/apt.conf" \
     --dpkgopt='force-unsafe-io' --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-exclude=/usr/share/locale/*' \
     --include=systemd-sysv,dbus,apparmor,udev,libpam-systemd,openssh-server,busybox-static,ca-certificates \
+    --customize-hook="sync-in '$out/files' /" \
     --customize-hook="copy-in '$out/wheels' '$out/key.pub' '$out/inside.sh' '$debian_sh' /tmp" \
     --customize-hook='chroot "$1" env -i PATH=/usr/sbin:/usr/bin QEMU_CPU="${QEMU_CPU:-}" sh /tmp/inside.sh' \
     --customize-hook='chroot "$1" env -i PATH=/usr/sbin:/usr/bin QEMU_CPU="${QEMU_CPU:-}" apt-get install -q -y --no-install-recommends systemd-resolved' \
@@ -80,4 +82,4 @@ ln -sf ../run/systemd/resolve/stub-resolv.conf "$tree/etc/resolv.conf"
 od -An -N16 -tx1 /dev/urandom | tr -d ' ' > "$tree/etc/machine-id"
 mv "$tree/boot/vmlinuz" "$tree/boot/initrd" "$out"
 mke2fs -q -t ext4 -E lazy_itable_init=0,lazy_journal_init=0 -d "$tree" "$out/disk.img" 12G
-rm -r "$out/wheels" "$out/inside.sh"
+rm -r "$out/files" "$out/wheels" "$out/inside.sh"

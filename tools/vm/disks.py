@@ -9,7 +9,18 @@ from pathlib import Path
 
 from kajitori.kit.distribution import KEYRING
 from kajitori.upstream import schema_files
-from tools.harness.builds import CACHES, BuildError, apt_options, cached, debian_mirror, run_logged
+from tools.harness.builds import (
+    CACHES,
+    PYTHON,
+    TOOLCHAIN,
+    BuildError,
+    apt_options,
+    build_toolchain,
+    cached,
+    debian_mirror,
+    install_toolchain,
+    run_logged,
+)
 from tools.vm.architectures import AMD64, Architecture
 
 REPOSITORY = Path(__file__).resolve().parents[2]
@@ -33,12 +44,11 @@ def base(architecture: Architecture) -> Path:
         constraints = directory / "constraints.txt"
         constraints.write_text(locked)
         platforms = [f"--platform={name}_{architecture.machine}" for name in _WHEEL_PLATFORMS]
-        download = [sys.executable, "-m", "pip", "download", "--only-binary=:all:", "--python-version=3.13", *platforms]
-        run_logged(log, *download, "-c", constraints, "-d", directory / "wheels", *wanted)
-        apt_options(directory)
-        run_logged(log, *architecture.prefix, "sh", _RECIPE, directory, debian_mirror(), _PACKAGES, architecture.name)
+        download = [sys.executable, "-m", "pip", "download", "--only-binary=:all:", *platforms]
+        run_logged(log, *download, f"--python-version={PYTHON}", "-c", constraints, "-d", directory / "wheels", *wanted)
+        _run_recipe(directory, log, architecture)
 
-    inputs = [_RECIPE.read_text(), _PACKAGES.read_text(), locked, *wanted]
+    inputs = [_RECIPE.read_text(), _PACKAGES.read_text(), locked, PYTHON, *wanted]
     return cached(CACHE / f"base-{architecture.name}", inputs, build)
 
 
@@ -47,10 +57,16 @@ def plain_base() -> Path:
 
     def build(directory: Path, log: Path) -> None:
         (directory / "wheels").mkdir()
-        apt_options(directory)
-        run_logged(log, "sh", _RECIPE, directory, debian_mirror(), _PACKAGES, AMD64.name)
+        _run_recipe(directory, log, AMD64)
 
-    return cached(CACHE / "plain", [_RECIPE.read_text()], build)
+    return cached(CACHE / "plain", [_RECIPE.read_text(), PYTHON], build)
+
+
+def _run_recipe(directory: Path, log: Path, architecture: Architecture) -> None:
+    apt_options(directory)
+    (directory / "files/usr/local/bin").mkdir(parents=True)
+    install_toolchain(directory / "files", build_toolchain(architecture.conda_platform))
+    run_logged(log, *architecture.prefix, "sh", _RECIPE, directory, debian_mirror(), _PACKAGES, architecture.name)
 
 
 def containerd_2() -> Path:
@@ -93,7 +109,7 @@ def source_disk(base_directory: Path, target: Path, extras: dict[str, Path], arc
             *architecture.prefix,
             "chroot",
             tree,
-            "/usr/bin/python3",
+            TOOLCHAIN / "bin/python",
             "-m",
             "compileall",
             "-q",

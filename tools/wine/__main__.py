@@ -9,10 +9,9 @@ import sys
 from pathlib import Path
 
 from kajitori.kit.distribution import KEYRING
-from tools.harness.builds import CACHES, BuildError, apt_options, cached, debian_mirror, run_logged
+from tools.harness.builds import CACHES, PYTHON, BuildError, apt_options, cached, debian_mirror, run_logged
 
 REPOSITORY = Path(__file__).resolve().parents[2]
-PYTHON = "3.14"
 TESTS = (
     *("tests/portable", "tests/history", "tests/scheduler", "tests/sim"),
     *("tests/lab/test_experiment.py", "tests/lab/test_modes.py", "tests/lab/test_plugins.py"),

@@ -57,9 +57,16 @@ runs:
     - name: Prepare the host
       shell: bash
       run: sudo sh "$GITHUB_ACTION_PATH/prepare-host.sh" "$(id -u)"
+    - id: python
+      uses: actions/setup-python@v6
+      with:
+        python-version: "3.14"
+        update-environment: false # the job keeps its own Python
     - name: Install Kajitori
       shell: bash
       run: bash "$GITHUB_ACTION_PATH/install.sh"
+      env:
+        PYTHON: ${{ steps.python.outputs.python-path }}
     - name: Create the cluster
       id: cluster
       shell: bash

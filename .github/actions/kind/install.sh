@@ -4,7 +4,7 @@ set -euo pipefail
 home=$RUNNER_TEMP/kajitori
 
 if [ ! -e "$home/bin/kind" ]; then
-    python3 -m venv "$home/venv"
+    "$PYTHON" -m venv "$home/venv"
     "$home/venv/bin/pip" install --quiet --disable-pip-version-check "$(realpath "$GITHUB_ACTION_PATH/../../..")[node]"
     mkdir -p "$home/bin"
     ln -sf "$home"/venv/bin/{kajitori,kajitori-kind,kubectl} "$home/bin"
