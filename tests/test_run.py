@@ -79,7 +79,7 @@ def test_all_missing_packages_are_reported_to_an_ordinary_user_at_once(run, tmp_
 
 
 def test_a_python_that_is_too_old_is_named_before_anything_is_installed(run, tmp_path, capfd):
-    too_old = dict.fromkeys(("python", "python3", "python3.14", "uv"), "exit 1")
+    too_old = dict.fromkeys(("python", "python3", "python3.14", "python3.15", "uv"), "exit 1")
     assert run("docs", **too_old) == (1, "")
     assert "uv python install 3.14" in capfd.readouterr().err
     assert not list(tmp_path.glob("by-*"))
