@@ -38,6 +38,7 @@ def _audit(event, arguments):
 
 
 socket.TCP_KEEPALIVE = socket.TCP_KEEPIDLE
+os.process_cpu_count = os.cpu_count
 for module, names in {
     os: "sched_getaffinity pidfd_open memfd_create eventfd fdatasync pipe2 O_PATH",
     socket: "TCP_KEEPIDLE TCP_USER_TIMEOUT AF_NETLINK SO_PEERCRED SOCK_CLOEXEC SOCK_NONBLOCK",
