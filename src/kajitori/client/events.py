@@ -24,6 +24,7 @@ from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, Timer
 from kajitori.kit.deadlines import Deadlines
 from kajitori.kit.series import Counter
+from kajitori.kit.shielding import shielded
 
 logger = logging.getLogger(__name__)
 
@@ -135,7 +136,7 @@ class EventRecorder:
     async def flush(self) -> None:
         """Wait until every event recorded so far has been sent or dropped."""
         if self._sender is not None:
-            await asyncio.shield(self._sender)
+            await shielded(self._sender)
 
     async def close(self) -> None:
         """Drop what has not been sent, and send no more."""

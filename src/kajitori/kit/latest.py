@@ -4,6 +4,8 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 
+from kajitori.kit.shielding import shielded
+
 
 class Latest[T]:
     """No caller gets a response that is older than its call: a request is shared by those who asked before it
@@ -19,7 +21,7 @@ class Latest[T]:
         if self._next is None:
             self._next = asyncio.ensure_future(self._send(self._sent))
             self._next.add_done_callback(_consume_exception)
-        return await asyncio.shield(self._next)
+        return await shielded(self._next)
 
     async def _send(self, before: asyncio.Task[T] | None) -> T:
         if before is not None and not before.done():

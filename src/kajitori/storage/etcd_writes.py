@@ -22,6 +22,7 @@ from dataclasses import dataclass, field
 
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.rpc import grpc
+from kajitori.kit.shielding import shielded
 from kajitori.storage.etcd_api import rpc_pb2 as pb
 from kajitori.storage.etcd_calls import SOON_S, Calls, MemberChanged
 from kajitori.storage.interface import ABSENT, Full, OutcomeUnknown, Revision, StorageError, Unavailable
@@ -202,7 +203,7 @@ class Writes:
                 # All who wait for it may time out first, and asyncio would then log its error.
                 self._raising.add_done_callback(lambda task: task.cancelled() or task.exception())
             try:
-                await within(self.clock, until_s - self.clock.monotonic(), asyncio.shield(self._raising))
+                await within(self.clock, until_s - self.clock.monotonic(), shielded(self._raising))
             except TimeoutError:
                 raise OutcomeUnknown(_NOT_KNOWN) from None
             except Unavailable as error:

@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 
+from kajitori.kit.shielding import shielded
 from kajitori.storage import sqlite_check
 from kajitori.storage.event_log import EventLog
 from kajitori.storage.interface import (
@@ -215,7 +216,7 @@ class SqliteStorage:
     async def _wait_for_check(self) -> None:
         """Wait until the background check has ended. A caller that is cancelled does not cancel the check."""
         if self._check is not None and self._checking is not None:
-            await asyncio.shield(self._checking)
+            await shielded(self._checking)
 
     async def _read[T](self, query: Callable[[], T]) -> T:
         """Run a query in the reader's thread."""

@@ -20,6 +20,7 @@ from kajitori.cluster.credentials.identities import CONTROL_PLANE
 from kajitori.controllers.run import ControllerManager
 from kajitori.controllers.settings import Settings
 from kajitori.kit.clock import Clock
+from kajitori.kit.shielding import shielded
 from kajitori.scheduler.configuration.document import configuration_of
 from kajitori.scheduler.scheduler import NAME, Scheduler
 from kajitori.sim.virtual_cluster import cancel_all
@@ -52,7 +53,7 @@ class ObservedWire(Transport):
         CLIENT_LEFT.set(left := asyncio.Event())
         try:
             # A server finishes an admitted request even if its client dies.
-            response = await asyncio.shield(self._wire.request(method, target, body, headers))
+            response = await shielded(self._wire.request(method, target, body, headers))
         finally:
             left.set()
         self._on_response(method, target, body, response)

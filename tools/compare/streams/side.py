@@ -17,6 +17,7 @@ from kajitori.client.http import DirectClient
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.http_parser import Message, read_response
+from kajitori.kit.shielding import shielded
 from kajitori.kit.streams import Ends
 from tools.harness.kubelets import IMAGE
 
@@ -90,7 +91,7 @@ class Side:
         """Calls `make` once for all cases, and returns the name of its pod."""
         if make not in self._shared:
             self._shared[make] = asyncio.ensure_future(make(self))
-        return await asyncio.shield(self._shared[make])
+        return await shielded(self._shared[make])
 
     async def create(self, name: str, *containers: Object, **fields: object) -> str:
         spec = {"nodeName": self.node, "restartPolicy": "Never", "terminationGracePeriodSeconds": 1}

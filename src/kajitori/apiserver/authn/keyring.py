@@ -17,6 +17,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from kajitori.api.meta import Object
 from kajitori.configuration.section import BadConfiguration, read_file
 from kajitori.kit.clock import Clock
+from kajitori.kit.shielding import shielded
 
 log = logging.getLogger(__name__)
 
@@ -138,7 +139,7 @@ class _SharedFetch:
     async def wait(self) -> None:
         if self._task is None or self._task.done():
             self._task = asyncio.create_task(self._fetch_when_allowed(), name=f"keys of {self._source}")
-        await asyncio.shield(self._task)  # one client may disconnect while others still wait
+        await shielded(self._task)  # one client may disconnect while others still wait
 
     async def _fetch_when_allowed(self) -> None:
         # Waiting instead of giving up keeps other clients' bad tokens from getting a new, valid one rejected.

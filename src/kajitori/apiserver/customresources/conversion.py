@@ -25,6 +25,7 @@ from kajitori.apiserver.customresources.conversion_review import (
     respond,
     review_version,
 )
+from kajitori.kit.shielding import shielded
 
 BATCH_OBJECTS = 256
 BATCH_BYTES = 1 << 20
@@ -90,7 +91,7 @@ class WebhookConversion:
             task = asyncio.create_task(self._respond(asked, api_version), name=f"conversion to {api_version}")
             self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)
-        return [each if isinstance(each, bytes) else await asyncio.shield(each) for each in waiting]
+        return [each if isinstance(each, bytes) else await shielded(each) for each in waiting]
 
     async def stored(self, obj: Object) -> Object:
         (converted,) = await self._convert([obj], self._stored)

@@ -18,6 +18,7 @@ from kajitori.apiserver.encryption.metrics import EncryptionMetrics
 from kajitori.apiserver.encryption.providers import EncryptionUnavailable, Locked, WrongKey
 from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
+from kajitori.kit.shielding import shielded
 
 log = logging.getLogger(__name__)
 
@@ -99,7 +100,7 @@ class KmsProvider:
         if task is None:
             task = self._unlocking[wrap] = asyncio.create_task(self._decrypt(wrap))
             task.add_done_callback(lambda done: self._unlocked(wrap, done))
-        await asyncio.shield(task)
+        await shielded(task)
 
     def _unlocked(self, wrap: EncryptedSeed, done: asyncio.Task[None]) -> None:
         del self._unlocking[wrap]

@@ -23,6 +23,7 @@ from kajitori.client.wire import WireResponse
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
+from kajitori.kit.shielding import shielded
 
 RESPONSES_MAX = 4096
 _ATTEMPTS, _PAUSE_S = 3, 0.25
@@ -117,7 +118,7 @@ class Responses[T]:
             # If all callers were cancelled, nobody else retrieves the exception.
             task.add_done_callback(lambda done: done.cancelled() or done.exception())
         # One caller may be cancelled while others still wait for the response.
-        return await asyncio.shield(task)
+        return await shielded(task)
 
     async def _ask(self, question: Hashable, ask: Callable[[], Awaitable[tuple[T, float]]]) -> T:
         try:

@@ -20,6 +20,7 @@ from kajitori.apiserver.requests.origin import Notes, read_note
 from kajitori.apiserver.store.documents import ROOT
 from kajitori.apiserver.watch_cache.cache import WatchCache
 from kajitori.kit.clock import Clock, Timer, within
+from kajitori.kit.shielding import shielded
 from kajitori.storage.interface import Compacted, Event, Storage, StorageError, Unavailable
 
 log = logging.getLogger(__name__)
@@ -169,7 +170,7 @@ class Journal:
         ):
             return self._position
         try:
-            return await asyncio.shield(self._flush())  # a client that disconnects must not interrupt this
+            return await shielded(self._flush())  # a client that disconnects must not interrupt this
         except Unavailable:
             if not self.unwritten_until or self._must_erase:
                 raise

@@ -14,6 +14,7 @@ from kajitori.api.meta import Object, name_of
 from kajitori.api.objects.pods import node_name
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.kit.clock import Clock, Timer, within
+from kajitori.kit.shielding import shielded
 
 log = logging.getLogger(__name__)
 
@@ -52,7 +53,7 @@ class NodeMeasurements:
                 self._objects.subscribe(core.NODE, lambda _, node: self._forget(name_of(node))),
             ]
         tasks = {node: self._start_or_join(node) for node in nodes}
-        return {node: found for node, task in tasks.items() if (found := await asyncio.shield(task))}
+        return {node: found for node, task in tasks.items() if (found := await shielded(task))}
 
     def _start_or_join(self, node: str) -> asyncio.Task[Measurement | None]:
         if node not in self._latest:

@@ -17,6 +17,7 @@ from kajitori.cluster.datadir.record import ClusterRecord
 from kajitori.cluster.reports import BackupStatus
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.exposition import Family
+from kajitori.kit.shielding import shielded
 from kajitori.kit.threads import in_own_thread
 from kajitori.storage.interface import StorageError
 
@@ -64,7 +65,7 @@ class BackupMonitor:
 
     async def _await_status(self, reading: asyncio.Future[BackupStatus]) -> None:
         try:
-            self._status = await within(self._clock, READ_LIMIT_S, asyncio.shield(reading))
+            self._status = await within(self._clock, READ_LIMIT_S, shielded(reading))
         except TimeoutError:
             self._status = replace(self._status, error="the backup disk does not respond: check its mount")
 

@@ -36,6 +36,7 @@ from kajitori.kit.clock import Clock, SystemClock, within
 from kajitori.kit.error_text import one_line
 from kajitori.kit.errors import CommandError
 from kajitori.kit.services import run_until
+from kajitori.kit.shielding import shielded
 
 HOST, PORT = "127.0.0.1", SWITCH_PORT
 CHECK_S = 0.8
@@ -160,7 +161,7 @@ class ApiBalancer:
         ready = [server for server, task in asked.items() if task.done() and task.result()]
         found = ready[0] if ready else await self._first([server for server in self._all if server not in asked])
         if not found:
-            return next(iter([server for server in late if await asyncio.shield(asked[server])]), ""), []
+            return next(iter([server for server in late if await shielded(asked[server])]), ""), []
         if not late:
             return found, []
         again = {server: asyncio.ensure_future(self._servers.is_ready(server)) for server in (found, *late)}

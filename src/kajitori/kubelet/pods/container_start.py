@@ -14,6 +14,7 @@ from kajitori.api.meta import Object, namespace_of, uid_of
 from kajitori.api.objects.pods import ContainerKind, containers_of
 from kajitori.api.values.expansion import TooLarge
 from kajitori.client.interface import Disconnected
+from kajitori.kit.shielding import shielded
 from kajitori.kubelet.cgroups.limits import container_limits, container_resources
 from kajitori.kubelet.devices.edits import DeviceProblem
 from kajitori.kubelet.images.puller import ImageProblem
@@ -320,7 +321,7 @@ async def _finish_despite_cancellation[Response](call: Coroutine[Any, Any, Respo
     """
     task = asyncio.ensure_future(call)
     try:
-        return await asyncio.shield(task)
+        return await shielded(task)
     except asyncio.CancelledError:
         await asyncio.wait([task])
         raise

@@ -9,6 +9,7 @@ from kajitori.api.meta import Object, name_of, namespace_of, status_of, uid_of
 from kajitori.client.interface import Client, Disconnected, PatchType
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
+from kajitori.kit.shielding import shielded
 from kajitori.kubelet.pods.status import is_own
 from kajitori.kubelet.pods.status_patch import status_patch
 
@@ -56,7 +57,7 @@ class StatusWriter:
     async def drained(self) -> None:
         """Wait until the last status has arrived, or the pod turned out to be gone."""
         if self._task is not None:
-            await asyncio.shield(self._task)
+            await shielded(self._task)
 
     def close(self) -> None:
         if self._task is not None:

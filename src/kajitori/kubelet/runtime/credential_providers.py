@@ -21,6 +21,7 @@ from kajitori.api.meta import Object, annotations_of, namespace_of, uid_of
 from kajitori.client.interface import Disconnected
 from kajitori.configuration.section import BadConfiguration, duration_s
 from kajitori.kit.clock import Clock, within
+from kajitori.kit.shielding import shielded
 from kajitori.kubelet.metrics import AgentMetrics
 from kajitori.kubelet.object_source import ObjectSource
 from kajitori.kubelet.runtime.credential_provider_config import PER_TOKEN, Provider, read_providers
@@ -109,7 +110,7 @@ class CredentialProviders:
         if key not in self._asked:
             task = self._asked[key] = asyncio.ensure_future(self._ask(provider, repository, account, who))
             task.add_done_callback(lambda _: self._asked.pop(key, None))
-        return await asyncio.shield(self._asked[key])
+        return await shielded(self._asked[key])
 
     async def _account(self, provider: Provider, pod: Object) -> _Account | None:
         """The account to show to the program; None when it lacks an annotation that the program needs."""

@@ -8,6 +8,7 @@ import orjson
 from kajitori.api.objects.hidden_files import NAMES_MAX
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.http_messages import Failure, Request, Response
+from kajitori.kit.shielding import shielded
 from kajitori.kubelet.pods.worker import PodWorker
 from kajitori.kubelet.runtime.interface import ContainerRecord
 from kajitori.kubelet.server.lookup import Lookup
@@ -48,7 +49,7 @@ class HiddenFiles:
             await asyncio.wait([self._search])
         self._search = asyncio.create_task(self._mount_and_search(worker, record, names))
         # A request that is given up must still unmount the image.
-        return await asyncio.shield(self._search)
+        return await shielded(self._search)
 
     async def _mount_and_search(self, worker: PodWorker, record: ContainerRecord, names: list[str]) -> Hidden:
         # Its tag may name a newer image by now.

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from kajitori.client.trusted_cas import trusting
 from kajitori.kit.clock import Clock, within
+from kajitori.kit.shielding import shielded
 from kajitori.network.dns.transport import Server, TlsClient, over_tcp, over_udp
 from kajitori.network.dns.wire import truncated
 
@@ -160,7 +161,7 @@ class Upstream:
             if flight.waiters >= self._config.waiters_max:
                 raise Unreachable(f"{flight.waiters} clients are already waiting for this name")
             flight.waiters += 1
-            answer = await asyncio.shield(flight.result)
+            answer = await shielded(flight.result)
         elif len(self._flights) >= self._config.concurrency:
             raise Unreachable(f"{self._config.concurrency} queries are already in flight")
         else:
