@@ -62,7 +62,9 @@ docker login -u shop -p X
 mongosh -u shop -p X
 {'pw': 'X'}
 a=b; session=X
->>> 'requirepass X'"""
+>>> 'requirepass X'
+proxy_set_header Api-Key "X";
+user shop on ~* >X"""
 KEPT = """\
 failed to fetch anonymous token: unexpected status: 401
 failed to get token: Get "https://registry.test/token": i/o timeout
@@ -74,6 +76,7 @@ error syncing key=default/web
 TLS_KEY=/certs/tls.key
 DB_PASSWORD_FILE=/run/db
 bypass=cache
+proxy_set_header Authorization $http_authorization;
 psql postgres://shop:$(PASSWORD)@db
 pull https://registry.test:5000/web@sha256:12ab
 automountServiceAccountToken: false"""

@@ -75,8 +75,15 @@ _FORMS = [
         rf"""(?i)(?:password|identified by) (?=["']){_VALUE}""",
         rf"\b(?:(?:mysql|mariadb)\w{{0,9}} (?:.{{0,200}}? )?-p|(?:redis|valkey)-cli (?:.{{0,200}}? )?-a ){_VALUE}",
         rf"""(?: -u| --user)[ =]["']?[\w.@-]{{1,100}}:{_VALUE}""",
+        rf"""(?i)(?:_header|_param) +[\w-]{{0,40}}?(?:{_NAME}|authorization) +(?!["']?\$){_VALUE}""",  # nginx
+        r"(?m)^user \S+ [^\n>]{0,200}>(?P<value>\S+)",  # an ACL of Redis
     )
 ]
+_AFTER_MENTION = re.compile(
+    r"""(?im)(?:pass(?:word|wd)|(?<!proxy_)pass\b|secret|token|[-_]key\b|authorization|^user\b)\w*+[ \t"':=]*+"""
+    r"(?P<value>[^\s;].*)"
+)
+"""The rest of a line that speaks of a credential."""
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]*-----END CERTIFICATE-----")
 _NO_CREDENTIAL = re.compile(
     r"(?i:true|false|yes|no|null|none)\W*|\$[({]?[A-Z_][A-Z0-9_]*[)}]?;?|<?redacted.*|/[\w/.-]+\.(?:key|pem|json)\W*"
@@ -134,7 +141,17 @@ def hide_change(entry: Object) -> Object:
     mask = Mask().with_values_of(entry.get("before")).with_values_of(entry.get("after"))
     shown = {"created": "after", "deleted": "before"}.get(entry["type"], "")
     rest = {name: each for name, each in entry.items() if name not in ("before", "after")}
-    return rest | {name: mask.hide_in(entry[name]) for name in (shown, "changes") if name in entry}
+    hidden = {name: mask.hide_in(entry[name]) for name in (shown, "changes") if name in entry}
+    for field in hidden.get("changes") or ():
+        field |= {side: _cut_lines(field[side]) for side in ("old", "new") if side in field}
+    return rest | hidden
+
+
+def _cut_lines(value: object) -> object:
+    """A file may hold a credential in a form that no mask knows, so each line ends where it speaks of one."""
+    if not isinstance(value, str) or "\n" not in value:
+        return value
+    return _hide_spans(value, (each.span("value") for each in _AFTER_MENTION.finditer(value)))
 
 
 def mark_changes(shown: Any, new: Any, old: Any) -> Any:

@@ -1,7 +1,6 @@
 """Renders an explanation for a terminal."""
 
 import json
-import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
@@ -19,7 +18,6 @@ if TYPE_CHECKING:
     from kajitori.why.scan import Scan
 
 _GROUPS_MAX, _NOTES_MAX, _QUOTED_MAX, _VALUE_MAX = 50, 20, 10, 100
-_CREDENTIAL = re.compile(r"(?i)(pass(word|wd)|(?<!proxy_)pass\b|secret|token|[-_]key\b|authorization|^user )\w*")
 FIX = Message("Fix")
 _FILE, _RUN, _UNDO = Message("File"), Message("Run"), Message("Undo")
 
@@ -137,17 +135,10 @@ def _field_lines(field: Object) -> Iterator[str]:
     if min(len(old), len(new)) > 1 and 0 < len(removed) + len(added) <= _QUOTED_MAX:
         yield f"  {field['path']}:"
         for sign, lines in (("-", removed), ("+", added)):
-            yield from (f"  | {sign} {_shorten_line(each)}" for each in lines)
+            yield from (f"  | {sign} {each.rstrip()[: 2 * _VALUE_MAX]}" for each in lines)
     else:
         values = (json.dumps(field[side])[:_VALUE_MAX] if side in field else "none" for side in ("old", "new"))
         yield f"  {field['path']}: {' -> '.join(values)}"
-
-
-def _shorten_line(line: str) -> str:
-    """A file may hold a credential in a form that no mask knows, so a line ends where it speaks of one."""
-    match = _CREDENTIAL.search(line)
-    is_cut = match and line[match.end() :].strip(" \"';")
-    return (f"{line[: match.end()]} ..." if match and is_cut else line.rstrip())[: 2 * _VALUE_MAX]
 
 
 def _describe_change(change: Change) -> Message:
