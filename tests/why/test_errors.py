@@ -5,6 +5,7 @@ import pytest
 from kajitori.why.facts.errors import KNOWN_ERRORS, recognized
 from kajitori.why.facts.log_text import Log
 from kajitori.why.facts.mounts import paths_in
+from kajitori.why.facts.names import names_host
 
 LINES = {
     "read_only": 'nginx: [emerg] mkdir() "/var/cache/nginx/client_temp" failed (30: Read-only file system)',
@@ -130,3 +131,18 @@ def test_only_an_error_that_lasts_counts_for_a_running_process(lines, in_scans, 
 
 def test_the_paths_of_an_error_exclude_urls_and_the_reporting_script():
     assert paths_in("/app/run.sh: line 3: can't open /etc/app.conf. See http://example.com/help") == ["/etc/app.conf"]
+
+
+@pytest.mark.parametrize(
+    ("text", "port", "is_named"),
+    [
+        ("proxy_pass http://web:80;", 80, True),
+        ("dial web.shop.svc:80: refused", 80, True),
+        ("cannot reach web.", None, True),
+        ("proxy_pass http://web:8080;", 80, False),
+        ("my-web:80", 80, False),
+        ("webhook failed", None, False),
+    ],
+)
+def test_a_host_is_not_named_by_a_longer_word_or_port(text, port, is_named):
+    assert names_host(text, "web", port) == is_named

@@ -14,6 +14,7 @@ from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.habits import find_wait
 from kajitori.why.facts.logs import log_of
+from kajitori.why.facts.names import names_host
 from kajitori.why.observations import Observation, Observations
 from kajitori.why.repairs import edit_pods
 from kajitori.why.view import View
@@ -69,4 +70,4 @@ def _needs_no_dns(address: Address, now_s: float) -> bool:
     quoted = "\n".join(each.text for each in address.evidence)
     if not address.is_failing or _UNRESOLVED.search(quoted):
         return False
-    return address.host not in quoted or "refused" in quoted or not address.container.is_troubled(now_s)
+    return not names_host(quoted, address.host) or "refused" in quoted or not address.container.is_troubled(now_s)

@@ -13,7 +13,7 @@ from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.context import context_of
 from kajitori.why.facts.errors import LoggedError, failure_of, recognized
 from kajitori.why.facts.logs import log_of
-from kajitori.why.facts.names import listed
+from kajitori.why.facts.names import listed, names_host
 from kajitori.why.facts.services import port_numbers, selects
 from kajitori.why.facts.sockets import sockets_of
 from kajitori.why.facts.variables import variables_of
@@ -73,8 +73,7 @@ async def _loopback(container: Container, failure: LoggedError, view: View) -> O
     meant = [e for e in services if port in port_numbers(e) and not selects(e, pod)]
     evidence = [failure.evidence, *(await context_of(container, failure, view)).evidence]
     for service in map(name_of, meant):
-        address = re.compile(rf"(?<![\w.-]){re.escape(service)}(\.[\w.-]+)?:{port}\b")
-        if not local and (names := [name for name, each in variables.items() if address.search(each.value)]):
+        if not local and (names := [name for name, each in variables.items() if names_host(each.value, service, port)]):
             return Observation("unread", about | {"service": service, "variable": names[0]}, evidence)
     if meant:
         return Observation("loopback", about | {"service": listed(map(name_of, meant))}, evidence)

@@ -20,7 +20,7 @@ from kajitori.why.facts.habits import find_wait
 from kajitori.why.facts.log_groups import summarize
 from kajitori.why.facts.log_text import REPEATED, Log
 from kajitori.why.facts.logs import NETWORK_ERROR, log_of
-from kajitori.why.facts.names import listed
+from kajitori.why.facts.names import listed, names_host
 from kajitori.why.facts.network_log import RecordedFailure, failures_of, find_reconnections, record_of
 from kajitori.why.facts.paths import path_of
 from kajitori.why.facts.rbac import DENIAL
@@ -118,7 +118,8 @@ async def _judge_log(container: Container, log: Log, view: View) -> Observation 
 
 async def _names_optional_call(container: Container, failure: LoggedError, view: View) -> bool:
     with suppress(Unreadable):
-        named = [each for each in await list_failing_calls(container.pod, view) if each.host in failure.line]
+        calls = await list_failing_calls(container.pod, view)
+        named = [each for each in calls if names_host(failure.line, each.host)]
         return bool(named) and all(each.is_optional for each in named)
     return False
 

@@ -10,6 +10,7 @@ from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.addresses import Address, addresses_of
 from kajitori.why.facts.containers import Container, containers
 from kajitori.why.facts.logs import log_of
+from kajitori.why.facts.names import names_host
 from kajitori.why.facts.services import pods_of, selects
 from kajitori.why.facts.status import is_healthy
 from kajitori.why.observations import Observation, Observations, since
@@ -51,7 +52,7 @@ async def _find_awaited(pod: Object, view: View) -> list[Address]:
 
 def _is_awaited(address: Address) -> bool:
     """An application may know its own URL without calling it, so its error has to name the host."""
-    return address.is_failing and (address.container.is_init or address.host in address.error)
+    return address.is_failing and (address.container.is_init or names_host(address.error, address.host))
 
 
 def _leads_to(address: Address, pod: Object) -> bool:

@@ -18,7 +18,7 @@ from kajitori.why.facts.habits import find_only_habit
 from kajitori.why.facts.log_text import REPEATED, Log
 from kajitori.why.facts.logs import NETWORK_ERROR, log_of
 from kajitori.why.facts.mounts import mounts_of
-from kajitori.why.facts.names import similar_object
+from kajitori.why.facts.names import names_host, similar_object
 from kajitori.why.facts.network_log import CLOCK_ERROR_S, RecordedFailure, failures_of, resolved_names, with_replicas
 from kajitori.why.facts.services import intended_port, pods_of, port_of, ready_endpoints, selects
 from kajitori.why.facts.status import is_healthy
@@ -334,13 +334,13 @@ async def _of_container(container: Container, view: View) -> list[Address]:
     errors = log.find_errors(NETWORK_ERROR, only_unresolved=not is_troubled)
     for host, port in _in_errors(errors, written):
         written.setdefault(host, (port, [], None))
-    named = {host: [e for e in errors if re.search(rf"(?<![\w.-]){re.escape(host)}(?![\w-])", e)] for host in written}
+    named = {host: [each for each in errors if names_host(each, host)] for host in written}
     places = {host: await _resolve(host, container.pod, view) for host in list(written)[:_ADDRESSES_MAX]}
     for host, port, quotation, config_map in await _mentioned(container, view):
         place = await _resolve(host, container.pod, view)
         if place[2] and not _host_of(place[2], places):
             written[host], places[host] = (port, [quotation], config_map), place
-            named[host] = [each for each in errors if host in each]
+            named[host] = [each for each in errors if names_host(each, host)]
     for line in list(dict.fromkeys(reversed(errors)))[:_ADDRESSES_MAX]:
         # The address may be in a file or a Secret, and an error may give only its IP.
         async for service, port in _logged(line, container.pod, view):

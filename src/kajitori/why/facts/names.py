@@ -83,6 +83,13 @@ def _is_misspelled(one: str, other: str) -> bool:
     return longest - same <= (0 if longest < 4 else 1 if longest < 9 else 2)
 
 
+def names_host(text: str, host: str, port: int | None = None) -> bool:
+    """Whether a text has a host, or a longer form of it such as `web.shop.svc`, and this port after it. Neither
+    `my-web` nor `web:8080` is `web:80`."""
+    ending = rf"(\.[\w.-]*)?:{port}(?!\d)" if port else r"(?![\w-])"
+    return host in text and bool(re.search(rf"(?<![\w.-]){re.escape(host)}{ending}", text))
+
+
 def listed(names: Iterable[object]) -> str:
     return list_first(dict.fromkeys(map(str, names)), _LISTED_MAX) or "none"
 
