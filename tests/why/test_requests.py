@@ -1,5 +1,7 @@
 """What users got, according to a supplied usage record."""
 
+import json
+
 import pytest
 
 from kajitori.api.kinds import apps, core
@@ -9,7 +11,6 @@ from kajitori.api.times import micro_timestamp
 from kajitori.testing.simulated import simulated_cluster
 from kajitori.why.explanation import BadArguments, WhyError
 from kajitori.why.questions import Question, respond
-from kajitori.why.text import _field_lines
 from kajitori.why.view import View
 from tests.support.usage_record import MIB, requests, supply, using
 from tests.why.catalogue.manifests import PORT, app, claim, doc, ingress, service, volume
@@ -49,6 +50,11 @@ class Shop:
         pod = self.pod if reason == "via_upstream" else ""
         route = Route("Ingress/web", "shop.test", route.pop("rule", "/"), "web", pod, status, reason)._replace(**route)
         supply(self.cluster, route, requests(count, ms, path), since_s, until_s)
+
+    def log(self, name, lines, ages_s):
+        """The pods of this workload have logged the lines at each of these times."""
+        times = (micro_timestamp(self.cluster.clock.now() - each) for each in ages_s)
+        self.logs[name] = "".join(f"{time[:-1]}000Z {line}\n" for time in times for line in lines)
 
     async def ask(self, *words, **options):
         view = View(self.cluster.client, self.cluster.clock)
@@ -418,8 +424,7 @@ async def test_the_log_of_the_replica_that_fails_is_read_although_its_errors_are
     pods = (await shop.cluster.client.list(core.POD, "default", label_selector="app=web")).items
     last = max(each["metadata"]["name"] for each in pods)
     lines = ['ERROR relation "carts" does not exist', *["served"] * 20] * 2
-    time = micro_timestamp(shop.cluster.clock.now() - 5).replace("Z", "000Z")
-    shop.logs[last] = "".join(f"{time} {each}\n" for each in lines)
+    shop.log(last, lines, [5])
     shop.got(20, since_s=-600)
     assert await shop.cases() == []
     shop.got(5, 500, pod=last)
@@ -509,8 +514,7 @@ async def test_a_few_users_who_are_turned_away_count_only_after_a_change(shop, s
 @pytest.mark.parametrize(("ms", "cases"), [(3000, ["logged"]), (5, [])])
 async def test_the_slow_queries_in_a_log_are_named_only_if_requests_are_slow(shop, ms, cases):
     await shop.install()
-    time = micro_timestamp(shop.cluster.clock.now() - 5).replace("Z", "000Z")
-    shop.logs["store"] = f"{time} LOG:  duration: 2900.1 ms  statement: SELECT * FROM carts\n" * 3
+    shop.log("store", ["LOG:  duration: 2900.1 ms  statement: SELECT * FROM carts"] * 3, [5])
     supply(shop.cluster, Container("Deployment/store", "store-1", "app"), using())
     shop.got(5, ms=ms)
     assert await shop.cases() == cases, shop.text
@@ -543,17 +547,21 @@ async def test_a_database_that_rejects_a_password_is_no_client_of_its_namesake(s
     assert "password" not in await shop.cases(), shop.text
 
 
-async def test_the_change_of_a_file_is_shown_by_its_lines(shop):
+async def change_file(shop, old, new):
     def settings(line):
         return doc("ConfigMap", "web") | {"data": {"web.conf": "# the same\n" * 20 + f"{line}\nport 80\n"}}
 
-    await shop.cluster.apply(settings("timeout 9"))
+    await shop.cluster.apply(settings(old))
     await shop.install(f"{PORT}, envFrom: [{{configMapRef: {{name: web}}}}]")
-    await shop.cluster.apply(settings("timeout 1"))
+    await shop.cluster.apply(settings(new))
     await shop.cluster.advance(90)
     shop.got(20, since_s=-600, until_s=-105)
     shop.got(20, 500, -90)
     await shop.ask()
+
+
+async def test_the_change_of_a_file_is_shown_by_its_lines(shop):
+    await change_file(shop, "timeout 9", "timeout 1")
     assert "| - timeout 9\n    | + timeout 1\n" in shop.text, shop.text
 
 
@@ -593,6 +601,38 @@ async def test_the_kills_at_an_earlier_memory_limit_are_no_finding(shop):
     assert await shop.cases() == []
 
 
-def test_a_changed_line_ends_where_it_speaks_of_a_credential():
-    field = {"path": "data.a", "old": 'a\nX-Api-Key "one";\n', "new": "a\n  proxy_pass b;\n"}
-    assert list(_field_lines(field))[1:] == ["  | - X-Api-Key ...", "  | +   proxy_pass b;"]
+async def test_a_changed_line_ends_where_it_speaks_of_a_credential(shop):
+    await change_file(shop, "vault_token: Planted-one", "proxy_pass http://store;")
+    assert "| - vault_token: <redacted>\n    | + proxy_pass http://store;\n" in shop.text, shop.text
+    assert "Planted" not in json.dumps(shop.response.document()) + shop.text
+
+
+@pytest.mark.parametrize(("successes", "cases"), [(20, []), (0, ["origin"])])
+async def test_a_rejected_host_name_is_that_of_a_bot_if_the_pod_serves_users(shop, successes, cases):
+    await shop.install()
+    line = "ERROR django.security.DisallowedHost: Invalid HTTP_HOST header: '192.0.2.7'."
+    shop.log("web", [line], (9, 5, 1))
+    if successes:
+        shop.got(successes)
+    shop.got(1, 400)
+    assert await shop.cases() == cases
+
+
+async def test_a_rule_that_has_been_pointed_at_a_static_site_is_blamed_for_its_missing_files(shop):
+    await shop.install()
+    await shop.cluster.apply([app(PORT, name="static"), service(name="static")])
+    await shop.cluster.advance(600)
+    (pod,) = (await shop.cluster.client.list(core.POD, "default", label_selector="app=static")).items
+    moved = ingress()
+    moved["spec"]["rules"][0]["http"]["paths"][0]["backend"]["service"]["name"] = "static"
+    await shop.cluster.apply(moved)
+    await shop.cluster.advance(90)
+    lines = [
+        '[error] 7#7: *1 open() "/www/api/v1/repos" failed (2: No such file or directory), "GET /api/v1/repos"',
+        '10.244.0.9 - - "GET /api/v1/repos HTTP/1.1" 404 135 "-" "curl/8"',
+    ]
+    shop.log("static", lines, range(80, 0, -5))
+    shop.got(20, since_s=-600, until_s=-105, path="/api/v1/repos")
+    shop.got(20, 404, -90, path="/api/v1/repos", service="static", pod=pod["metadata"]["name"])
+    first = (await shop.ask()).findings[0].cause
+    assert (first.root.kind, first.change.object.kind) == ("Ingress", "Ingress"), shop.text

@@ -14,6 +14,7 @@ from kajitori.api.times import parse_timestamp
 from kajitori.history.deletions import find_request
 from kajitori.history.reading import NoJournal, changes
 from kajitori.kit.translations import Message
+from kajitori.why.cases import cases_of
 from kajitori.why.check import all_checks
 from kajitori.why.decision import is_of_users
 from kajitori.why.explanation import Distance, Evidence, Ref
@@ -80,15 +81,16 @@ async def _add_change(cause: Cause, examined: Object | None, measured: Write | N
     """`measured` is the change with which the requests that depend on the examined object began to fail."""
     assert cause.root is not None
     pod = examined if examined and is_a(examined, core.POD) else None
+    is_unread = cases_of(cause.check)[cause.verdict.observation.case].is_unread
     own = trigger = None
-    is_outdated = cause.verdict.observation.is_outdated
     if not any(each.reads_usage for each in all_checks() if each.id == cause.check):
-        own = None if cause.is_symptom or is_outdated else await _write_behind(cause.root, view)
+        own = None if cause.is_symptom else await _write_behind(cause.root, view)
         trigger = (await find_trigger(pod, cause.origin.destination, view) if pod else None) or measured
     elif examined:  # a change counts only if the measurements have moved with it
         trigger = await _find_measured_trigger(cause, examined, view) or (measured if pod else None)
     workload = Ref.of((await view.owners(pod))[-1]) if pod else None
-    if trigger and not _is_explained_by(cause, trigger.ref, own.ref if own else None, workload):
+    changed = own.ref if own and not is_unread else None  # a change that nobody has read has broken nothing
+    if trigger and not _is_explained_by(cause, trigger.ref, changed, workload):
         trigger = None
     if (write := trigger or own) is None:
         return cause
@@ -101,7 +103,8 @@ async def _add_change(cause: Cause, examined: Object | None, measured: Write | N
         cause = replace(cause, evidence=[*cause.evidence, *await _quote_newcomer(write, view)])
     is_certain = cause.state == "broken" or write is trigger
     change = await _describe(write, pod, view, is_certain=is_certain, is_culprit=is_culprit)
-    change = replace(change, undo="") if is_outdated else change
+    if is_unread:
+        change = replace(change, undo="")
     # A fix for one setting would keep the other mistakes of the same change.
     return replace(cause, change=change, command="" if change.undo else cause.command)
 

@@ -123,8 +123,6 @@ class Observation:
     """The failing call that it is about."""
     is_slow: bool = False
     """The requests that it is about take long."""
-    is_outdated: bool = False
-    """Its settings are right, and only the process has not read them. So no change should be undone."""
     parts: Sequence[Part] = ()
     """It concerns only the requests that pass one of these. Without any, it is not about the way of a request."""
     signature: str = ""

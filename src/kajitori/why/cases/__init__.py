@@ -102,6 +102,8 @@ class Case:
     fix: Mapping[str, str]
     risk: Risk | None
     is_unrecognized: bool
+    is_unread: bool
+    """The process has not read a change, so to undo that would not help it."""
 
 
 @cache
@@ -149,4 +151,5 @@ def _parse_case(name: str, layers: list[Object]) -> Case:
         in_all_languages("fix"),
         Risk[table["risk"].upper()] if "risk" in table else None,
         table.get("is_unrecognized", False),
+        table.get("is_unread", False),
     )

@@ -15,7 +15,7 @@ from kajitori.why.check import check
 from kajitori.why.explanation import Evidence, Ref
 from kajitori.why.facts.addresses import UNRESOLVABLE, Address, addresses_of
 from kajitori.why.facts.calls import all_addresses, call_of
-from kajitori.why.facts.containers import Container, containers
+from kajitori.why.facts.containers import containers
 from kajitori.why.facts.errors import failure_of
 from kajitori.why.facts.logs import NETWORK_ERROR
 from kajitori.why.facts.mounts import mounts_of
@@ -24,6 +24,7 @@ from kajitori.why.facts.names import (
     elsewhere,
     is_typo,
     listed,
+    names_host,
     pairs,
     services_elsewhere,
     similar_object,
@@ -106,7 +107,8 @@ async def _is_near_miss(address: Address, found: Observation, view: View) -> boo
     if not found.case.startswith("port") or (address.service and selects(address.service, pod)):
         return False  # a server announces its own address, or listens on it
     # The port of a URL may only be implied, and replaced by another setting.
-    return address.port not in (80, 443) or f"{address.host}:" in await read_program(address.container, view)
+    program = await read_program(address.container, view)
+    return address.port not in (80, 443) or names_host(program, address.host, address.port)
 
 
 async def _without_service(address: Address, view: View) -> Observation | None:
@@ -237,12 +239,13 @@ async def _of_service(address: Address, view: View) -> Observation | None:
         port = intended_port(service, address.port)
         commands = await address.rewrite(view, address.host, port) if port else []
         # If its settings have the right port, the question is why the program does not use them.
-        has_right_port = not commands and f"{address.host}:{port}" in await read_program(address.container, view)
+        program = await read_program(address.container, view) if port and not commands else ""
+        has_right_port = names_host(program, address.host, port)
         ports = (_describe_port(each["port"], each.get("protocol")) for each in service["spec"].get("ports") or ())
         about = {"port": _describe_port(address.port, address.protocol), "ports": listed(ports)}
-        if has_right_port and (source := await _find_unread_file(address.container, f"{address.host}:{port}", view)):
+        if has_right_port and (source := await _find_unread_file(address, port, view)):
             commands = await restart(view, address.container.pod)
-            return Observation("outdated", about | {"source": source}, commands=commands, is_outdated=True)
+            return Observation("outdated", about | {"source": source}, commands=commands)
         if has_right_port:
             return Observation("port/configured", about)
         return Observation("port" if address.evidence else "port/unsourced", about, commands=commands)
@@ -257,11 +260,13 @@ async def _of_service(address: Address, view: View) -> Observation | None:
     return await _of_endpoints(address, service, view) if address.is_failing else None
 
 
-async def _find_unread_file(container: Container, text: str, view: View) -> Ref | None:
-    """Return the mounted ConfigMap that has the text, if it has changed since the container started."""
+async def _find_unread_file(address: Address, port: int | None, view: View) -> Ref | None:
+    """Return the mounted ConfigMap that has the host with this port, if it has changed since the container started."""
+    container = address.container
     for mount in (each for each in mounts_of(container) if each.entry and "configMap" in each.volume):
         source = await view.find(core.CONFIG_MAP, mount.source.get("name", ""), namespace_of(container.pod))
-        if source and is_newer(source, container) and any(text in each for each in (source.get("data") or {}).values()):
+        text = "\n".join(((source or {}).get("data") or {}).values())
+        if source and is_newer(source, container) and names_host(text, address.host, port):
             return Ref.of(source)
     return None
 
