@@ -8,7 +8,7 @@ import pytest
 
 from kajitori.api.kinds.coordination import LEASE
 from kajitori.api.kinds.core import CONFIG_MAP
-from kajitori.apiserver.admission.costly_expressions import CostlyExpressions
+from kajitori.apiserver.admission.evaluation_context import CostlyExpressions
 from kajitori.apiserver.bootstrap.flowcontrol import flow_control
 from kajitori.apiserver.offload import LARGE_BYTES, NAMESPACE, Offloader
 from kajitori.apiserver.requests.interfaces import User

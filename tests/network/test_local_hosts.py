@@ -12,7 +12,7 @@ from kajitori.api.meta import Object, condition_of, key_of
 from kajitori.api.objects.forwarded_ports import FORWARDED, FORWARDED_PORTS, HostAddresses
 from kajitori.api.resource import Resource
 from kajitori.client.cache import Cache
-from kajitori.network.dns.local_hosts import LocalHosts
+from kajitori.network.dns.server import LocalHosts
 from kajitori.network.envoy.resources.certificates import Certificate, certificate_resource, limit_local_hosts
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import EnvoyResources, Lookup

@@ -6,7 +6,10 @@ import itertools
 import logging
 import uuid
 from collections.abc import Awaitable, Callable, Coroutine, Mapping
+from dataclasses import replace
 from typing import Any
+
+import orjson
 
 from kajitori.api.errors import (
     BadRequest,
@@ -16,6 +19,8 @@ from kajitori.api.errors import (
     StatusError,
     Unauthorized,
 )
+from kajitori.api.protobuf.encoding import encode_protobuf
+from kajitori.api.protobuf.numbers import message_of
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
 from kajitori.api.values.go_durations import duration_ns
@@ -28,12 +33,11 @@ from kajitori.apiserver.metrics.requests import ServerMetrics
 from kajitori.apiserver.offload import NAMESPACE, Offloader
 from kajitori.apiserver.requests.info import LONG_SUBRESOURCES, RequestInfo, attributes_of, request_info
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, Attributes, Credentials, User, Verdict, decided
-from kajitori.apiserver.requests.negotiation import ProtobufWish, protobuf_wish
+from kajitori.apiserver.requests.negotiation import PROTOBUF, ProtobufWish, protobuf_wish
 from kajitori.apiserver.requests.pretty_json import indented, read_by_people
-from kajitori.apiserver.requests.protobuf_only import in_protobuf
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.rejections import forbidden
-from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response
+from kajitori.apiserver.requests.response import CONNECTION_TAKEN, JSON, Response
 from kajitori.apiserver.requests.responses import status_response, with_warnings
 from kajitori.apiserver.requests.types import Request, RequestContext
 from kajitori.kit.clock import Clock
@@ -278,3 +282,18 @@ def _check_timeout(query: Query) -> None:
         duration_ns(text)
     except ValueError as error:
         raise BadRequest(f"invalid timeout specified in the request URL - {error}") from None
+
+
+def in_protobuf(response: Response) -> Response:
+    """A copy in protobuf. A document without such a form stays JSON: Go clients read what Content-Type says."""
+    if response.protobuf:
+        return replace(response, body=response.protobuf, content_type=PROTOBUF, end=b"")
+    if response.content_type != JSON or not response.body:
+        return response
+    try:
+        document = {"apiVersion": "v1", **orjson.loads(response.body)}  # the discovery of the core group names none
+        if not message_of(document["apiVersion"], document["kind"]):
+            return response
+        return replace(response, body=encode_protobuf(document), content_type=PROTOBUF, end=b"")
+    except ValueError, TypeError, KeyError, AttributeError:  # an aggregated server can respond with anything
+        return response

@@ -5,7 +5,8 @@ import io
 import re
 import sys
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from itertools import islice
 from pathlib import Path
 from typing import Any
 
@@ -15,7 +16,6 @@ from kajitori import __version__
 from kajitori.api.values.go_durations import duration_ns
 from kajitori.app.kind import KIND_VERSION, clusters
 from kajitori.cli.help import Group
-from kajitori.cli.options.cobra import for_click
 from kajitori.cluster.host.linux_features import require_linux
 from kajitori.kit.console import progress, warn
 from kajitori.kit.errors import CommandError
@@ -23,6 +23,7 @@ from kajitori.kit.terminal import printable
 from kajitori.kubelet.runtime.pause_image import host_architecture
 
 _VERSION = f"kind v{KIND_VERSION} Kajitori/{__version__} linux/{host_architecture()}"
+_TRUE, _FALSE = ("1", "t", "true"), ("0", "f", "false")
 
 
 def _name_option(default: str = clusters.DEFAULT_NAME) -> Callable[[Callable[..., None]], Callable[..., None]]:
@@ -239,3 +240,34 @@ def run_kind(arguments: list[str]) -> int:
             print(*map(printable, f"ERROR: {message}".split("\n")), sep="\n", file=sys.stderr)
             return 1
     return 0
+
+
+def for_click(root: click.Group, arguments: list[str]) -> list[str]:
+    """In cobra, flags may come before their command, `-n=a` means `-n a`, and switches take `=true` or `=false`."""
+    switches = {"-h", "--help", *_switches(root)}
+    command: click.Command = root
+    path, rest, words = list[str](), list[str](), iter(arguments)
+    for word in words:
+        name, equals, value = word.partition("=")
+        if word == "--":
+            rest += [word, *words]
+        elif isinstance(command, click.Group) and word in command.commands:
+            command = command.commands[word]
+            path.append(word)
+        elif word == "help" and command is root:
+            rest.append("--help")
+        elif name in switches:
+            rest += [] if value.lower() in _FALSE else [name if value.lower() in _TRUE else word]
+        elif name.startswith("--") or (name.startswith("-") and len(name) == 2):
+            rest += [name, value] if equals else [name, *islice(words, 1)]
+        else:
+            rest.append(word)
+    return [*path, *rest]
+
+
+def _switches(command: click.Command) -> Iterator[str]:
+    for option in command.params:
+        if isinstance(option, click.Option) and option.is_flag:
+            yield from option.opts
+    for below in command.commands.values() if isinstance(command, click.Group) else ():
+        yield from _switches(below)

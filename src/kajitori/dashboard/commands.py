@@ -1,12 +1,15 @@
 """Runs the text that is entered in the page's terminal."""
 
-from collections.abc import AsyncGenerator, Iterator
+import shlex
+from collections.abc import AsyncGenerator, Iterator, Mapping
 from contextlib import aclosing
+from dataclasses import replace
+from functools import partial
 
 from kajitori.api.meta import Object
 from kajitori.dashboard.cluster import Cluster
-from kajitori.dashboard.own_cluster import accept_own_cluster
 from kajitori.dashboard.params import Params
+from kajitori.learn.shell.call import Call, Program
 from kajitori.learn.shell.engine import Engine
 from kajitori.learn.shell.filesystem import Volume
 from kajitori.learn.shell.programs import PROGRAMS
@@ -70,3 +73,26 @@ async def run_action(cluster: Cluster, params: Params) -> AsyncGenerator[Object]
                 yield {"line": line}
             if isinstance(event, Exit):
                 yield {"exit": event.code}
+
+
+def accept_own_cluster(programs: Mapping[str, Program], cluster: Cluster) -> Mapping[str, Program]:
+    """Return the programs, of which `kubectl` and `kajitori` skip the words that select this cluster.
+
+    The page shows commands for a shell of the user's machine: `env KUBECONFIG=FILE kubectl ... --context=NAME`. Its
+    terminal is already connected to that cluster, and knows neither the file nor the context."""
+    changed = {
+        name: programs[name]._replace(run=partial(_run, programs[name], cluster, option))
+        for name, option in (("kubectl", []), ("kajitori", shlex.split(cluster.option)))
+    }
+    return {**programs, **changed}
+
+
+async def _run(program: Program, cluster: Cluster, option: list[str], call: Call) -> int:
+    arguments, env = list(call.arguments), dict(call.env)
+    if option and arguments[-len(option) :] == option:
+        del arguments[-len(option) :]
+    if cluster.kubeconfig and env.get("KUBECONFIG") == cluster.kubeconfig:
+        del env["KUBECONFIG"]
+        end = arguments.index("--") if "--" in arguments else len(arguments)
+        arguments[:end] = [each for each in arguments[:end] if each not in cluster.flags]
+    return await program.run(replace(call, arguments=arguments, env=env))

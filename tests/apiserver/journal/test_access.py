@@ -12,7 +12,7 @@ from kajitori.api.errors import Forbidden
 from kajitori.api.kinds import apps, core, rbac
 from kajitori.api.redaction import CHANGED, HIDDEN
 from kajitori.apiserver.extension import Extension
-from kajitori.apiserver.journal.earlier_values import mask_earlier_values
+from kajitori.apiserver.journal.documents import mask_earlier_values
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, User, Verdict
 from kajitori.apiserver.requests.types import Request

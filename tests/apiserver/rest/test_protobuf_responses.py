@@ -10,8 +10,8 @@ import pytest
 from kajitori.api.kinds.core import CONFIG_MAP, EVENT
 from kajitori.api.protobuf.decoding import decode_protobuf
 from kajitori.api.protobuf.encoding import encode_protobuf
+from kajitori.apiserver.pipeline import in_protobuf
 from kajitori.apiserver.requests.negotiation import PROTOBUF, ProtobufWish, protobuf_wish
-from kajitori.apiserver.requests.protobuf_only import in_protobuf
 from kajitori.apiserver.requests.response import JSON, Response
 from kajitori.apiserver.rest import protobuf_messages
 from kajitori.apiserver.rest.idle_encoder import IN_USE_S, PAUSE_S

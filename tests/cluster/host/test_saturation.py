@@ -6,8 +6,8 @@ import time
 
 import pytest
 
+from kajitori.app.commands.status import describe_saturation, find_saturated
 from kajitori.cluster.datadir.record import ClusterRecord
-from kajitori.cluster.host.saturation import describe_saturation, find_saturated
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.system.processes import cpu_time_s
 

@@ -1,7 +1,7 @@
 """The addresses that the status of an Ingress shows."""
 
 from kajitori.network.ingress.status import has_status, wanted_status
-from kajitori.network.kernel.default_route import first_address
+from kajitori.network.podnet.machine_address import first_address
 
 
 def test_first_global_address_is_used() -> None:

@@ -3,7 +3,7 @@
 import pytest
 
 from kajitori.network.kernel.command import ip_batch
-from kajitori.network.kernel.default_route import outside_address
+from kajitori.network.podnet.machine_address import outside_address
 
 
 @pytest.mark.parametrize(

@@ -17,7 +17,6 @@ from kajitori.network.errors import NetworkError
 from kajitori.network.kernel import netns
 from kajitori.network.kernel.command import nft
 from kajitori.network.kernel.conntrack import delete_udp_flows
-from kajitori.network.kernel.default_route import outside_address
 from kajitori.network.kernel.links import observe_destinations, observe_links
 from kajitori.network.kernel.netns import netns_names
 from kajitori.network.kernel.sysctl_record import RECORD
@@ -28,6 +27,7 @@ from kajitori.network.podnet.cni_results import read_results
 from kajitori.network.podnet.firewall import open_firewall
 from kajitori.network.podnet.host import prepare_host
 from kajitori.network.podnet.link_repair import LinkReconciler
+from kajitori.network.podnet.machine_address import outside_address
 from kajitori.network.podnet.masquerade import Masquerade
 from kajitori.network.podnet.next_hop import observe_ways
 from kajitori.network.podnet.pod_routes import RouteReconciler, RouteReconcilerConfig

@@ -7,8 +7,8 @@ from unittest.mock import ANY
 from kajitori.network.family import IPV4, IPV6
 from kajitori.network.kernel.tables.ruleset import Ruleset
 from kajitori.network.policy.documents import read_policy
+from kajitori.network.policy.enforcement import trial_rules
 from kajitori.network.policy.table import _skeleton, parse_table
-from kajitori.network.policy.trial import trial_rules
 
 
 def test_chains_maps_and_sets_are_read_from_the_kernel(namespace):

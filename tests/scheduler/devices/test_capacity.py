@@ -3,7 +3,7 @@
 import pytest
 
 from kajitori.api.values.quantity import parse
-from kajitori.scheduler.devices.capacity import consumption
+from kajitori.scheduler.devices.allocator import consumption
 
 STEPS, VALUES = {"validRange": {"min": "2", "step": "3", "max": "8"}}, {"validValues": ["2", "6"]}
 

@@ -19,10 +19,10 @@ from kajitori.network.family import IPV4
 from kajitori.network.kernel.tables.kernel_table import Applied, KernelTable
 from kajitori.network.kernel.tables.ruleset import Ruleset, difference
 from kajitori.network.policy.documents import read_policy
+from kajitori.network.policy.enforcement import trial_rules
 from kajitori.network.policy.rules import PolicyRules
 from kajitori.network.policy.selections import Pod
 from kajitori.network.policy.table import TABLE, form_of
-from kajitori.network.policy.trial import trial_rules
 from tools.benchmarks.network.pod_pair import ADDRESSES, CLIENT, NODE, SERVER, pods, run, within
 
 COUNTS = (0, 10, 1_000, 10_000)

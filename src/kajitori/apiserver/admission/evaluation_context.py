@@ -1,5 +1,7 @@
 """The data that expressions can use: the request, in the version that the matching rule names, and its environment."""
 
+from collections import Counter
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -8,7 +10,6 @@ from kajitori.api.kinds import core
 from kajitori.api.meta import Object
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
-from kajitori.apiserver.admission.costly_expressions import CostlyExpressions
 from kajitori.apiserver.admission.matching import is_namespace, namespace_of_request
 from kajitori.apiserver.admission.metrics import AdmissionMetrics
 from kajitori.apiserver.admission.versions import Versions, shown_in
@@ -16,6 +17,34 @@ from kajitori.apiserver.admission.webhook_review import admission_request
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Authorizer, Objects, Operation
 from kajitori.apiserver.worker_group import WorkerGroup
 from kajitori.kit.clock import Clock
+from kajitori.kit.computation import compute
+from kajitori.kit.shares import SharedSlots
+
+
+class CostlyExpressions:
+    """Runs the expressions that are too costly for the event loop in threads, one at a time for each namespace.
+
+    Two run at most, because each thread competes with the event loop for the GIL. The seats of priority and fairness
+    bound the number of those that wait."""
+
+    def __init__(self) -> None:
+        self._threads = SharedSlots(each=1, spare=1)
+        self._unfinished: Counter[tuple[str, str]] = Counter()
+
+    def has(self, namespace: str, source: str) -> bool:
+        """Whether the expression is proving costly in this namespace, so that a try on the event loop is a waste."""
+        return (namespace, source) in self._unfinished
+
+    async def run[T](self, namespace: str, source: str, evaluate: Callable[[], T]) -> T:
+        self._unfinished[namespace, source] += 1
+        try:
+            await self._threads.acquire(namespace)
+            try:
+                return await compute(evaluate)
+            finally:
+                self._threads.release(namespace)
+        finally:
+            self._unfinished -= Counter([(namespace, source)])
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,6 +11,7 @@ free, a request costs two dictionary look-ups and a few additions, without a tim
 
 import asyncio
 import math
+from collections import deque
 from collections.abc import Callable
 from contextlib import nullcontext, suppress
 from functools import partial
@@ -25,7 +26,6 @@ from kajitori.apiserver.flow.level import Level
 from kajitori.apiserver.flow.limits import allocate
 from kajitori.apiserver.flow.matching import distinguisher
 from kajitori.apiserver.flow.queues import QueuedRequest, deal
-from kajitori.apiserver.flow.retry_after import RetryAfter
 from kajitori.apiserver.flow.shared_level import SharedLevel
 from kajitori.apiserver.requests.interfaces import Attributes, Objects
 from kajitori.apiserver.requests.query import Query
@@ -53,6 +53,7 @@ looked up again."""
 _PATH_MAX = 256
 _REJECTION = "Too many requests, please try again later."
 Future = asyncio.Future[None]
+RETRY_AFTER_S_MAX = 32
 
 
 class Flow:
@@ -330,3 +331,33 @@ class FlowControl:
 def _give_up(owner: Future) -> None:
     if not owner.done():
         owner.set_exception(TimeoutError())
+
+
+class RetryAfter:
+    """How long a client that one priority level has rejected should wait.
+
+    The time doubles up to 32 s while requests are rejected, and is one second less after each calm second, as in
+    upstream's tracker of dropped requests."""
+
+    def __init__(self) -> None:
+        self.seconds = 1
+        self._rejected: deque[tuple[int, int]] = deque(maxlen=RETRY_AFTER_S_MAX)
+        self._doubled_s = 0
+
+    def rejected(self, now_s: float) -> int:
+        """Counts a rejection; returns how many seconds its client should wait."""
+        second = int(now_s)
+        if self._rejected and self._rejected[-1][0] == second:
+            self._rejected[-1] = (second, self._rejected[-1][1] + 1)
+        else:
+            self._reconsider(second)
+            self._rejected.append((second, 1))
+        return self.seconds
+
+    def _reconsider(self, second: int) -> None:
+        recent = sum(count for at, count in self._rejected if second - at <= self.seconds)
+        if recent >= 3 * self.seconds and second - self._doubled_s >= self.seconds:
+            self.seconds = min(2 * self.seconds, RETRY_AFTER_S_MAX)
+            self._doubled_s = second
+        elif recent < self.seconds and self.seconds > 1:
+            self.seconds -= 1

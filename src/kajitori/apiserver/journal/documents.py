@@ -1,16 +1,17 @@
 """The JSON documents in which clients get entries, states and gaps. Pure."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any
 
 import orjson
 
 from kajitori.api.difference import difference
 from kajitori.api.kinds.journal import actor_of
 from kajitori.api.meta import Object
-from kajitori.api.redaction import redacted
+from kajitori.api.redaction import CHANGED, HIDDEN, redacted
 from kajitori.api.times import micro_timestamp
 from kajitori.apiserver.journal.blocks import Entry, Gap, Reason, resource_of
-from kajitori.apiserver.journal.earlier_values import mask_earlier_values
+from kajitori.apiserver.journal.harmless_fields import Path, is_built_in, is_harmless
 from kajitori.apiserver.requests.origin import read_note
 
 _MESSAGES: Mapping[Reason, str] = {
@@ -105,3 +106,32 @@ def gap_documents(gaps: Iterable[Gap]) -> list[Object]:
         }
         for gap in merged.values()
     ]
+
+
+def mask_earlier_values(old: Object | None, new: Object | None, current: Object | None) -> None:
+    """Mask, in place, the values that an object no longer has, unless they are known to be harmless.
+
+    A password that was moved into a Secret must not stay readable for those who cannot read that Secret. A masked
+    value of `new` shows whether it has changed."""
+    visible = {(path, holder[key]) for path, holder, key in _find_values(current or {}, ())}
+    before = {(path, key): holder[key] for path, holder, key in _find_values(old or {}, ())}
+    for state in filter(None, (old, new)):
+        is_in_built_in = is_built_in(state.get("apiVersion", ""))
+        for path, holder, key in list(_find_values(state, ())):
+            value = holder[key]
+            if (path, value) not in visible and not is_harmless(path, value, is_in_built_in=is_in_built_in):
+                holder[key] = HIDDEN if before.get((path, key), value) == value else CHANGED
+
+
+def _find_values(node: Any, path: Path) -> Iterator[tuple[Path, Any, str | int]]:
+    """Yield the path of each single value, with the dictionary or list that holds it and its key there.
+
+    The words of a list share one path, so that an argument that has only moved is still the same.
+    """
+    for key, child in enumerate(node) if isinstance(node, list) else node.items():
+        if not isinstance(child, dict | list):
+            yield path if isinstance(node, list) else (*path, key), node, key
+        elif isinstance(node, list) and isinstance(child, dict) and isinstance(child.get("name"), str):
+            yield from _find_values(child, (*path, f"[{child['name']}]"))
+        else:
+            yield from _find_values(child, (*path, key))

@@ -2,7 +2,7 @@
 
 import asyncio
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -34,15 +34,17 @@ from kajitori.cluster.datadir.volume_copies import reject_fault
 from kajitori.cluster.datadir.volume_inventory import describe_elsewhere, list_titles, take_inventory
 from kajitori.cluster.host.clock_skew import skewed_clocks
 from kajitori.cluster.host.processes import NOTIFIER, components_of, is_component, read_state, workers_of
-from kajitori.cluster.host.saturation import describe_saturation, find_saturated
 from kajitori.cluster.host.stopped import Stoppable, stopped_components
 from kajitori.cluster.reports import ClusterStatus, ComponentStatus
-from kajitori.kit.clock import SystemClock
+from kajitori.kit.clock import Clock, SystemClock
 from kajitori.kit.errors import CommandError
+from kajitori.kit.system.processes import cpu_time_s
 from kajitori.notifications.state import read_errors
 
 RESPONSE_LIMIT_S = 5.0
 WAITS_SHOWN = 20
+_WINDOWS = ((0.1, 0.5), (1.0, 0.85))
+"""Seconds, and the share of a core that a process must use in them. The first spares an idle cluster the second."""
 
 
 def cluster_status(data_dir: Path, *, needs_server: bool = False) -> ClusterStatus:
@@ -212,3 +214,27 @@ async def _list_nodes(layout: Layout) -> tuple[str, Sequence[Object]]:
     finally:
         await client.close()
     return "ok", nodes.items
+
+
+async def find_saturated(
+    pids: Mapping[str, int], clock: Clock, read_cpu_s: Callable[[int], float] = cpu_time_s
+) -> list[str]:
+    """The names of the saturated processes."""
+    names = list(pids)
+    for window_s, share in _WINDOWS:
+        if not names:
+            break
+        began_s, before = clock.monotonic(), {name: read_cpu_s(pids[name]) for name in names}
+        await clock.sleep(window_s)
+        limit_s = share * (clock.monotonic() - began_s)
+        names = [name for name in names if read_cpu_s(pids[name]) - before[name] >= limit_s]
+    return names
+
+
+def describe_saturation(names: list[str], record: ClusterRecord) -> str:
+    """Empty without names."""
+    if not names:
+        return ""
+    more = f"`kajitori restart --apiserver-processes {record.apiserver_processes + 1}`"
+    remedy = "`--apiserver-processes` needs another `--store`" if record.store == "memory" else f"run {more}"
+    return f"{', '.join(names)} saturated a core, which limits throughput; to use idle cores, {remedy}"

@@ -1,6 +1,6 @@
 """Reconciles HorizontalPodAutoscalers. Each one is polled every 15 s, because metrics cannot be watched."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import override
 
@@ -24,18 +24,20 @@ from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.client.interface import Disconnected
 from kajitori.controllers.autoscaling.behavior import ScalingHistory, into_bounds, limit, tolerances_of
 from kajitori.controllers.autoscaling.evaluation import Measured, MetricEvaluator, MetricQuery
-from kajitori.controllers.autoscaling.metrics import AutoscalerMetrics
 from kajitori.controllers.autoscaling.replicas import ReplicaInputs, TargetPod
 from kajitori.controllers.autoscaling.sources import MetricSources
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, own
 from kajitori.controllers.label_matches import selected_pods
+from kajitori.kit.exposition import Family
+from kajitori.kit.series import Counter
 from kajitori.upstream.features import enabled, is_at_least
 
 SCALED_TO_ZERO = "ScaledToZero"
 """Distinguishes a target that the autoscaler has stopped from one that a user has stopped."""
 RESIZE_TRIES = 5
 """Attempts to resize; another client may write the target at the same moment."""
+_PREFIX = "horizontal_pod_autoscaler_controller"
 
 
 class Overlap:
@@ -283,3 +285,35 @@ class _Round:
         """Set the condition ScalingActive to False, and return the exception for the caller to raise."""
         self.condition("ScalingActive", False, reason, message)
         return _SyncAborted(reason, message)
+
+
+class AutoscalerMetrics:
+    """Metrics horizontal_pod_autoscaler_controller_*, with upstream's names."""
+
+    def __init__(self) -> None:
+        self._desired: dict[ObjectKey, int] = {}
+        self._rounds = Counter(f"{_PREFIX}_reconciliations_total", "Reconciliations by their result.", "action error")
+
+    def count(self, key: ObjectKey, desired: int, change: int, *, failed: bool) -> None:
+        """Count one reconciliation of an autoscaler, which added `change` replicas (removed them, if negative)."""
+        self._desired[key] = desired
+        action = "none"
+        if change > 0:
+            action = "scale_up"
+        elif change < 0:
+            action = "scale_down"
+        self._rounds.add(action, "internal" if failed else "none")
+
+    def forget(self, key: ObjectKey) -> None:
+        self._desired.pop(key, None)
+
+    def families(self) -> Iterator[Family]:
+        yield self._rounds.family
+        number = f"{_PREFIX}_num_horizontal_pod_autoscalers"
+        yield Family(number, "gauge", "Autoscalers.", lambda: [({}, len(self._desired))])
+        yield Family(
+            f"{_PREFIX}_desired_replicas",
+            "gauge",
+            "Desired replicas of each autoscaler.",
+            lambda: [({"namespace": k.namespace, "hpa_name": k.name}, size) for k, size in self._desired.items()],
+        )

@@ -3,7 +3,7 @@ unready."""
 
 import asyncio
 import math
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Iterator
 from typing import override
 
 from kajitori.api.errors import NotFound, StatusError
@@ -23,8 +23,8 @@ from kajitori.controllers.nodes.health import (
     taints_for,
     wants_eviction,
 )
-from kajitori.controllers.nodes.metrics import metrics
-from kajitori.controllers.nodes.zones import EvictionQueue, Zones, zone_of
+from kajitori.controllers.nodes.zones import EvictionQueue, Zone, Zones, zone_of
+from kajitori.kit.exposition import Family, Sample
 from kajitori.kit.series import Counter
 
 LEASE_NAMESPACE = "kube-node-lease"
@@ -247,3 +247,22 @@ def _statuses(node: Object) -> list[tuple[str, str]]:
 
 def _heartbeats(node: Object) -> list[str | None]:
     return [c.get("lastHeartbeatTime") for c in status_of(node).get("conditions") or ()]
+
+
+def metrics(zones: Zones) -> Iterator[Family]:
+    """Metrics node_collector_*: the health of the zones, with upstream's names."""
+
+    def each(value: Callable[[Zone], float]) -> Callable[[], list[Sample]]:
+        """Return a gauge's collector, which reads `value` from every zone at each scrape."""
+        return lambda: [({"zone": name}, value(zone)) for name, zone in zones]
+
+    yield Family("node_collector_zone_size", "gauge", "Nodes by zone.", each(lambda zone: zone.nodes))
+    yield Family(
+        "node_collector_unhealthy_nodes_in_zone", "gauge", "Nodes that are not ready.", each(lambda zone: zone.unready)
+    )
+    yield Family(
+        "node_collector_zone_health",
+        "gauge",
+        "Percentage of the nodes that are ready.",
+        each(lambda zone: 100 * (zone.nodes - zone.unready) // zone.nodes),
+    )

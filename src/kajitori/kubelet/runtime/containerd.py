@@ -8,10 +8,12 @@ import asyncio
 import logging
 import os
 import re
+import shlex
 import shutil
 import signal
 import stat
 import subprocess
+import sys
 from contextlib import suppress
 from functools import cached_property
 from pathlib import Path
@@ -39,7 +41,6 @@ from kajitori.kubelet.runtime.ctr import UNKNOWN_VERSION, ctr_command, major_ver
 from kajitori.kubelet.runtime.interface import Runtime, RuntimeFailure, RuntimeUnavailable
 from kajitori.kubelet.runtime.pause_image import PAUSE_ALIAS, host_architecture, pause_archive, sandbox_image
 from kajitori.kubelet.runtime.registries.hosts_files import write_hosts_files
-from kajitori.kubelet.runtime.without_cgroups import runtime_script
 
 logger = logging.getLogger(__name__)
 
@@ -54,6 +55,16 @@ LONG_ENOUGH_S = 60.0
 _CRASH = re.compile(r"^(?:panic|fatal error): .*", re.MULTILINE)
 _CRASHED_STACK = re.compile(r"^goroutine \d+ [^\n]*\[running.*?(?:\n\n|\Z)", re.MULTILINE | re.DOTALL)
 _OF_DATABASE = re.compile(r"go\.etcd\.io/bbolt|invalid database|file size too small|checksum error")
+_EDIT = """\
+import json, sys
+with open(sys.argv[1] + "/config.json", "r+", encoding="utf-8") as file:
+    spec = json.load(file)
+    spec["linux"]["cgroupsPath"] = ""
+    spec["linux"]["resources"] = {"devices": spec["linux"].get("resources", {}).get("devices")}
+    file.seek(0)
+    json.dump(spec, file)
+    file.truncate()
+"""
 
 
 class ContainerdError(Exception):
@@ -283,3 +294,21 @@ def explain_exit(config: ContainerdConfig, output: str) -> str:
         f"containerd exited at startup, because its database {name} is damaged: run `kajitori down`, delete "
         f"{config.data}, run `kajitori up` and load your images again; objects and volumes are kept"
     )
+
+
+def runtime_script(runtime: str) -> bytes:
+    """Return a script in front of runc, for a node without cgroups. containerd 2 has removed `disable_cgroup`.
+
+    A rootless runc does without a cgroup if the container's specification names none and sets no limits, so the script
+    removes both. `runc update` only changes limits, so it has nothing to do."""
+    return f"""#!/bin/sh
+previous=
+for word; do
+    case "$previous $word" in
+        "update --resources"*) exit 0 ;;
+        "--bundle "*) {shlex.join((sys.executable, "-IS", "-c", _EDIT))} "$word" || exit ;;
+    esac
+    previous=$word
+done
+exec {shlex.quote(runtime)} "$@"
+""".encode()

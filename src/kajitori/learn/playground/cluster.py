@@ -1,15 +1,19 @@
 """The playground's control plane and nodes, in real time. Only its own process reaches it, so it has no keys."""
 
 import asyncio
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Iterable
 from contextlib import asynccontextmanager, closing
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
+from typing import override
 
-from kajitori.api.kinds.core import SERVICE_ACCOUNT
+from kajitori.api.kinds.core import NODE, SERVICE_ACCOUNT
 from kajitori.api.kinds.journal import CONTROLLER_MANAGER, SCHEDULER, SIMULATOR
+from kajitori.api.kinds.networking import INGRESS, INGRESS_CLASS
+from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.api.objects import components as stoppable
+from kajitori.api.objects.ingresses import class_names, class_of
 from kajitori.api.registry import Registry
 from kajitori.apiserver import wiring
 from kajitori.apiserver.journal.config import JournalConfig
@@ -19,6 +23,9 @@ from kajitori.apiserver.serviceaccounts.legacy_tokens import LegacyTokens
 from kajitori.apiserver.serviceaccounts.token_requests import TokenRequests
 from kajitori.client.events import EventRecorder
 from kajitori.controllers.catalogue import chosen
+from kajitori.controllers.context import Context
+from kajitori.controllers.controller import Controller, Source, mapped, own
+from kajitori.controllers.load_balancers import machines
 from kajitori.controllers.names import Choice
 from kajitori.controllers.run import ControllerManager
 from kajitori.controllers.settings import Settings
@@ -32,10 +39,10 @@ from kajitori.learn.containers.tokens import ApiListener, HmacIssuer
 from kajitori.learn.course.scoring import LearnerScore
 from kajitori.learn.playground.control_plane import ControlPlane
 from kajitori.learn.playground.etcdctl import etcdctl
-from kajitori.learn.playground.ingress_addresses import IngressAddresses
 from kajitori.learn.playground.lessons import NODES
 from kajitori.learn.playground.store import SavedStorage
 from kajitori.learn.shell.engine import Engine, NodeEngine
+from kajitori.network.ingress.status import has_status, wanted_status
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.scheduler import NAME, Scheduler
 from kajitori.sim.groups import shapes_of
@@ -143,3 +150,29 @@ async def running(
         await asyncio.gather(*components, return_exceptions=True)
         await guard.stop()
         await server.stop()
+
+
+class IngressAddresses(Controller):
+    """Gives Ingresses an address, as the Ingress controller of a real node does. Every simulated node serves them."""
+
+    name = "ingress-addresses"
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self.ingresses, self.classes, self.nodes = map(context.informer, (INGRESS, INGRESS_CLASS, NODE))
+
+    @override
+    def sources(self) -> Iterable[Source]:
+        return own(INGRESS), mapped(INGRESS_CLASS, self._all_keys), mapped(NODE, self._all_keys)
+
+    def _all_keys(self, _changed: Object) -> list[ObjectKey]:
+        return [key_of(each) for each in self.ingresses.list()]
+
+    @override
+    async def reconcile(self, key: ObjectKey) -> None:
+        ingress = self.ingresses.get(key)
+        if ingress is None or class_of(ingress) not in class_names(self.classes.list()):
+            return
+        wanted = wanted_status(each.address for each in machines(self.nodes.list())[:1])
+        if not has_status(ingress, wanted):
+            await self.writes.update_status(INGRESS, ingress, {"loadBalancer": {"ingress": wanted}})

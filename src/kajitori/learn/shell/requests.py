@@ -8,8 +8,7 @@ from urllib.parse import urljoin
 
 from kajitori.kit.clock import within
 from kajitori.kit.translations import Message, translate
-from kajitori.learn.shell.call import Call
-from kajitori.learn.shell.downloads import download, is_download
+from kajitori.learn.shell.call import Call, Failure
 from kajitori.learn.shell.filesystem import encode
 from kajitori.learn.traffic.responses import CONNECT, Fault, Request, Response, failed
 from kajitori.learn.traffic.sockets import Socket
@@ -20,6 +19,10 @@ CONNECT_TIMEOUT_S = 130
 REDIRECTS_MAX = 20
 _ENABLE_INGRESS = Message("; `minikube addons enable ingress` creates it")
 _PHRASES = {each.value: each.phrase for each in HTTPStatus}
+_PUBLIC = re.compile(r".+\.([a-z]{2,3}|info|cloud|tech)")
+_RESERVED = re.compile(r"(.+\.)?(svc|pod|example\.(com|net|org))")
+"""Names of the cluster, and those that tutorials give to an Ingress."""
+_PLAIN_HEADERS = {"host", "user-agent", "accept"}
 
 
 def status_line(status: int) -> str:
@@ -94,3 +97,25 @@ def print_notes(call: Call, notes: Iterable[str]) -> None:
             explain(note, call.context.language) if call.context.containers else translate(note, call.context.language)
         )
         call.err(call.context.translate(Message("note: ")) + text + "\n")
+
+
+def is_download(call: Call, request: Request) -> bool:
+    """Whether the page can fetch a URL whose host the cluster does not know, after the learner agrees. Browsers block
+    plain HTTP to other sites."""
+    terminal, host = call.machine.terminal, request.url.host
+    is_public = bool(_PUBLIC.fullmatch(host)) and not _RESERVED.fullmatch(host)
+    return bool(terminal and terminal.containers) and request.url.scheme == "https" and is_public
+
+
+async def download(call: Call, request: Request) -> Response:
+    """Raises Failure."""
+    context = call.context
+    if request.method != "GET" or request.headers.keys() - _PLAIN_HEADERS:
+        problem = context.translate(Message("another site gets only a GET without headers"))
+    elif "error" in (result := await context.ask("fetch", {"url": request.url.url})):
+        problem = result["error"]
+    elif re.search("[\0\ufffd]", result["text"]):
+        problem = context.translate(Message("only UTF-8 text can be downloaded"))
+    else:
+        return Response(200, result["text"])
+    raise Failure(f"{call.name}: {request.url.url}: {problem}")

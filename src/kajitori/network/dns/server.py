@@ -20,7 +20,8 @@ from kajitori.kit.toggle import Toggle
 from kajitori.network.detached.processes import DRAIN_S
 from kajitori.network.dns.custom_rules_controller import CustomRulesController, Warn
 from kajitori.network.dns.directory import CacheDirectory
-from kajitori.network.dns.local_hosts import LocalHosts
+from kajitori.network.dns.gateway_hosts import GatewayHosts
+from kajitori.network.dns.ingress_hosts import IngressHosts
 from kajitori.network.dns.metrics import DnsMetrics
 from kajitori.network.dns.sockets import port_of
 from kajitori.network.dns.transport import Server
@@ -249,3 +250,30 @@ class _Datagrams(asyncio.DatagramProtocol):
                 self._record(address[0], data, answer, answering.log.began_s() - began_s)
             if answering.log.is_on:
                 answering.log.note(data, answer, address[:2], tcp=False, began_s=began_s)
+
+
+class LocalHosts:
+    """Resolves the local hosts of Ingresses and Gateways, so that a pod can call the URL that a browser uses."""
+
+    def __init__(self, cache: Cache) -> None:
+        self._ingresses = IngressHosts(cache)
+        self._gateways = GatewayHosts(cache)
+
+    def find_addresses(self, host: str) -> list[str]:
+        """As on a shared port, the most specific hostname wins, and then an Ingress.
+
+        The wildcard of an Ingress stands for one label, and that of a Gateway for any number.
+        """
+        labels = host.split(".")
+        wildcards = [".".join(("*", *labels[start:])) for start in range(1, len(labels))]
+        of_ingresses = (host, *wildcards[:1])
+        for hostname in (host, *wildcards):
+            if hostname in of_ingresses and (found := self._ingresses.find_addresses(hostname)):
+                return found
+            if found := self._gateways.find_addresses(hostname):
+                return found
+        return []
+
+    def subscribe(self, changed: Callable[[], None]) -> list[Callable[[], None]]:
+        """Returns what ends the subscriptions."""
+        return [self._ingresses.subscribe(changed), *self._gateways.subscribe(changed)]

@@ -1,8 +1,10 @@
 """Publishes this machine's address, and whether it serves Ingresses, as annotations of its Node."""
 
+import json
 import logging
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import ExitStack
+from typing import Any
 
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.kinds.core import NODE
@@ -17,7 +19,7 @@ from kajitori.kit.toggle import Toggle
 from kajitori.network.errors import NetworkError
 from kajitori.network.family import FAMILIES
 from kajitori.network.ingress_identity import knows_ingress
-from kajitori.network.kernel.default_route import outside_address
+from kajitori.network.kernel.command import run
 from kajitori.network.kernel.links import observe_links
 from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.layout import ClusterNetwork
@@ -125,3 +127,24 @@ class MachineAddress:
         addresses = [machine_of(node, network) for node in joined]
         ways = await observe_ways(addresses, await observe_links()) if addresses else {}
         return next((ways[address].source for address in addresses if address in ways), "")
+
+
+async def outside_address(family: int = 4) -> str:
+    """The address under which other machines reach this one: the source address of its default route; "" without
+    one."""
+    routes = json.loads(await run("ip", "-json", f"-{family}", "route", "show", "default") or "[]")
+    # A blackhole or unreachable route leads nowhere, and a multipath route has a link for each of its next hops.
+    hops = (r | hop for r in routes if r.get("type", "unicast") == "unicast" for hop in r.get("nexthops", [{}]))
+    best = min((hop for hop in hops if "dev" in hop), key=lambda route: route.get("metric", 0), default=None)
+    if best is None:
+        return ""
+    if source := best.get("prefsrc"):
+        return str(source)
+    links = json.loads(await run("ip", "-json", f"-{family}", "address", "show", "dev", best["dev"]) or "[]")
+    return first_address(links)
+
+
+def first_address(links: Iterable[Mapping[str, Any]]) -> str:
+    """The first address with global scope, from the output of `ip -json address show`."""
+    found = (address for link in links for address in link.get("addr_info") or ())
+    return next((str(address["local"]) for address in found if address.get("scope") == "global"), "")

@@ -20,14 +20,16 @@ from kajitori.network.family import IPV4, IPFamily
 from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.kernel.tables.kernel_table import RETIRE_AFTER_S, KernelTable
 from kajitori.network.kernel.tables.ruleset import Ruleset
+from kajitori.network.policy.allowed import NamedPort, allowed
+from kajitori.network.policy.chains import Group, chains_of
+from kajitori.network.policy.documents import Direction, Policy
 from kajitori.network.policy.grants import Grants
 from kajitori.network.policy.ingress_peers import IngressPeers
 from kajitori.network.policy.pods import identity_of, only_metadata, pod_of, trim
 from kajitori.network.policy.rules import PolicyRules
 from kajitori.network.policy.selections import Pod
 from kajitori.network.policy.selector_index import Labels
-from kajitori.network.policy.table import form_of
-from kajitori.network.policy.trial import trial_rules
+from kajitori.network.policy.table import addresses, addresses_with_ports, form_of
 from kajitori.network.sync.changes import Changes
 
 logger = logging.getLogger(__name__)
@@ -49,6 +51,7 @@ _RETRY = Backoff(initial_s=0.2, max_s=30.0)
 
 _Addressed = Mapping[IPFamily, Pod]
 """A pod as each address family sees it; nothing for a pod that is gone, or has no address."""
+_PODS, _PORTS = "pods", "ports"
 
 
 class Enforcement:
@@ -312,3 +315,17 @@ class Enforcement:
             wishes = {key: self._grants.wishes[key][family] for key in keys if key not in rejected}
             rejected |= await table.rejected({key: trial_rules(policy, family) for key, policy in wishes.items()})
         return rejected
+
+
+def trial_rules(policy: Policy, family: IPFamily) -> Ruleset:
+    """The rules of one policy by itself, to ask the kernel about them. They do not depend on any pod."""
+    sets = {_PODS: addresses(family), _PORTS: addresses_with_ports(family)}
+    chains: dict[str, tuple[str, ...]] = {}
+    for direction in Direction:
+        if rules := policy.rules(direction):
+            chains |= chains_of(allowed(rules, direction, {}), direction, _set_of, family)[1]
+    return Ruleset(chains, sets=sets)
+
+
+def _set_of(group: Group) -> str:
+    return _PORTS if isinstance(next(iter(group)), NamedPort) else _PODS

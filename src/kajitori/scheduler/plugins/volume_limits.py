@@ -2,15 +2,15 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
-from typing import override
+from typing import Any, override
 
 import numpy as np
 
 from kajitori.api.meta import Object, ObjectKey, key_of, labels_of, name_of, spec_of
+from kajitori.api.objects.csi import MIGRATED_DRIVERS
 from kajitori.api.well_known import LABEL_BETA_REGION, LABEL_BETA_ZONE, LABEL_REGION, LABEL_ZONE
 from kajitori.scheduler.feasibility import claims
 from kajitori.scheduler.framework import Change, Cluster, Event, Filter, Unschedulable, first_reasons
-from kajitori.scheduler.model.csi import driver_of, handle_of
 from kajitori.scheduler.model.disks import clash
 from kajitori.scheduler.model.node_table import ABSENT, Column, Mask, NodeTable
 from kajitori.scheduler.model.pod_view import PodView
@@ -26,6 +26,15 @@ ZONE_LABELS = {
 """A volume's labels of topology, each with the label that a node may have instead."""
 _Handles = dict[str, set[str]]
 """Maps a driver to its volumes."""
+_SUCCESSORS = {
+    "awsElasticBlockStore": ("kubernetes.io/aws-ebs", MIGRATED_DRIVERS["awsElasticBlockStore"], "volumeID"),
+    "azureDisk": ("kubernetes.io/azure-disk", MIGRATED_DRIVERS["azureDisk"], "diskURI"),
+    "cinder": ("kubernetes.io/cinder", MIGRATED_DRIVERS["cinder"], "volumeID"),
+    "gcePersistentDisk": ("kubernetes.io/gce-pd", MIGRATED_DRIVERS["gcePersistentDisk"], "pdName"),
+    "portworxVolume": ("kubernetes.io/portworx-volume", MIGRATED_DRIVERS["portworxVolume"], "volumeID"),
+}
+"""Kinds of volume from before CSI: the old provisioner, the driver that replaced it, and the field with the handle."""
+_DRIVERS = {provisioner: driver for provisioner, driver, _ in _SUCCESSORS.values()}
 
 
 class VolumeRestrictions(Filter):
@@ -231,3 +240,20 @@ def _in_zone(zones: list[str], key: str, instead: str, nodes: NodeTable) -> Mask
     if key == instead:
         return having(key)
     return np.where(nodes.label_column(key) != ABSENT, having(key), having(instead))
+
+
+def driver_of(provisioner: str) -> str:
+    """The CSI driver that makes the volumes of a StorageClass. Cloud disks from before CSI have one too."""
+    return _DRIVERS.get(provisioner, provisioner)
+
+
+def handle_of(volume: Object) -> tuple[str, str] | None:
+    """Driver and handle of a PersistentVolume's source, or of a volume in a pod's specification; None without CSI."""
+    csi: Any = volume.get("csi")
+    if csi:
+        # An inline volume is made together with its pod, and does not count among attached volumes.
+        return (csi["driver"], csi["volumeHandle"]) if "volumeHandle" in csi else None
+    for kind, (_, driver, field) in _SUCCESSORS.items():
+        if source := volume.get(kind):
+            return driver, source[field]
+    return None

@@ -3,14 +3,16 @@
 import hashlib
 import logging
 from collections.abc import Mapping
+from functools import lru_cache
 from typing import Any
+
+import orjson
 
 from kajitori.kit.clock import Clock
 from kajitori.network.envoy.resources.model import EnvoyResources
 from kajitori.network.envoy.resources.parts import Parts
 from kajitori.network.envoy.resources.table import changed_keys, merged
-from kajitori.network.envoy.xds.encoding import encode_any
-from kajitori.network.envoy.xds.endpoint_encoding import encode_endpoints
+from kajitori.network.envoy.xds.encoding import TYPE_PREFIX, any_of, encode, encode_any, field
 from kajitori.network.envoy.xds.route_encoding import RouteEncoder
 from kajitori.network.envoy.xds.stream import (
     CERTIFICATES,
@@ -31,6 +33,9 @@ Resource = dict[str, Any]
 _Named = Mapping[str, frozenset[str]]
 """The parts that each index names."""
 _NO_PARTS: _Named = {}
+_ASSIGNMENT = ENDPOINTS.removeprefix(TYPE_PREFIX)
+_LOCALITY = "envoy.config.endpoint.v3.LocalityLbEndpoints"
+_CACHED_MAX = 16_384
 
 
 class Feed:
@@ -140,3 +145,21 @@ class Feed:
     def _mark_changed(self, kind: str, names: list[str]) -> None:
         for stream in self._open_streams():
             stream.mark_changed(kind, names)
+
+
+def encode_endpoints(assignment: Resource) -> bytes:
+    """Return a ClusterLoadAssignment as a google.protobuf.Any.
+
+    Envoy takes a cluster's endpoints only as a whole, although a change touches few. So each is encoded once."""
+    parts = [encode(_ASSIGNMENT, {**assignment, "endpoints": ()})]
+    for locality in assignment.get("endpoints", ()):
+        rest = encode(_LOCALITY, {**locality, "lb_endpoints": ()})
+        endpoints = [_encode_endpoint(orjson.dumps(each).decode()) for each in locality["lb_endpoints"]]
+        parts.append(field(_ASSIGNMENT, "endpoints", b"".join([rest, *endpoints])))
+    return any_of(ENDPOINTS, b"".join(parts))
+
+
+@lru_cache(maxsize=_CACHED_MAX)
+def _encode_endpoint(text: str) -> bytes:
+    """A locality's field for one LbEndpoint, which is given as JSON because a dictionary cannot be a key."""
+    return encode(_LOCALITY, {"lb_endpoints": [orjson.loads(text)]})
