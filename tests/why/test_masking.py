@@ -77,6 +77,8 @@ TLS_KEY=/certs/tls.key
 DB_PASSWORD_FILE=/run/db
 bypass=cache
 proxy_set_header Authorization $http_authorization;
+proxy_set_header Authorization "Bearer $token";
+add_header Set-Cookie "lang=en";
 psql postgres://shop:$(PASSWORD)@db
 pull https://registry.test:5000/web@sha256:12ab
 automountServiceAccountToken: false"""

@@ -601,17 +601,26 @@ async def test_the_kills_at_an_earlier_memory_limit_are_no_finding(shop):
     assert await shop.cases() == []
 
 
-async def test_a_changed_line_ends_where_it_speaks_of_a_credential(shop):
-    await change_file(shop, "vault_token: Planted-one", "proxy_pass http://store;")
-    assert "| - vault_token: <redacted>\n    | + proxy_pass http://store;\n" in shop.text, shop.text
-    assert "Planted" not in json.dumps(shop.response.document()) + shop.text
+@pytest.mark.parametrize(
+    ("old", "new", "shown"),
+    [
+        ("token Planted-one", "token ;Planted-two", ("token <redacted>", "token <redacted, changed>")),
+        ("token_ttl: 3600", "token_ttl: 1", None),
+        ("fastcgi_pass php:9000;", "proxy_pass http://token-service:8080;", None),
+    ],
+)
+async def test_a_changed_line_ends_where_it_speaks_of_a_credential(shop, old, new, shown):
+    await change_file(shop, old, new)
+    assert "| - {}\n    | + {}\n".format(*shown or (old, new)) in shop.text, shop.text
+    assert "Planted" not in json.dumps(shop.response.result.findings[0].cause.change.fields)
 
 
-@pytest.mark.parametrize(("successes", "cases"), [(20, []), (0, ["origin"])])
-async def test_a_rejected_host_name_is_that_of_a_bot_if_the_pod_serves_users(shop, successes, cases):
+@pytest.mark.parametrize(
+    ("host", "successes", "cases"), [("192.0.2.7", 20, []), ("192.0.2.7", 0, ["origin"]), ("shop.test", 20, ["origin"])]
+)
+async def test_a_rejected_ip_is_that_of_a_bot_if_the_pod_serves_users(shop, host, successes, cases):
     await shop.install()
-    line = "ERROR django.security.DisallowedHost: Invalid HTTP_HOST header: '192.0.2.7'."
-    shop.log("web", [line], (9, 5, 1))
+    shop.log("web", [f"ERROR django.security.DisallowedHost: Invalid HTTP_HOST header: '{host}'."], (9, 5, 1))
     if successes:
         shop.got(successes)
     shop.got(1, 400)

@@ -75,15 +75,15 @@ _FORMS = [
         rf"""(?i)(?:password|identified by) (?=["']){_VALUE}""",
         rf"\b(?:(?:mysql|mariadb)\w{{0,9}} (?:.{{0,200}}? )?-p|(?:redis|valkey)-cli (?:.{{0,200}}? )?-a ){_VALUE}",
         rf"""(?: -u| --user)[ =]["']?[\w.@-]{{1,100}}:{_VALUE}""",
-        rf"""(?i)(?:_header|_param) +[\w-]{{0,40}}?(?:{_NAME}|authorization) +(?!["']?\$){_VALUE}""",  # nginx
-        r"(?m)^user \S+ [^\n>]{0,200}>(?P<value>\S+)",  # an ACL of Redis
+        rf"(?i)(?:_set_header|_param) +[\w-]{{0,40}}?(?:{_NAME}|authorization) +(?![^\n;]*\$|;){_VALUE}",  # nginx
+        r"(?m)^user \S+ [^\n>]{0,200}>(?P<value>.+)",  # an ACL of Redis
     )
 ]
-_AFTER_MENTION = re.compile(
-    r"""(?im)(?:pass(?:word|wd)|(?<!proxy_)pass\b|secret|token|[-_]key\b|authorization|^user\b)\w*+[ \t"':=]*+"""
-    r"(?P<value>[^\s;].*)"
+_MENTION = re.compile(
+    r"(?i)(?:pass(?:word|wd)|(?<!proxy_)(?<!gi_)pass\b|secret|token|[-_]key\b|authorization)[\w-]*+"
+    r"""[ \t"':=]*+(?!\d{0,5};?$|\$\w|<redacted)"""
 )
-"""The rest of a line that speaks of a credential."""
+"""A word that speaks of a credential, before something that may be one."""
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]*-----END CERTIFICATE-----")
 _NO_CREDENTIAL = re.compile(
     r"(?i:true|false|yes|no|null|none)\W*|\$[({]?[A-Z_][A-Z0-9_]*[)}]?;?|<?redacted.*|/[\w/.-]+\.(?:key|pem|json)\W*"
@@ -143,15 +143,20 @@ def hide_change(entry: Object) -> Object:
     rest = {name: each for name, each in entry.items() if name not in ("before", "after")}
     hidden = {name: mask.hide_in(entry[name]) for name in (shown, "changes") if name in entry}
     for field in hidden.get("changes") or ():
-        field |= {side: _cut_lines(field[side]) for side in ("old", "new") if side in field}
+        _cut_lines(field)
     return rest | hidden
 
 
-def _cut_lines(value: object) -> object:
-    """A file may hold a credential in a form that no mask knows, so each line ends where it speaks of one."""
-    if not isinstance(value, str) or "\n" not in value:
-        return value
-    return _hide_spans(value, (each.span("value") for each in _AFTER_MENTION.finditer(value)))
+def _cut_lines(field: Object) -> None:
+    """A file may hold a credential in a form that no mask knows, so each line ends where it speaks of one. A new
+    line still differs from the one that it replaces."""
+    files = {side: field[side].split("\n") for side in ("old", "new") if isinstance(field.get(side), str)}
+    earlier = set(files.get("old", ()))
+    for side, lines in files.items():
+        for index, line in enumerate(lines):
+            if len(lines) > 1 and (mention := _MENTION.search(line)):
+                lines[index] = line[: mention.end()] + (HIDDEN if line in earlier else CHANGED)
+        field[side] = "\n".join(lines)
 
 
 def mark_changes(shown: Any, new: Any, old: Any) -> Any:

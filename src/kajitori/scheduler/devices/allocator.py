@@ -323,7 +323,7 @@ def _tolerates_taints(option: Option, device: Device) -> bool:
 
 def consumption(requested: Mapping[str, str], capacities: Mapping[str, Object]) -> dict[str, Quantity] | None:
     """The amount of every capacity, rounded up by its request policy. None if the device lacks a requested capacity,
-    or its policy allows no such amount."""
+    or its policy allows no such amount (KEP-5075)."""
     if not requested.keys() <= capacities.keys():
         return None
     amounts = {}

@@ -18,7 +18,8 @@ _PROBED = re.compile(r"(?i)kube-probe|GET /(\w+/)?(health\w*|ready\w*|live\w*|pi
 _REJECTED_MIN, _REJECTED_SHARE = 5, 0.25
 """Clients make mistakes, so their errors count only from this number for one path, and this share of all responses."""
 _NOT_OPENED = re.compile(r"open\(\) \S+ failed \(2:|is not found \(2:")
-_UNKNOWN_HOST = re.compile(r"(?i)invalid (HTTP_)?host header|DisallowedHost|blocked hosts?:")
+_BY_IP = re.compile(r"(?i)(invalid HTTP_HOST header|blocked hosts?): '?\d+\.\d+\.\d+\.\d+\b")
+"""Django and Rails have rejected a request without a host name, as a bot sends it."""
 
 
 def find_responses(log: Log, *, with_probes: bool = False) -> list[re.Match[str]]:
@@ -64,10 +65,10 @@ def find_failing_path(log: Log) -> str:
 
 
 def is_rejection(line: str) -> bool:
-    """Whether a line is a response with a client's error, or what a server logs beside one for a missing file or an
-    unknown host name."""
+    """Whether a line is a response with a client's error, or what a server logs beside one for a missing file or
+    host name."""
     is_of_file = _NOT_OPENED.search(line) and re.search(_METHOD, line)
-    return 400 <= status_in(line) < 500 or bool(is_of_file or _UNKNOWN_HOST.search(line))
+    return 400 <= status_in(line) < 500 or bool(is_of_file or _BY_IP.search(line))
 
 
 def status_in(line: str) -> int:

@@ -87,7 +87,8 @@ def names_host(text: str, host: str, port: int | None = None) -> bool:
     """Whether a text has a host, or a longer form of it such as `web.shop.svc`, and this port after it. Neither
     `my-web` nor `web:8080` is `web:80`."""
     ending = rf"(\.[\w.-]*)?:{port}(?!\d)" if port else r"(?![\w-])"
-    return host in text and bool(re.search(rf"(?<![\w.-]){re.escape(host)}{ending}", text))
+    beginning = r"((?<![\w-])(?<!\w\.)|(?<=\\[nt]))"  # JSON escapes the line break before it
+    return host in text and bool(re.search(beginning + re.escape(host) + ending, text))
 
 
 def listed(names: Iterable[object]) -> str:
