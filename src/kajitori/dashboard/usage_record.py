@@ -5,11 +5,11 @@ from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.params import Params
 from kajitori.history.usage import reports
 
-_PLOT_STEPS, _OVERVIEW_STEPS = 240, 30
+_PLOT_STEPS = 240
 
 
 async def overview(cluster: Cluster, params: Params) -> Object:
-    period = _period(cluster, params, _OVERVIEW_STEPS)
+    period = _period(cluster, params, reports.OVERVIEW_STEPS)
     return await reports.overview(cluster.client, params.segment("namespace"), period)
 
 

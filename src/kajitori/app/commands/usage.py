@@ -10,11 +10,11 @@ from kajitori.client.interface import Client
 from kajitori.history.kinds import find_kind
 from kajitori.history.reading import NoJournal
 from kajitori.history.usage.reading import NoRecord
-from kajitori.history.usage.reports import WORKLOADS, Period, detail, overview
+from kajitori.history.usage.reports import OVERVIEW_STEPS, WORKLOADS, Period, detail, overview
 from kajitori.history.usage.sizing import sizing
 from kajitori.kit.errors import CommandError
 
-_PLOT_WIDTH, _OVERVIEW_STEPS = 60, 30
+_PLOT_WIDTH = 60
 
 
 def usage_of(options: WhyOptions, kind: str, name: str, period: Period, *, all_namespaces: bool) -> Object:
@@ -22,7 +22,7 @@ def usage_of(options: WhyOptions, kind: str, name: str, period: Period, *, all_n
 
     async def read(client: Client, namespace: str) -> Object:
         if not name:
-            stepped = period.in_steps(_OVERVIEW_STEPS, time.time())
+            stepped = period.in_steps(OVERVIEW_STEPS, time.time())
             return await overview(client, "" if all_namespaces else namespace, stepped)
         found = await find_kind(client, kind, namespace)
         return await detail(client, namespace, found.kind, name, period.in_steps(_PLOT_WIDTH, time.time()))

@@ -38,6 +38,9 @@ from kajitori.history.usage.workloads import (
 )
 
 WORKLOADS = (apps.DEPLOYMENT, apps.STATEFUL_SET, apps.DAEMON_SET, batch.CRON_JOB)
+OVERVIEW_STEPS = 12
+"""An overview shows only sums. With this many steps, an hour is read from the record's blocks of five minutes, which
+is ten times as fast as from its samples."""
 _ROWS_MAX = 10
 _CHANGES_MAX = 500
 _STEPS_S = (15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10_800, 14_400)
