@@ -55,6 +55,7 @@ BENCHMARKS = {
     "dashboard": Benchmark("dashboard:main", "the dashboard in Chromium, with 10,000 pods"),
     "playground": Benchmark("playground:main", "download, start-up and commands of the playground in Chromium"),
     "why": Benchmark("why:main", "a scan of 10,000 pods by kajitori why"),
+    "commands": Benchmark("commands:main", "user, why, backups and notify, for 20 and 200 namespaces"),
     "copy": Benchmark("controlplane.copying:main", "kajitori test --from, for 10,000 pods in a cluster or a dump"),
     "links": Benchmark("overview:main", "throughput and latency between pods on different machines"),
     "services": Benchmark("network.services:main", "connections through a ClusterIP, and endpoint changes"),
@@ -63,4 +64,3 @@ BENCHMARKS = {
     "ingress": Benchmark("network.ingress:main", "Ingress requests per second, compared with nginx"),
     "exposed": Benchmark("network.exposed:main", "cost of a change with many exposed Services"),
 }
-ALIASES = {"chores": "lifecycles", "names": "dns", "scratch": "test-clusters"}

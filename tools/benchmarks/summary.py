@@ -6,7 +6,6 @@ FOLDER has upstream's etcd, kube-apiserver and kube-scheduler. PROGRAM is client
 import argparse
 import json
 import os
-import platform
 import subprocess
 import sys
 import time
@@ -21,8 +20,6 @@ from tools.benchmarks.apiserver import client_go
 from tools.benchmarks.controlplane import drain, test_clusters
 from tools.benchmarks.node.latency import measure_pods
 from tools.benchmarks.node.rootless import command_of_ordinary_user, memory_by_program
-from tools.harness.cluster import ROOT
-from tools.harness.git import describe_commit
 from tools.harness.measured_cluster import running
 
 ROUNDS = 3
@@ -111,15 +108,6 @@ def _measure_why() -> Iterator[Row]:
     yield Row(f"`kajitori why` on {why.PODS:,} pods", "s", [why.time_scan(why.PODS)])
 
 
-def _describe_versions(upstream: Path) -> str:
-    commit = describe_commit(ROOT)
-    server, etcd = (
-        subprocess.check_output((upstream / name, "--version"), text=True).splitlines()[0].split()[-1]
-        for name in ("kube-apiserver", "etcd")
-    )
-    return f"Commit {commit} on Python {platform.python_version()}, beside Kubernetes {server} with etcd {etcd}."
-
-
 def main() -> None:
     parser = argparse.ArgumentParser(prog="./run bench summary", description=__doc__)
     parser.add_argument("--upstream", type=Path, metavar="FOLDER", required=True)
@@ -132,7 +120,6 @@ def main() -> None:
             parser.error(f"{program} does not exist")
     if os.geteuid() != 0:
         parser.error("an isolated machine needs root")
-    print(_describe_versions(upstream), end="\n\n")
     print("| measurement | Kajitori | upstream | ratio |\n|---|--:|--:|--:|", flush=True)
     for rows in (
         _measure_node(),

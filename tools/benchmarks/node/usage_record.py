@@ -2,35 +2,41 @@
 
     ./run bench usage-record week                disk and reading time of a generated week
     ./run bench usage-record log                 CPU time to count one line of the access log
+    ./run bench usage-record ingress [ROUNDS]    the Ingress's rate with and without the record, in turns
     ./run bench usage-record node ARCHIVE IMAGE  memory and CPU time of a real node, with and without the record
 
-`node` needs root, wrk, and the archive of an image with busybox, such as `busybox:test` of the end-to-end tests.
+`ingress` needs root and wrk. `node` needs root, and the archive of an image with busybox, such as `busybox:test` of the
+end-to-end tests.
 """
 
 import argparse
+import asyncio
 import json
 import random
 import re
 import tempfile
 import time
 from collections.abc import Iterator
-from dataclasses import replace
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
+from urllib.parse import parse_qs, urlsplit
 
 import orjson
 
+from kajitori.api.kinds.journal import USAGE
 from kajitori.api.objects.usage import series
 from kajitori.api.objects.usage.durations import histogram_of
-from kajitori.api.objects.usage.query import TIERS, Selection
-from kajitori.history.usage.reading import decode_record
-from kajitori.history.usage.workloads import timeline, workloads_of
+from kajitori.api.objects.usage.query import SAMPLE_S, TIERS, Selection
+from kajitori.history.usage.reports import OVERVIEW_STEPS, Period, detail, overview
+from kajitori.history.usage.sizing import sizing
 from kajitori.kubelet.usage.blocks import Block
 from kajitori.kubelet.usage.store import Store, _write
 from kajitori.network.envoy.process.request_log import RequestCounts
-from tools.benchmarks.network.ingress import family
+from kajitori.testing.simulated import simulated_cluster
 from tools.harness.cluster import eventually
-from tools.harness.measured_cluster import cpu_s, resident_mb, spent_s
+from tools.harness.measured_cluster import resident_mb, spent_s
 from tools.harness.named_cluster import NamedCluster, named_cluster
 
 WORKLOADS, REPLICAS = 20, 5
@@ -74,38 +80,62 @@ def fill(store: Store, life_s: int, paths: int) -> None:
                         pod = f"{name}-7d9c5b6f4-{hash((number, generation)) % 16**5:05x}"
                         block.add(pod_values(rng, f"Deployment/{name}", pod, tier.step_s, paths))
                 _write(db, tier.step_s, "", time_s, node)
-                _write(db, tier.step_s, "shop", time_s, block)
+                _write(db, tier.step_s, "default", time_s, block)
         db.execute("UPDATE blocks SET is_rolled_up = 1 WHERE step < ?", (TIERS[-1].step_s,))
     store.maintain(NOW_S)
 
 
+async def time_readers(store: Store) -> list[float]:
+    """Return the CPU times of the commands, with the node's share. A simulated cluster has the workloads."""
+    async with simulated_cluster(0, journal=True) as cluster:
+        client, period = cluster.client, Period(-7 * 86_400)
+        for number in range(WORKLOADS):
+            await cluster.apply(json.loads(manifests("app", f"app{number}"))["items"])
+        of_server = client.raw
+
+        async def respond(method: str, target: str, *rest: Any) -> tuple[int, dict[str, str], bytes]:
+            url = urlsplit(target)
+            if USAGE.group not in url.path or not url.path.endswith(USAGE.plural):
+                return await of_server(method, target, *rest)
+            query = parse_qs(url.query, keep_blank_values=True)
+            selection = Selection(
+                created_s={"default": 0},
+                since_s=NOW_S + int(query["since"][0]),
+                until_s=NOW_S,
+                step_s=int(query["step"][0]),
+                kinds=frozenset(query.get("kind", series.KINDS)),
+                owner=query["owner"][0],
+                backends=query["backends"][0],
+                shows_paths=True,
+            ).aligned(NOW_S)
+            about = {"since": selection.since_s, "until": selection.until_s, "step": selection.step_s, "now": NOW_S}
+            nodes = {"node-1": store.read(selection)}
+            return 200, {}, orjson.dumps(about | {"paths": True, "unread": [], "nodes": nodes})
+
+        times_s = []
+        with patch.object(client, "raw", respond):
+            for read in (
+                lambda: detail(client, "default", "Deployment", "app7", period.in_steps(60, NOW_S)),
+                lambda: overview(client, "default", Period().in_steps(OVERVIEW_STEPS, NOW_S)),
+                lambda: overview(client, "default", period.in_steps(OVERVIEW_STEPS, NOW_S)),
+                lambda: sizing(client, "default"),
+            ):
+                began_s = time.process_time()
+                await read()
+                times_s.append(time.process_time() - began_s)
+        return times_s
+
+
 def week() -> None:
-    print("| 100 pods | file | CPU time to read and sum one workload's week |\n|---|--:|--:|")
+    print("| 100 pods | file | one workload's week | all workloads' hour | their week | `sizing` |")
+    print("|---|--:|--:|--:|--:|--:|")
     for name, life_s, paths in (("a pod lives a day", 86_400, 100), ("ten times the churn and paths", 8640, 1000)):
         with tempfile.TemporaryDirectory() as directory:
-            store = Store(Path(directory, "usage.db"))
+            store = Store(file := Path(directory, "usage.db"))
             fill(store, life_s, paths)
-            period = Selection(created_s={"shop": 0}, since_s=NOW_S - 7 * 86_400, until_s=NOW_S, step_s=3 * 3600)
-            selection = replace(period, owner="Deployment/app7", backends="app7", shows_paths=True).aligned(NOW_S)
-            began_s = time.process_time()
-            found: dict[str, Any] = {
-                "since": selection.since_s,
-                "until": selection.until_s,
-                "step": selection.step_s,
-                "now": NOW_S,
-            }
-            found |= {
-                "paths": True,
-                "unread": [],
-                "nodes": {"node-1": orjson.loads(orjson.dumps(store.read(selection)))},
-            }
-            record = decode_record(found)
-            timeline(record, next(each for each in workloads_of(record) if each.owner == selection.owner))
-            took_s = time.process_time() - began_s
+            times = " | ".join(f"{each:.2f} s" for each in asyncio.run(time_readers(store)))
             store.close()
-            print(
-                f"| {name} | {Path(directory, 'usage.db').stat().st_size / 1e6:.0f} MB | {took_s:.2f} s |", flush=True
-            )
+            print(f"| {name} | {file.stat().st_size / 1e6:.0f} MB | {times} |", flush=True)
 
 
 def log() -> None:
@@ -118,11 +148,11 @@ def log() -> None:
         print(f"{paths:,} paths: {(time.process_time() - began_s) / count * 1e6:.1f} us for each request")
 
 
-def manifests(image: str) -> str:
-    labels = {"app": "web"}
+def manifests(image: str, name: str = "web") -> str:
+    labels = {"app": name}
     container = {"name": "main", "image": image, "command": ["sh", "-c", SCRIPT]}
     template = {"metadata": {"labels": labels}, "spec": {"terminationGracePeriodSeconds": 0, "containers": [container]}}
-    backend = {"service": {"name": "web", "port": {"number": 80}}}
+    backend = {"service": {"name": name, "port": {"number": 80}}}
     rule = {"host": "bench.localhost", "http": {"paths": [{"path": "/", "pathType": "Prefix", "backend": backend}]}}
     # Envoy's cheapest response, so that the record's share is the largest.
     redirect = {"nginx.ingress.kubernetes.io/permanent-redirect": "http://other.localhost/"}
@@ -132,7 +162,7 @@ def manifests(image: str) -> str:
         ("networking.k8s.io/v1", "Ingress", redirect, {"rules": [rule]}),
     )
     items = [
-        {"apiVersion": version, "kind": kind, "metadata": {"name": "web", "annotations": notes}, "spec": spec}
+        {"apiVersion": version, "kind": kind, "metadata": {"name": name, "annotations": notes}, "spec": spec}
         for version, kind, notes, spec in objects
     ]
     return json.dumps({"apiVersion": "v1", "kind": "List", "items": items})
@@ -153,26 +183,32 @@ def cpu_under_churn_s(cluster: NamedCluster, agent: int) -> float:
     return (spent_s(agent) - began_s) / (time.monotonic() - began_at_s) * 60
 
 
-def request_costs_us(cluster: NamedCluster, agent: int, script: Path) -> str:
-    """Return the CPU time that the node agent and Envoy take for each request, each of which has a new path."""
-    envoy = next(
-        pid for pid in family(int(cluster._first_process.name)) if "envoy" in Path(f"/proc/{pid}/comm").read_text()
-    )
-    began_s = cpu_s(agent), cpu_s(envoy)
-    load = ("wrk", "-t1", "-c64", "-d45s", "-s", str(script), "-H", "Host: bench.localhost")
-    count = int(
-        re.findall(r"(\d+) requests in", cluster.run(*load, f"http://127.0.0.1:{cluster.http_port}/").stdout)[0]
-    )
-    time.sleep(17)
-    agent_us, envoy_us = (
-        (cpu_s(pid) - began) / count * 1e6 for pid, began in zip((agent, envoy), began_s, strict=True)
-    )
-    return f"{agent_us:.1f} us and {envoy_us:.0f} us, {count / 45:,.0f} requests/s"
+def measure_rate(cluster: NamedCluster, script: Path) -> float:
+    """Return the requests per second, each with a new path. The first run fills the log that the agent reads during
+    the second, and outlasts the last sample of the other cluster."""
+    url = f"http://127.0.0.1:{cluster.http_port}/"
+    for seconds in (SAMPLE_S, 2 * SAMPLE_S):
+        load = ("wrk", "-t1", "-c64", f"-d{seconds}s", "-s", str(script), "-H", "Host: bench.localhost", url)
+        printed = cluster.run(*load).stdout
+    return float(re.findall(r"Requests/sec: +([\d.]+)", printed)[0])
+
+
+def ingress(rounds: int) -> None:
+    with ExitStack() as stack:
+        directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        (script := directory / "paths.lua").write_text(RANDOM_PATHS)
+        on, off = (stack.enter_context(named_cluster(directory / name)) for name in ("on", "off"))
+        for cluster, options in ((on, ()), (off, ("--disable=usage",))):
+            cluster.up(*options)
+            cluster.kubectl("apply", "-f", "-", stdin=manifests("unused"))
+        print("| requests per second with the record | without it | change |\n|--:|--:|--:|")
+        for number in range(rounds):
+            rates = {each: measure_rate(each, script) for each in ((off, on) if number % 2 else (on, off))}
+            print(f"| {rates[on]:,.0f} | {rates[off]:,.0f} | {rates[on] / rates[off] - 1:+.1%} |", flush=True)
 
 
 def node(archive: Path, image: str) -> None:
-    print("| record | idle agent | agent and Envoy for each request | agent with 100 pods | with churn |")
-    print("|---|--:|--:|--:|--:|")
+    print("| record | idle agent | agent with 100 pods | with churn |\n|---|--:|--:|--:|")
     for options in ((), ("--disable=usage",)):
         with tempfile.TemporaryDirectory() as directory, named_cluster(Path(directory, "bench")) as cluster:
             cluster.up(*options)
@@ -181,9 +217,6 @@ def node(archive: Path, image: str) -> None:
             print(f"| {'off' if options else 'on'} | {idle} | ", end="", flush=True)
             cluster.kajitori("image", "load", str(archive))
             cluster.kubectl("apply", "-f", "-", stdin=manifests(image))
-            (script := Path(directory, "paths.lua")).write_text(RANDOM_PATHS)
-            time.sleep(5)
-            print(f"{request_costs_us(cluster, agent, script)} | ", end="", flush=True)
             cluster.kubectl("scale", "deployment/web", "--replicas=100")
             eventually(lambda: len(cluster.ready_pods("app=web", "default")) == 100, "100 pods", 600)
             time.sleep(30)
@@ -196,6 +229,7 @@ def main() -> None:
     parts = parser.add_subparsers(dest="part", required=True)
     parts.add_parser("week")
     parts.add_parser("log")
+    parts.add_parser("ingress").add_argument("rounds", type=int, nargs="?", default=4)
     of_node = parts.add_parser("node")
     of_node.add_argument("archive", type=Path)
     of_node.add_argument("image")
@@ -204,5 +238,7 @@ def main() -> None:
         week()
     elif arguments.part == "log":
         log()
+    elif arguments.part == "ingress":
+        ingress(arguments.rounds)
     else:
         node(arguments.archive, arguments.image)
