@@ -102,7 +102,7 @@ class Case:
     fix: Mapping[str, str]
     risk: Risk | None
     is_unrecognized: bool
-    is_unread: bool
+    is_unread: bool = False
     """The process has not read a change, so to undo that would not help it."""
 
 
