@@ -22,23 +22,20 @@ from tools.benchmarks.lib import shortcut_workloads
 WORKLOADS = {
     "access-decisions": "requests",
     "batched-writes": "backlog",
-    "compact-json": "rollout",
+    "compact-json": "label_lists",
     "compiled-schemas": "requests",
     "copied-creates": "creation",
     "credentials": "requests",
-    "default-selectors": "services",
     "dns-responses": "queries",
     "forks": "start",
     "label-index": "label_lists",
     "node-states": "trace",
-    "pod-slots": "gangs",
     "protobuf-messages": "protobuf_lists",
     "route-encoding": "routes",
     "row-cache": "backlog",
     "shared-parts": "rollout",
     "single-rows": "backlog",
     "spec-views": "backlog",
-    "watch-pauses": "watches",
 }
 """The function of `shortcut_workloads` that shows each shortcut's gain."""
 

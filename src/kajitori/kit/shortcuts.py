@@ -14,19 +14,16 @@ NAMES = (
     "compiled-schemas",
     "copied-creates",
     "credentials",
-    "default-selectors",
     "dns-responses",
     "forks",
     "label-index",
     "node-states",
-    "pod-slots",
     "protobuf-messages",
     "route-encoding",
     "row-cache",
     "shared-parts",
     "single-rows",
     "spec-views",
-    "watch-pauses",
 )
 
 

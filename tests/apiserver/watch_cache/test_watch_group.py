@@ -49,7 +49,7 @@ class Stage:
     def __init__(self) -> None:
         self.clock = VirtualClock()
         self.emptied = 0
-        outboxes = Outboxes(Outbox(self.clock), Outbox(self.clock))
+        outboxes = Outboxes(Outbox(), Outbox())
         self.group = WatchGroup(Selection(), lambda event, type: b"%d\n" % event.revision, outboxes, self._on_empty)
 
     def _on_empty(self) -> None:
@@ -89,22 +89,6 @@ async def test_simultaneous_events_are_one_write(stage) -> None:
     stage.show(1, 2, 3)
     await stage.settle()
     assert [member.writes for member in members] == [1, 1, 1]
-
-
-async def test_single_pending_event_is_detected_for_the_next_watcher(stage) -> None:
-    group = stage.group
-    for _ in range(3):
-        Member(group)
-    stage.show(1)
-    assert group.has_single_line
-    group.send(2)
-    assert group.has_single_line
-    stage.show(2)
-    assert not group.has_single_line
-    group.send(1)
-    assert not group.has_single_line  # all members of this round have been served
-    group.send(1)
-    assert group.has_single_line  # two members have received only the first line
 
 
 async def test_late_watcher_gets_only_later_events(stage) -> None:

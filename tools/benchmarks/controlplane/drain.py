@@ -50,7 +50,6 @@ class Case:
     cpu: tuple[str, str] = ("100m", "100m")
     """The requests of the bound and of the pending pods."""
     zones: int = 3
-    services: int = 0
     """The number of Services for other pods."""
 
 
@@ -91,9 +90,6 @@ async def measure(plane: ControlPlane, scheduler: Sequence[str], case: Case, sca
     client = DirectClient(plane.target.access, SystemClock())
     await client.create(scheduling.PRIORITY_CLASS, {"metadata": {"name": "high"}, "value": 10})
     await create_all(plane.target, "/api/v1/nodes", [orjson.dumps(_node(n, case.zones)) for n in range(nodes)])
-    for number in range(case.services):
-        spec = {"selector": {"app": f"service-{number}"}, "ports": [{"port": 80}]}
-        await client.create(core.SERVICE, {"metadata": {"name": f"s{number}", "namespace": "default"}, "spec": spec})
     pods = [_pod(f"bound-{n}", case.cpu[0], {**case.bound_spec, "nodeName": f"node-{n % nodes}"}) for n in range(bound)]
     pods += [_pod(f"pending-{n}", case.cpu[1], case.spec) for n in range(pending)]
     await create_all(plane.target, "/api/v1/namespaces/default/pods", [orjson.dumps(pod) for pod in pods])

@@ -15,14 +15,12 @@ import uvloop
 from kajitori import lab
 from kajitori.apiserver.requests.negotiation import PROTOBUF
 from kajitori.lab.engine.simulation import simulate
-from kajitori.lab.inputs.experiment import Experiment
 from kajitori.network.envoy.xds.route_encoding import RouteEncoder
 from kajitori.testing.pool import ClusterPool
 from tools.benchmarks.apiserver import everyday
 from tools.benchmarks.apiserver.load import NAMESPACE, Load
 from tools.benchmarks.controlplane import deployments, drain
 from tools.benchmarks.controlplane.workloads import deployment
-from tools.benchmarks.lib.swf_traces import replay_of, write_trace
 from tools.benchmarks.lib.work import until
 from tools.benchmarks.network import dns as dns_bench
 from tools.harness import control_planes
@@ -82,17 +80,11 @@ def label_lists(count: int = 10_000, applications: int = 500) -> Costs:
         await _send(target, (target.request("POST", path, orjson.dumps(each)) for each in objects))
         began_s = cpu_s(pid)
         await _send(target, (target.request("GET", f"{path}?labelSelector=app=a{i}") for i in range(applications)))
-        return {"apiserver, µs per list": (cpu_s(pid) - began_s) / applications * 1e6}
+        list_us = (cpu_s(pid) - began_s) / applications * 1e6
+        return {"apiserver, µs per list": list_us, "apiserver, peak MB": peak_mb(pid)}
 
     with control_planes.own_server() as plane:
         return uvloop.run(measure(plane.target, plane.pids["apiserver"]))
-
-
-def watches() -> Costs:
-    """200 watchers of one kind, while one client writes."""
-    with control_planes.own_server() as plane:
-        rate = uvloop.run(Load(plane.target, [plane.pids["apiserver"]], 16, 0).fan_out(200, 1500))
-        return {"apiserver, µs per delivery": rate.server_us or 0.0}
 
 
 def creation() -> Costs:
@@ -122,15 +114,10 @@ def rollout(count: int = 60, replicas: int = 100) -> Costs:
         return costs | {f"{name}, peak MB": peak_mb(pid) for name, pid in pids.items()}
 
 
-def backlog(services: int = 0) -> Costs:
+def backlog() -> Costs:
     """`./run bench drain`, with 4,000 pods on 5,000 nodes."""
-    result = drain.run_side(None, drain.Case(5000, 0, 4000, 0, services=services), 1.0)
+    result = drain.run_side(None, drain.Case(5000, 0, 4000, 0), 1.0)
     return {"scheduler, µs per pod": result.scheduler_ms * 1e3, "apiserver, µs per pod": result.server_ms * 1e3}
-
-
-def services() -> Costs:
-    """The same in a namespace with 100 Services."""
-    return backlog(100)
 
 
 def start() -> Costs:
@@ -184,17 +171,7 @@ def trace(jobs: int = 30_000) -> Costs:
         "duration": {"exponential": "10m"},
         "cpu": {"choice": [1, 2, 4, 8, 16]},
     }
-    return _cost(lab.load({"nodes": [{"count": 8, "cpu": 16}], "workload": [workload], "policies": ["fifo"]}), jobs)
-
-
-def gangs(jobs: int = 30_000) -> Costs:
-    """The jobs of `./run bench queues`, under the queue policy `las`."""
-    with tempfile.TemporaryDirectory(prefix="kajitori-bench-") as folder:
-        write_trace(path := Path(folder, "jobs.swf"), jobs, 8 * 16, 0.8)
-        return _cost(lab.load(replay_of(path, jobs, 8, 16) | {"policies": ["las"]}), jobs)
-
-
-def _cost(experiment: Experiment, jobs: int) -> Costs:
+    experiment = lab.load({"nodes": [{"count": 8, "cpu": 16}], "workload": [workload], "policies": ["fifo"]})
     began_s = time.process_time()
     simulate(experiment, experiment.policies[0], 1, lambda _: None)
     return {"laboratory, µs per job": (time.process_time() - began_s) / jobs * 1e6}
@@ -206,16 +183,13 @@ WORKLOADS: dict[str, Callable[[], Costs]] = {
         requests,
         protobuf_lists,
         label_lists,
-        watches,
         creation,
         rollout,
         backlog,
-        services,
         start,
         queries,
         routes,
         trace,
-        gangs,
     )
 }
 

@@ -197,17 +197,6 @@ class WatchGroup:
 
     # Called by the outbox
 
-    @property
-    def has_single_line(self) -> bool:
-        """Whether the next watch to be served has exactly one event pending, so that a pause could batch more."""
-        if self._round is None:
-            # Between delivery rounds, the pending events are those that arrived since the last round began.
-            return self.end - self._round_until == 1
-        if not self._round:
-            return False
-        next_member = self._round[-1]
-        return self.end - next_member.at == 1
-
     def send(self, limit: int) -> int:
         """Write the pending events to at most `limit` watches, and return how many were served.
 

@@ -76,7 +76,7 @@ class WatchCache:
         self._undelivered: list[tuple[KindCache, CachedEvent]] = []
         """Applied events that watchers have not been given, in order. If there is one, `deliver` is scheduled."""
         self._earlier = EarlierEvents(storage, clock)
-        self._outboxes = Outboxes(Outbox(clock), Outbox(clock))
+        self._outboxes = Outboxes(Outbox(), Outbox())
         self.revision = 0
         self.on_change: Callable[[], None] = lambda: None
         self.recorder: Recorder | None = None

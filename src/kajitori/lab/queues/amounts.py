@@ -47,12 +47,3 @@ def free_of(nodes: NodeTable, resource: str) -> Column:
     """A new column with the amount on each node that no pod requests."""
     free = allocatable_of(nodes, resource) - nodes.requested_of(resource)
     return free - nodes.requested_of(GPU) * WHOLE if resource == GPU_MILLI else free
-
-
-def free_at(nodes: NodeTable, resource: str, row: int) -> int:
-    """One entry of `free_of`."""
-    total, used = nodes.amounts_at(resource, row)
-    if resource == GPU_MILLI:
-        gpus, used_gpus = nodes.amounts_at(GPU, row)
-        return max(total, gpus * WHOLE) - used - used_gpus * WHOLE
-    return total - used

@@ -12,11 +12,9 @@ from functools import partial, reduce
 import numpy as np
 
 from kajitori.api.objects.gpus import GPU_MILLI
-from kajitori.kit import shortcuts
 from kajitori.lab.demand import request_of
 from kajitori.lab.jobs import Size
 from kajitori.lab.queues.amounts import Amounts, Placed, allocatable_of, amount_of, free_of, merged, total_size
-from kajitori.lab.queues.slots import Slots
 from kajitori.scheduler.feasibility.resource_fit import ResourceFilter
 from kajitori.scheduler.framework import Cluster, Filter, Unschedulable
 from kajitori.scheduler.model.node_table import Column, Mask, NodeTable
@@ -39,8 +37,6 @@ class Shape:
     """The names in `parts`."""
     pod: PodView
     """One of the pods. All have the same rules for nodes."""
-    kind: int
-    """Equal for shapes whose largest pods have the same requests and rules."""
     obstacle: str | None = None
     revision: int = -1
     """The revision of the nodes for which `obstacle` holds."""
@@ -105,8 +101,6 @@ class Shapes:
         self._rules = [plugin for plugin in filters if isinstance(plugin, _NODE_RULES)]
         self._resources = next((plugin for plugin in filters if isinstance(plugin, ResourceFilter)), None)
         self._known: dict[Hashable, Shape] = {}
-        self._kinds: dict[Hashable, int] = {}
-        self._counts_slots = shortcuts.is_on("pod-slots")
 
     def of(self, pods: Sequence[PodView]) -> Shape:
         """The shape of a job with these pods. Jobs with equal rules and requests get the same object."""
@@ -124,29 +118,14 @@ class Shapes:
         parts.sort(key=_largest_first)
         resources = list(dict.fromkeys(resource for amounts, _ in parts for resource in amounts))
         size = total_size(request_of(pod.requests) for pod in pods)
-        largest, _ = parts[0]
-        kind_key = (*_rules_key(pods[0]), *largest.items())
-        kind = self._kinds.setdefault(kind_key, len(self._kinds))  # a new kind gets the next number
-        return Shape(parts, size, resources, pods[0], kind)
+        return Shape(parts, size, resources, pods[0])
 
     def fits(self, shape: Shape, without: Sequence[Placed] = ()) -> bool:
         """Whether the shape fits now, if the pods in `without` left."""
-        if self._counts_slots:
-            # The slots for the largest pods are cheap to count. They decide, unless smaller pods must fit beside them.
-            slots: Slots = self._cluster.nodes.while_nodes_stay((self, shape.kind), partial(self._new_slots, shape))
-            _, needed = shape.parts[0]
-            has_slots = slots.total(without) >= needed
-            if not has_slots or len(shape.parts) == 1:
-                return has_slots
         capacity = self.capacity(shape)
         for placed in without:
             capacity.change(placed, 1)
         return capacity.fits()
-
-    def _new_slots(self, shape: Shape) -> Slots:
-        largest, _ = shape.parts[0]
-        allowed = self._allowed(shape.pod)
-        return Slots(largest, self._cluster.nodes, allowed, lambda: self.capacity(shape).slots(largest))
 
     def capacity(self, shape: Shape, *, empty: bool = False) -> Capacity:
         """The amounts that are free for the shape now, or with `empty` on nodes without any pods."""

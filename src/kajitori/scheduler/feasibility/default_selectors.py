@@ -1,44 +1,30 @@
 """Selectors for the pods of one Service or controller. These pods are spread even without constraints of their own."""
 
-from typing import Any, override
+from typing import override
 
 from kajitori.api.kinds import apps, core
 from kajitori.api.meta import Object, ObjectKey, controller_of, key_of, namespace_of
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import LabelSelector, from_label_selector, from_label_set
 from kajitori.api.selectors.indexes import SelectorIndex
-from kajitori.kit import shortcuts
-from kajitori.kit.cache import BoundedCache
 from kajitori.scheduler.model.cluster import Cluster, Tracker
 from kajitori.scheduler.model.pod_view import PodView
 
 _CONTROLLERS = {kind.kind: kind for kind in (core.REPLICATION_CONTROLLER, apps.REPLICA_SET, apps.STATEFUL_SET)}
-SELECTORS_MAX = 1024
-"""Cached results; pods with equal labels and owner share one. Beyond this number the cache is cleared."""
 
 
 class DefaultSelectors(Tracker):
-    """A result is cached until the selector of a Service or controller changes."""
+    """Keeps an index of the selectors of Services."""
 
     watches = (core.SERVICE, *_CONTROLLERS.values())
 
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
         self._services = SelectorIndex[ObjectKey]()
-        self._known: BoundedCache[tuple[Any, ...], LabelSelector | None] = BoundedCache(SELECTORS_MAX)
 
     def selector(self, pod: PodView) -> LabelSelector | None:
         """Selects the pods that share all of this pod's Services and its controller; None if it has neither."""
         owner = controller_of(pod.document) or {}
-        key = (pod.namespace, owner.get("kind"), owner.get("name"), pod.labels_key)
-        if not shortcuts.is_on("default-selectors"):
-            return self._find(pod, owner)
-        if key not in self._known:
-            self._known[key] = self._find(pod, owner)
-        return self._known[key]
-
-    def _find(self, pod: PodView, owner: Object) -> LabelSelector | None:
-        """One selector with the requirements of the pod's Services and its controller; None if there are none."""
         services = self._services.selecting(pod.namespace, pod.labels)
         selectors = [self._services.selector(service) for service in services]
         if kind := _CONTROLLERS.get(owner.get("kind", "")):
@@ -56,7 +42,6 @@ class DefaultSelectors(Tracker):
         new_selector = new["spec"].get("selector") if new else None
         if old_selector == new_selector:
             return
-        self._known.clear()
         if resource is core.SERVICE and (service := new or old):
             if new_selector:
                 self._services.put(key_of(service), namespace_of(service), from_label_set(new_selector))
