@@ -18,6 +18,7 @@ import tempfile
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 from typing import Any
 from unittest.mock import patch
@@ -115,10 +116,10 @@ async def time_readers(store: Store) -> list[float]:
         times_s = []
         with patch.object(client, "raw", respond):
             for read in (
-                lambda: detail(client, "default", "Deployment", "app7", period.in_steps(60, NOW_S)),
-                lambda: overview(client, "default", Period().in_steps(OVERVIEW_STEPS, NOW_S)),
-                lambda: overview(client, "default", period.in_steps(OVERVIEW_STEPS, NOW_S)),
-                lambda: sizing(client, "default"),
+                partial(detail, client, "default", "Deployment", "app7", period.in_steps(60, NOW_S)),
+                partial(overview, client, "default", Period().in_steps(OVERVIEW_STEPS, NOW_S)),
+                partial(overview, client, "default", period.in_steps(OVERVIEW_STEPS, NOW_S)),
+                partial(sizing, client, "default"),
             ):
                 began_s = time.process_time()
                 await read()
