@@ -20,7 +20,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 from unittest.mock import patch
 from urllib.parse import parse_qs, urlsplit
 
@@ -32,12 +32,13 @@ from kajitori.api.objects.usage.durations import histogram_of
 from kajitori.api.objects.usage.query import SAMPLE_S, TIERS, Selection
 from kajitori.history.usage.reports import OVERVIEW_STEPS, Period, detail, overview
 from kajitori.history.usage.sizing import sizing
+from kajitori.kit.system.resources import cores
 from kajitori.kubelet.usage.blocks import Block
 from kajitori.kubelet.usage.store import Store, _write
 from kajitori.network.envoy.process.request_log import RequestCounts
 from kajitori.testing.simulated import simulated_cluster
 from tools.harness.cluster import eventually
-from tools.harness.measured_cluster import resident_mb, spent_s
+from tools.harness.measured_cluster import cpu_s, resident_mb, spent_s
 from tools.harness.named_cluster import NamedCluster, named_cluster
 
 WORKLOADS, REPLICAS = 20, 5
@@ -184,14 +185,22 @@ def cpu_under_churn_s(cluster: NamedCluster, agent: int) -> float:
     return (spent_s(agent) - began_s) / (time.monotonic() - began_at_s) * 60
 
 
-def measure_rate(cluster: NamedCluster, script: Path) -> float:
-    """Return the requests per second, each with a new path. The first run fills the log that the agent reads during
-    the second, and outlasts the last sample of the other cluster."""
-    url = f"http://127.0.0.1:{cluster.http_port}/"
+class Load(NamedTuple):
+    rate: float
+    agent_share: float
+    """Of the machine's CPU time. Envoy does the same with and without the record, so only this can slow it."""
+
+
+def measure_load(cluster: NamedCluster, script: Path) -> Load:
+    """Each request has a new path. The first run fills the log that the agent reads during the second, and outlasts
+    the last sample of the other cluster."""
+    url, agent = f"http://127.0.0.1:{cluster.http_port}/", cluster.component_pid("node-1")
     for seconds in (SAMPLE_S, 2 * SAMPLE_S):
+        began_s = cpu_s(agent)
         load = ("wrk", "-t1", "-c64", f"-d{seconds}s", "-s", str(script), "-H", "Host: bench.localhost", url)
         printed = cluster.run(*load).stdout
-    return float(re.findall(r"Requests/sec: +([\d.]+)", printed)[0])
+    rate = float(re.findall(r"Requests/sec: +([\d.]+)", printed)[0])
+    return Load(rate, (cpu_s(agent) - began_s) / seconds / cores())
 
 
 def ingress(rounds: int) -> None:
@@ -202,10 +211,11 @@ def ingress(rounds: int) -> None:
         for cluster, options in ((on, ()), (off, ("--disable=usage",))):
             cluster.up(*options)
             cluster.kubectl("apply", "-f", "-", stdin=manifests("unused"))
-        print("| requests per second with the record | without it | change |\n|--:|--:|--:|")
+        print("| record | requests per second | the agent's share of all CPU time |\n|---|--:|--:|")
         for number in range(rounds):
-            rates = {each: measure_rate(each, script) for each in ((off, on) if number % 2 else (on, off))}
-            print(f"| {rates[on]:,.0f} | {rates[off]:,.0f} | {rates[on] / rates[off] - 1:+.1%} |", flush=True)
+            for cluster in (off, on) if number % 2 else (on, off):
+                rate, share = measure_load(cluster, script)
+                print(f"| {cluster.data_dir.name} | {rate:,.0f} | {share:.1%} |", flush=True)
 
 
 def node(archive: Path, image: str) -> None:
