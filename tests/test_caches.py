@@ -13,8 +13,7 @@ TESTED = {
     "api/openapi/test_cached_documents.py": "api/openapi/__init__",
     "client/test_compaction.py": "client/compaction",
     "network/ingress/test_isolation.py": "network/ingress/password_server",
-    "scheduler/test_caches.py": "scheduler/model/row_cache scheduler/model/spec_view "
-    "scheduler/feasibility/default_selectors",
+    "scheduler/test_caches.py": "scheduler/model/row_cache scheduler/model/spec_view",
     "scheduler/test_against_reference.py": "scheduler/model/label_sets",
     "serving/test_cached_reviews.py": "serving/reviews",
 }

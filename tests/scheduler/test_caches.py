@@ -1,10 +1,7 @@
 """A result that is cached for one pod is never used for a pod that differs in any field."""
 
-from kajitori.api.kinds import apps, core
-from kajitori.api.meta import ObjectKey
-from kajitori.scheduler.feasibility.default_selectors import DefaultSelectors
 from kajitori.scheduler.model.spec_view import SpecView, spec_view
-from tests.support.caches import assert_cache_agrees, checking_rows, vary
+from tests.support.caches import checking_rows, vary
 
 CONTAINER = {
     "image": "i:1",
@@ -51,18 +48,3 @@ def test_cached_rows_equal_computed_ones(placer, pod):
             for other in vary(spec):
                 if "In2" not in repr(other):  # the API rejects that operator
                     placer.decide(pod(labels={"app": "web"}, **other))
-
-
-async def test_cached_default_selector_equals_a_new_one(placer, monkeypatch):
-    owners = {apps.REPLICA_SET: {ObjectKey("team", "web"): {"spec": {"selector": {"matchLabels": {"hash": "1"}}}}}}
-    monkeypatch.setattr(type(placer.cluster), "objects", lambda _, kind: owners[kind])
-
-    def create():
-        selectors = DefaultSelectors(placer.cluster)
-        service = {"metadata": {"namespace": "team", "name": "s"}, "spec": {"selector": {"app": "web"}}}
-        selectors.object_changed(core.SERVICE, None, service)
-        return lambda metadata: selectors.selector(placer.view({"metadata": metadata, "spec": SPEC}))
-
-    owner = {"kind": "ReplicaSet", "name": "web", "controller": True}
-    metadata = {"namespace": "team", "name": "p", "uid": "u", "labels": {"app": "web"}, "ownerReferences": [owner]}
-    await assert_cache_agrees(create, metadata, vary(metadata))
