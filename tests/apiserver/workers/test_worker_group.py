@@ -160,9 +160,10 @@ async def test_only_fresh_reservations_of_quota_count_after_a_restart(first, sec
 async def test_the_journal_names_the_authors_of_all_workers_and_checks_permissions(first, second, clock):
     await second.ask("POST", f"{DEFAULT}/configmaps", {"metadata": {"name": "mine"}})
     query = f"{CHANGES}?resource=configmaps&name=mine"
-    responses = [await worker.ask("GET", query) for worker in (first, second)]
-    assert responses[0].body == responses[1].body
-    assert b'"root"' in responses[1].body
+    # A response also has the store's revision, which the server's own writes raise at any time.
+    changes = [orjson.loads((await worker.ask("GET", query)).body)["items"] for worker in (first, second)]
+    assert changes[0] == changes[1]
+    assert [change["user"] for change in changes[1]] == ["root"]
     assert (await second.ask("GET", query, user=ANN)).status == 403
     assert (await second.ask("GET", f"{CHANGES}?limit=x")).status == 400
 
